@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import time
 from importlib.util import find_spec
+from statistics import median
 
 from checker.explore import Reduced, check
 from checker.model.system import Bounds
@@ -23,11 +24,11 @@ from checker.objects.system import ObjectSystem
 from examples.async_lock import mended_locks
 from examples.mutex import mutexes
 
-ROUNDS = 7
+ROUNDS = 31
 
 
 def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "unordered") -> float:
-    """Return the processor time of a call of `step`, over all distinct steps within *bounds*, in the best round."""
+    """Return the processor time of `step`, over all distinct steps within *bounds*, as the median of rounds."""
     check(system, bounds=bounds, network=network)
     steps = [
         (actor, state, event)
@@ -36,13 +37,15 @@ def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "un
         for event in record_of(state).outcomes
         if not isinstance(event, Chosen)
     ]
-    best = float("inf")
+    times = []
     for _ in range(ROUNDS):
+        for _actor, state, _event in steps:
+            record_of(state).outcomes.clear()  # else the system may answer from memory, without running the step
         begin_s = time.process_time()
         for actor, state, event in steps:
             system.step(actor, state, event)
-        best = min(best, time.process_time() - begin_s)
-    return best / len(steps) * 1e6
+        times.append(time.process_time() - begin_s)
+    return median(times) / len(steps) * 1e6
 
 
 def seconds_of_three_servers() -> tuple[float, float]:
