@@ -8,6 +8,7 @@ and the same monitor form a group. The kernel finds the new states whose tuple o
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from itertools import repeat
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -121,9 +122,10 @@ class PropertyChecker:
         for number, group in enumerate(self._groups):
             if group.invariants or group.predicates:
                 marked = self._mark_candidates(number, rows[:count], before, source, workers)
-                for index in self._find_new_views(number, rows[marked]):
-                    state = int(marked[index])
-                    self._check_state(number, group, state, rows[state].tolist(), found)
+                for indices in self._find_new_views(number, rows[marked]):
+                    states = marked[indices]
+                    for state, (views, history) in zip(states.tolist(), self._views(number, rows[states]), strict=True):
+                        self._check_state(group, state, views, history, found)
         return found
 
     def _mark_candidates(self, number: int, rows: Int32s, before: Int32s, source: Int32s, workers: Workers) -> Int64s:
@@ -135,8 +137,8 @@ class PropertyChecker:
         workers.run(job, -(-len(rows) // PIECE))
         return np.flatnonzero(marks)
 
-    def _find_new_views(self, number: int, rows: Int32s) -> Iterator[int]:
-        """Yield the indices of *rows* that are the first with their tuple of views."""
+    def _find_new_views(self, number: int, rows: Int32s) -> Iterator[Int64s]:
+        """Yield the indices of *rows* that are the first with their tuple of views, many at a time."""
         group, views = self._groups[number], self._tables.view_column(number)
         actors, history = len(self._tables.actors), self._history_slot(group)
         start = 0
@@ -146,7 +148,7 @@ class PropertyChecker:
                 views, actors, history, rows, start, len(rows), rows[:0], _NO_SOURCE, group.seen.slots, self._out
             )
             group.seen.count += fresh
-            yield from self._out[:fresh].tolist()
+            yield self._out[:fresh]
 
     def find_pruned(self, rows: Int32s, count: int) -> NDArray[np.bool_]:
         """Return a mask of the states rows[:count] that must not be expanded."""
@@ -159,7 +161,7 @@ class PropertyChecker:
             )
             for word, index in zip(words.tolist(), first.tolist(), strict=True):
                 if word not in group.pruned:
-                    views, history = self._views(number, group, rows[index].tolist())
+                    [(views, history)] = self._views(number, rows[index : index + 1])
                     group.pruned[word] = any(_holds(prune, views, history) for prune in group.prunes)
             mask |= np.array([group.pruned[word] for word in words.tolist()], np.bool_)[inverse]
         return mask
@@ -175,9 +177,8 @@ class PropertyChecker:
         )
 
     def _check_state(
-        self, number: int, group: ViewGroup, index: int, row: Sequence[int], found: list[PropertyResult]
+        self, group: ViewGroup, index: int, views: Mapping[ActorId, Any], history: Any, found: list[PropertyResult]
     ) -> None:
-        views, history = self._views(number, group, row)
         for invariant in group.invariants:
             reason = violation_reason(invariant, views, history)
             if reason is not None:
@@ -187,12 +188,17 @@ class PropertyChecker:
                 self.match_counts[predicate.name] += 1
                 found.append(PropertyResult(predicate.name, index, None))
 
-    def _views(self, number: int, group: ViewGroup, row: Sequence[int]) -> tuple[Mapping[ActorId, Any], Any]:
-        tables = self._tables
+    def _views(self, number: int, rows: Int32s) -> Iterator[tuple[Mapping[ActorId, Any], Any]]:
+        """Return what the group with *number* reads in each of *rows*: the actors' views, and its monitor's state."""
+        tables, slot = self._tables, self._history_slot(self._groups[number])
         column, values = tables.view_column(number), tables.view_values[number]
-        views = {actor: values[column[state]] for actor, state in zip(tables.actors, row, strict=False)}
-        slot = self._history_slot(group)
-        return views, tables.monitor_states[row[slot]][1] if slot >= 0 else None
+        views: list[dict[ActorId, Any]] = [{} for _ in range(len(rows))]
+        for place, actor in enumerate(tables.actors):
+            for of_row, view in zip(views, column[rows[:, place]].tolist(), strict=True):
+                of_row[actor] = values[view]
+        if slot < 0:
+            return zip(views, repeat(None))
+        return zip(views, [tables.monitor_states[state][1] for state in rows[:, slot].tolist()], strict=True)
 
     def _history_slot(self, group: ViewGroup) -> int:
         if group.monitor is None:
@@ -253,4 +259,4 @@ def violation_reason(invariant: Invariant, views: Mapping[ActorId, Any], history
         reason = invariant.check(views, history)
     except (Exception, SystemExit) as error:
         return f"the property raised {describe_error(error)}"
-    return as_reason(reason)
+    return None if reason is None else as_reason(reason)
