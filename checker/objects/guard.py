@@ -78,7 +78,7 @@ class StepGuard:
 
     def _start(self) -> None:
         if not self._is_listening:
-            sys.addaudithook(self._on_call)  # for the rest of the process; between steps it does nothing
+            sys.addaudithook(_on_audit_event)  # for the rest of the process; between steps it does nothing
             atexit.register(self.stop_timer)  # while Python ends, the signal would kill the process
             self._is_listening = True
         is_main = threading.current_thread() is threading.main_thread()
@@ -87,9 +87,8 @@ class StepGuard:
             signal.setitimer(signal.ITIMER_REAL, self.limit_s, self.limit_s)
             self._has_timer = True
 
-    def _on_call(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if self._thread is None or (event not in _REFUSED and event != "open"):
-            return
+    def check_call(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Raise StepInterrupted if a step makes a call that waits, or that writes a real file."""
         if self._thread != threading.get_ident():
             return
         if event == "open":
@@ -119,6 +118,12 @@ class StepGuard:
             signal.setitimer(signal.ITIMER_REAL, 0)
             signal.signal(signal.SIGALRM, signal.SIG_DFL)
             self._has_timer = False
+
+
+def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
+    # Every `id()` of the process comes here. Python takes several times as long to call a hook that is a method.
+    if event in _REFUSED or event == "open":
+        GUARD.check_call(event, arguments)
 
 
 def refuse_thread(*_given: Any) -> NoReturn:
