@@ -43,7 +43,7 @@ def _refuse(_part: Any) -> Any:
 def _find_object(snapshot: ObjectSnapshot) -> tuple[Any, dict[str, Any]]:
     """Return the class and the attributes of the node's object."""
     thing, walk = _contents_of(snapshot, snapshot.root)["object"], snapshot.walk
-    for owner, kind, space in zip(walk.owners, walk.kinds, walk.spaces, strict=True):
+    for owner, kind, space in walk.owners:
         if owner is thing:
             return kind, _contents_of(snapshot, space)
     raise _NoData

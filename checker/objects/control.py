@@ -17,7 +17,6 @@ import inspect
 import io
 import itertools
 import mmap
-import operator
 import os
 import pathlib
 import random
@@ -37,6 +36,7 @@ from typing import Any, ClassVar, Final
 from checker.errors import UsageError, did_you_mean
 from checker.objects.captured import captured_references
 from checker.objects.choices import explore_numbers
+from checker.objects.clock import Instant
 from checker.objects.files import MemoryFolder, map_file, open_file
 from checker.objects.guard import refuse_thread
 from checker.objects.key_parts import Marker
@@ -46,6 +46,7 @@ from checker.objects.replacements import LoopTimer, RestorableCount, as_complete
 from checker.objects.saved_contents import ObjectSnapshot
 from checker.objects.snapshots import CannotSnapshot, Snapshotter
 
+_FIRST_RANDOM: Final = random.Random(0).random()
 _CLOCKS: Final = ("time", "monotonic", "perf_counter", "process_time", "clock_gettime")
 
 
@@ -54,22 +55,26 @@ class StepRandom(random.Random):
 
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
 
+    gauss_next: float | None
     _used: ClassVar[list[StepRandom]] = []  # objects that have drawn a number since the step began
 
     def __init__(self, _seed: object = None) -> None:
         super().__init__()
-        self._is_fresh = False
-        self._restart()
+        self._draws = 0  # since the step began
+        self._is_seeded = False
 
-    def _restart(self) -> None:
-        """Start the sequence again."""
-        super().seed(0)
-        self._is_fresh = True
-
-    def _draw(self) -> None:
-        if self._is_fresh:
-            self._is_fresh = False
+    def _count_draw(self) -> None:
+        if not self._draws:
             self._used.append(self)
+        self._draws += 1
+
+    def _seed_once(self) -> None:
+        """Seed the generator for this step, and skip the first number if `random` has returned it."""
+        if not self._is_seeded:
+            self._is_seeded = True
+            super().seed(0)
+            if self._draws > 1:
+                super().random()
 
     @classmethod
     def is_used(cls) -> bool:
@@ -80,16 +85,21 @@ class StepRandom(random.Random):
     def begin_step(cls) -> None:
         """Start all sequences again."""
         while cls._used:
-            cls._used.pop()._restart()
+            used = cls._used.pop()
+            used._draws, used._is_seeded, used.gauss_next = 0, False, None
 
     def random(self) -> float:
         """Return the next number between 0 and 1."""
-        self._draw()
+        self._count_draw()
+        if self._draws == 1:  # most steps draw one timeout, and seeding takes as long as a small step
+            return _FIRST_RANDOM
+        self._seed_once()
         return super().random()
 
     def getrandbits(self, bits: int) -> int:
         """Return the next number with that many bits."""
-        self._draw()
+        self._count_draw()
+        self._seed_once()
         return super().getrandbits(bits)
 
     def seed(self, *_given: Any, **_named: Any) -> None:
@@ -108,19 +118,18 @@ class Control:
         self.has_drawn_fixed_numbers = False  # which are the same in every step
         self.variables = GlobalVariables(self.modules)
         replace = _replace_by(self._replacements(), self.random)
-        self._patches: list[tuple[dict[str, Any], dict[str, Any], dict[str, Any]]] = []
+        self._patches: list[tuple[dict[str, Any], str, Any, Any]] = []  # namespace, name, original, replacement
         for module in (*self.modules, pathlib):  # a Path opens files itself
             own = vars(module)
             fakes = {name: replace(old) for name, old in own.items() if replace(old) is not old}
             if _may_open_files(module):
                 fakes.setdefault("open", own.get("open", self._open))  # some modules have an `open` of their own
-            if fakes:
-                self._patches.append((own, fakes, {name: own[name] for name in fakes if name in own}))
+            self._patches += [(own, name, own.get(name, _ABSENT), fake) for name, fake in fakes.items()]
         modules = [(module, _classes_of(module), _functions_of(module)) for module in self.modules]
         self._captured = list(captured_references(modules, replace))
         starts = [name for name in vars(threading) if name.startswith("_start_") and callable(vars(threading)[name])]
-        fakes, originals = dict.fromkeys(starts, refuse_thread), {name: vars(threading)[name] for name in starts}
-        self._patches.append((vars(threading), fakes, originals))
+        self._patches += [(vars(threading), name, vars(threading)[name], refuse_thread) for name in starts]
+        self._added = [(space, name) for space, name, original, _ in self._patches if original is _ABSENT]
         self._references = [*self.variables.counts, *self._captured]
 
     def enter(self, node: Node) -> None:
@@ -129,8 +138,8 @@ class Control:
         self.variables.write(node.memory.get("variables", {}))
         self.random.begin_step()
         node.begin_step()
-        for module, fakes, _ in self._patches:
-            module.update(fakes)
+        for space, name, _, new in self._patches:
+            space[name] = new
         for owner, name, _, new in self._references:
             setattr(owner, name, new)
         OUTPUT.begin_step()
@@ -140,10 +149,10 @@ class Control:
         OUTPUT.end_step()
         self.has_drawn_fixed_numbers |= self._random_class is StepRandom and StepRandom.is_used()
         self.variables.reset()
-        for module, fakes, originals in self._patches:
-            if len(originals) < len(fakes):
-                module.pop("open", None)
-            module.update(originals)
+        for space, name, original, _ in self._patches:
+            space[name] = original
+        for space, name in self._added:
+            space.pop(name, None)
         for owner, name, original, _ in self._references:
             setattr(owner, name, original)
 
@@ -228,7 +237,7 @@ class Control:
         return pairs
 
     def _time(self, _clock: object = None) -> float:
-        return self.node.time()
+        return Instant(self.node.now)
 
     def _time_ns(self, _clock: object = None) -> int:
         return int(self.node.time() * 1_000_000_000)
@@ -351,24 +360,26 @@ class GlobalVariables:
         replaced = {(owner, name) for owner, name, _, _ in self.counts}
         found = [place for place in places if place[1] in assigned and place not in replaced]
         self._places = [*found, *absent]
-        self._spaces, self._names = [vars(owner) for owner, _ in found], [name for _, name in found]
-        self._absent = [(vars(module), name) for module, name in absent]
-        self._first = self._current()
-        self._changed: list[int] | None = []  # the variables without their first value, unless a step is running
+        self._first = [
+            (vars(owner), name, vars(owner).get(name, _ABSENT), number)
+            for number, (owner, name) in enumerate(self._places)
+        ]
+        self._changed: dict[int, Any] | None = {}  # the values that are not the first ones, unless a step is running
 
     def read(self, before: dict[int, Any] | None = None) -> dict[int, Any]:
         """Return the values that are no longer the first ones, and those that can change in place, by number.
 
         Return *before*, an earlier result, if nothing has changed since.
         """
-        now = self._current()
-        self._changed = list(itertools.compress(itertools.count(), map(operator.is_not, now, self._first)))
-        if not self._changed:
+        changed = self._changed = self._find_changes()
+        if not changed:
             return self._mutable
-        changed = {number: now[number] for number in self._changed}
-        is_same = before is not None and len(before) == len(self._mutable) + len(changed)
-        if before is not None and is_same and all(before.get(one, before) is now[one] for one in changed):
-            return before
+        if before is not None and len(before) == len(self._mutable) + len(changed):
+            for number, value in changed.items():
+                if before.get(number, before) is not value:
+                    break
+            else:
+                return before
         return {**self._mutable, **changed}
 
     def write(self, values: dict[int, Any]) -> None:
@@ -382,20 +393,21 @@ class GlobalVariables:
         """Bring back the first values, with their first contents."""
         for snapshot in self._contents:
             snapshot.put_back()
-        if self._changed is None:
-            self.read()
-        if self._changed:
-            for number in self._changed:
-                _assign(*self._places[number], self._first[number])
+        for number in self._find_changes() if self._changed is None else self._changed:
+            _assign(*self._places[number], self._first[number][2])
         self._changed = None
 
-    def _current(self) -> list[Any]:
-        """Return the values of all places."""
-        try:
-            values = list(map(operator.getitem, self._spaces, self._names))
-        except KeyError:  # one of them was deleted
-            values = [space.get(name, _ABSENT) for space, name in zip(self._spaces, self._names, strict=True)]
-        return [*values, *[space.get(name, _ABSENT) for space, name in self._absent]] if self._absent else values
+    def _find_changes(self) -> dict[int, Any]:
+        """Return the values that are no longer the first ones, by number."""
+        changed = {}
+        for space, name, first, number in self._first:
+            try:  # `get` takes several times as long in the namespace of a class
+                if space[name] is not first:
+                    changed[number] = space[name]
+            except KeyError:
+                if first is not _ABSENT:
+                    changed[number] = _ABSENT
+        return changed
 
 
 def _assign(owner: Any, name: str, value: Any) -> None:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 from checker.objects.clock import Instant
@@ -27,11 +28,24 @@ class Marker:
 class AttributeLayout(Marker):
     """A word of a key for a class and the names of an object's attributes. `order` lists the names that follow."""
 
-    __slots__ = ("order",)
+    __slots__ = ("order", "pick", "places")
 
     def __init__(self, kind: type, order: tuple[str, ...]) -> None:
         super().__init__(f"{kind.__qualname__}({', '.join(order)})")
         self.order = order
+        self.pick = pick_items(order)  # takes the values out of a dict of attributes
+        self.places = {name: place for place, name in enumerate(order)}
+
+
+class ValuesWord(Marker):
+    """A word of a key for several values. `edits` has the words that result if some simple attributes change."""
+
+    __slots__ = ("edits", "layout", "split")
+
+    def __init__(self, number: int, layout: Any, split: ValueSplit) -> None:
+        super().__init__(f"{getattr(layout, 'name', layout)}#{number}")
+        self.layout, self.split = layout, split
+        self.edits: dict[tuple[Any, ...], Marker] = {}  # by the names and new values
 
 
 class KeyPart:
@@ -41,22 +55,22 @@ class KeyPart:
     else has to be visited.
     """
 
-    __slots__ = ("moments", "parts", "word")
+    __slots__ = ("addressed", "moments", "parts", "word")
 
     def __init__(self, word: Marker, moments: Sequence[Instant], parts: Sequence[Any]) -> None:
         self.word, self.moments, self.parts = word, moments, parts
+        self.addressed: list[tuple[int, Any]] | None = None  # the parts behind their identities, once a walk needs them
 
     def distances(self, now: float) -> tuple[float, ...]:
         """Return how many seconds the moments are away from *now*."""
-        return tuple([round(float(moment) - now, 6) for moment in self.moments])
+        return tuple([_to_microseconds(float(moment) - now) for moment in self.moments])
 
     def is_like(self, other: KeyPart) -> bool:
         """Check whether both parts of a key are equal, apart from their words and moments."""
-        return (
-            len(self.parts) == len(other.parts)
-            and bool(self.moments) == bool(other.moments)
-            and all(map(operator.is_, self.parts, other.parts))
-        )
+        if (not self.moments) != (not other.moments):
+            return False
+        parts = self.parts
+        return parts is other.parts or (len(parts) == len(other.parts) and all(map(operator.is_, parts, other.parts)))
 
 
 class KeyPartMaker:
@@ -75,6 +89,30 @@ class KeyPartMaker:
         split = self._splits.get(types)
         if split is None:
             split = self._splits[types] = ValueSplit(types)
+        return self._make(layout, split, values)
+
+    def edit(self, part: KeyPart, attributes: dict[str, Any], edited: Iterable[str]) -> KeyPart:
+        """Return what `make` returns for *attributes*. It returned *part* before the *edited* ones got new values."""
+        word = part.word
+        assert type(word) is ValuesWord, "`make` has made it"
+        layout, split, is_simple = word.layout, word.split, True
+        edits: tuple[Any, ...] = ()
+        for name in edited:
+            if name in layout.places:
+                value = attributes[name]
+                if type(value) is not split.types[layout.places[name]]:
+                    return self.make(layout, layout.pick(attributes))
+                is_simple = is_simple and type(value) in _EXACT
+                edits += name, value
+        if not edits:
+            return part
+        if not is_simple:
+            return self._make(layout, split, layout.pick(attributes))
+        if edits not in word.edits:
+            word.edits[edits] = self._make(layout, split, layout.pick(attributes)).word
+        return KeyPart(word.edits[edits], part.moments, part.parts)
+
+    def _make(self, layout: Any, split: ValueSplit, values: Sequence[Any]) -> KeyPart:
         parts = split.pick_parts(values)
         contents: tuple[Any, ...] = (layout, split, split.pick_simple(values))
         if split.has_floats:
@@ -87,7 +125,7 @@ class KeyPartMaker:
                 parts += tuple([part for part, constant in zip(possible, constants, strict=True) if constant is None])
         word = self._words.get(contents)
         if word is None:
-            word = self._words[contents] = Marker(f"{getattr(layout, 'name', layout)}#{len(self._words)}")
+            word = self._words[contents] = ValuesWord(len(self._words), layout, split)
         return KeyPart(word, split.pick_moments(values), parts)
 
 
@@ -105,9 +143,11 @@ class ValueSplit:
         "pick_moments",
         "pick_parts",
         "pick_simple",
+        "types",
     )
 
     def __init__(self, types: Sequence[type]) -> None:
+        self.types = types
         groups: tuple[list[int], ...] = [], [], [], [], []
         simple, floats, moments, constants, parts = groups
         for place, kind in enumerate(types):
@@ -132,6 +172,11 @@ def pick_items(names: Sequence[Any]) -> Pick:
         return lambda _thing: ()
     pick = operator.itemgetter(*names)
     return pick if len(names) > 1 else lambda thing: (pick(thing),)
+
+
+@lru_cache(maxsize=1 << 12)  # `round` goes through decimal digits, and few distances are distinct
+def _to_microseconds(seconds: float) -> float:
+    return round(seconds, 6)
 
 
 def _constant(thing: Any) -> Any:

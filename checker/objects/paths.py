@@ -6,34 +6,41 @@ import collections
 import dataclasses
 import re
 import types
-from collections.abc import Iterator
-from functools import partial
-from typing import Any, Final
+from collections.abc import Callable, Iterator
+from functools import lru_cache, partial
+from typing import Any, Final, TypeVar
 
 import attrs
 
 from checker.model.description import show
 from checker.objects.clock import Instant
 
+T = TypeVar("T")
 MAX_OBJECTS: Final = 100_000
+MAX_CLASSES: Final = 1_000
 _POINTER: Final = tuple.__itemsize__  # bytes
-identity: Final = object.__hash__  # as `id`, which takes 20 times as long: it calls the audit hook of guard.py
+identity: Final = object.__hash__  # as `id`, which takes longer: it calls the audit hook of guard.py
 _SIMPLE: Final = (int, float, str, bytes, type(None), complex)
 _VALUES: Final = (complex, range, type(Ellipsis), type(NotImplemented), re.Pattern)
 _VALUE_MODULES: Final = ("datetime", "decimal", "fractions", "uuid", "pathlib", "ipaddress", "zoneinfo")
 
 
+def _by_class(function: Callable[[type], T]) -> Callable[[type], T]:
+    """Remember the results of *function* for recent classes."""
+    return lru_cache(maxsize=MAX_CLASSES)(function)
+
+
 def parts(thing: Any) -> Iterator[tuple[str, Any]]:
     """Yield each object that *thing* refers to, with the text that leads there from *thing*."""
-    if isinstance(thing, types.ModuleType | type):
+    if isinstance(thing, (types.ModuleType, type)):
         return
     if isinstance(thing, dict):
         for name, value in sorted(thing.items(), key=lambda item: show(item[0])):
             yield f"[{show(name)}]", value
             yield f"[key {show(name)}]", name
-    elif isinstance(thing, list | tuple | collections.deque):
+    elif isinstance(thing, (list, tuple, collections.deque)):
         yield from ((f"[{number}]", value) for number, value in enumerate(thing))
-    elif isinstance(thing, set | frozenset):
+    elif isinstance(thing, (set, frozenset)):
         yield from (("{...}", value) for value in sorted(thing, key=show))
     elif isinstance(thing, types.MethodType):
         yield ".__self__", thing.__self__
@@ -50,10 +57,14 @@ def parts(thing: Any) -> Iterator[tuple[str, Any]]:
 
 def attributes(thing: Any) -> dict[str, Any]:
     """Return the attributes of one object, in slots too, sorted by name."""
+    if type(thing) in (dict, list, tuple, set):
+        return {}
     slots = {name: getattr(thing, name) for name in slots_of(type(thing)) if hasattr(thing, name)}
-    return dict(sorted({**slots, **getattr(thing, "__dict__", {})}.items()))
+    found = {**slots, **getattr(thing, "__dict__", {})}
+    return {name: found[name] for name in sorted(found)}
 
 
+@_by_class
 def slots_of(kind: type) -> tuple[str, ...]:
     """Return the names of all slots of a class, as its objects have them."""
     found: list[str] = []
@@ -66,6 +77,7 @@ def slots_of(kind: type) -> tuple[str, ...]:
     return tuple(found)
 
 
+@_by_class
 def is_value_class(kind: type) -> bool:
     """Check whether objects of a class of the standard library are told apart by `==`.
 
@@ -110,7 +122,7 @@ def contents(root: Any) -> dict[str, str]:
             elif identity(part) not in known and len(queue) < MAX_OBJECTS:
                 known.add(identity(part))
                 queue.append((path + name, part))
-    return {path: ", ".join(sorted(texts)) for path, texts in found.items()}
+    return {path: texts[0] if len(texts) == 1 else ", ".join(sorted(texts)) for path, texts in found.items()}
 
 
 def is_python_class(kind: type, slots: tuple[str, ...]) -> bool:

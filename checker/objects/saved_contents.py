@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import compress
 from typing import Any, Final, TypeAlias
 
@@ -27,14 +27,24 @@ class SavedContents:
     """The contents of a list, a dict, a set of texts, or of the attributes of an object.
 
     `thing` is the collection, and `copied` a copy. `kind` is its class, or that of the object. `visible` is for the
-    key, and `ignored` for the hidden key.
+    key, and `ignored` for the hidden key. `names` and `values` list those of a dict or object, in their order.
     """
 
-    __slots__ = ("address", "copied", "ignored", "kind", "thing", "visible")
+    __slots__ = ("address", "copied", "ignored", "kind", "names", "size", "thing", "values", "visible")
 
-    def __init__(self, thing: Any, copied: Any, kind: type, visible: KeyPart, ignored: KeyPart | None = None) -> None:
+    def __init__(
+        self,
+        thing: Any,
+        copied: Any,
+        kind: type,
+        visible: KeyPart,
+        ignored: KeyPart | None = None,
+        names: list[Any] | None = None,
+    ) -> None:
         self.thing, self.copied, self.kind, self.visible, self.ignored = thing, copied, kind, visible, ignored
-        self.address = identity(thing)
+        self.address, self.size = identity(thing), len(copied)
+        if kind is not list and kind is not set:
+            self.names, self.values = names or [*copied], [*copied.values()]
 
     def is_like(self, other: SavedContents) -> bool:
         """Check whether both refer to the same objects, apart from simple values and moments."""
@@ -101,25 +111,22 @@ class Walk:
 
     `places` has the index of each contents' word in the key, and `hidden_places` that of its ignored attributes, behind
     the key. `timed` lists the moments in the key: the number of the contents, the index in the key, and whether they
-    are ignored. `owners` are the objects with attributes, `kinds` their classes, and `spaces` the dicts of their
-    attributes. Contents in `sorted_by`, by identity, have decided the order of a set. `shared` has the identities of
+    are ignored. `owners` has each object with attributes, together with its class and its `__dict__`.
+    Contents in `sorted_by`, by identity, have decided the order of a set. `shared` has the identities of
     the objects that were met again.
 
-    `things` are the collections that have contents, and `addresses` their identities.
+    `addresses` has the identities of the collections with contents.
     """
 
     __slots__ = (
         "addresses",
         "can_repeat",
         "hidden_places",
-        "kinds",
         "owners",
         "places",
         "sets",
         "shared",
         "sorted_by",
-        "spaces",
-        "things",
         "timed",
     )
 
@@ -128,48 +135,37 @@ class Walk:
         self.places: list[int] = []
         self.hidden_places: dict[int, int] = {}
         self.timed: list[tuple[int, int, bool]] = []
-        self.owners: list[Any] = []
-        self.kinds: list[type] = []
-        self.spaces: list[dict[str, Any]] = []
+        self.owners: list[tuple[Any, type, dict[str, Any]]] = []
         self.sorted_by: set[int] = set()
         self.shared: list[int] = []
-        self.things: list[Any] = []
         self.addresses: list[int] = []
         self.sets: list[set[Any]] | None = None  # that can get another order, if somebody has asked
-
-    def end(self, contents: Iterable[SavedContents]) -> None:
-        """Remember the collections with *contents*, the classes of all owners, and where they keep their attributes."""
-        self.kinds = list(map(type, self.owners))
-        self.spaces = list(map(_attributes_of, self.owners))
-        self.things = [saved.thing for saved in contents]
-        self.addresses = [saved.address for saved in contents]
 
     def copy(self) -> Walk:
         """Return a walk whose objects can be replaced."""
         walk = Walk()
         walk.can_repeat, walk.places, walk.hidden_places = self.can_repeat, self.places, self.hidden_places
-        walk.timed, walk.kinds, walk.sorted_by, walk.shared = self.timed, self.kinds, self.sorted_by, self.shared
-        walk.owners, walk.spaces = self.owners.copy(), self.spaces.copy()
-        walk.things, walk.addresses = self.things.copy(), self.addresses.copy()
+        walk.timed, walk.sorted_by, walk.shared = self.timed, self.sorted_by, self.shared
+        walk.owners, walk.addresses = self.owners.copy(), self.addresses.copy()
         return walk
 
     def replace_owner(self, old: Any, new: Any) -> tuple[dict[str, Any], dict[str, Any]]:
         """Put an object of the same class in the place of *old*. Return the attributes of both."""
-        number = next(number for number, owner in enumerate(self.owners) if owner is old)
-        spaces = self.spaces[number], new.__dict__
-        self.owners[number], self.spaces[number] = new, new.__dict__
-        return spaces
+        number = next(number for number, owner in enumerate(self.owners) if owner[0] is old)
+        _, kind, space = self.owners[number]
+        self.owners[number] = new, kind, new.__dict__
+        return space, new.__dict__
 
     def has_same_owners(self) -> bool:
         """Check whether no object has another class or another `__dict__` now."""
-        for owner, kind, space in zip(self.owners, self.kinds, self.spaces, strict=True):
+        for owner, kind, space in self.owners:  # noqa: SIM110  # a generator takes twice as long
             if type(owner) is not kind or owner.__dict__ is not space:
                 return False
         return True
 
     def put_owners_back(self) -> None:
         """Give all objects the classes and attribute dicts that they had."""
-        for owner, kind, space in zip(self.owners, self.kinds, self.spaces, strict=True):
+        for owner, kind, space in self.owners:
             if type(owner) is not kind:
                 object.__setattr__(owner, "__class__", kind)
             if owner.__dict__ is not space:
@@ -197,55 +193,75 @@ class ObjectSnapshot:
         self.contents, self.others = (contents, others) if can_put_back else ([], [])
         self.walk = walk if can_put_back else Walk()
 
+    def with_contents(
+        self, contents: list[SavedContents], changed: Collection[int], walk: Walk, now: float
+    ) -> ObjectSnapshot:
+        """Return the snapshot of *contents*, which refer to each other as those of this one do.
+
+        Its key has other words only for moments, and for the contents whose indices are in *changed*.
+        """
+        size, words = len(self.key), [*self.key, *self.hidden]
+        for number in changed:
+            saved = contents[number]
+            words[walk.places[number]] = saved.visible.word
+            if saved.ignored is not None:
+                words[walk.hidden_places[number]] = saved.ignored.word
+        for number, place, is_ignored in walk.timed:
+            if now != self.now or number in changed:
+                new, old = contents[number], self.contents[number]
+                part, before = (new.ignored, old.ignored) if is_ignored else (new.visible, old.visible)
+                assert part is not None and before is not None, "they have moments"
+                if now != self.now or part.moments != before.moments:
+                    words[place] = part.distances(now)
+        hidden = tuple(words[size:])
+        del words[size:]
+        return ObjectSnapshot(self.root, now, tuple(words), hidden, contents, self.others, walk)
+
     def put_back(self) -> None:
         """Write the contents back into the objects that they were taken from."""
-        walk, contents = self.walk, self.contents
-        if walk.owners and not walk.has_same_owners():
-            walk.put_owners_back()
+        if self.walk.owners:
+            self.walk.put_owners_back()
         known = {} if PRESENT.known is None else PRESENT.known
-        for saved in compress(contents, [*map(operator.is_not, contents, map(known.get, walk.addresses))]):
-            target, copied = saved.thing, saved.copied
-            if saved.kind is not set:  # the order of a set may change although its contents do not
+        for saved in self.contents:
+            if not (saved.size or saved.thing) or known.get(saved.address) is saved:
+                continue
+            target, kind = saved.thing, saved.kind
+            if kind is list:
+                target[:] = saved.copied
+            else:
+                target.clear()
+                target.update(saved.copied)
+            if kind is not set:  # the order of a set may change although its contents do not
                 known[saved.address] = saved
-            if saved.kind is list:
-                target[:] = copied
-            elif copied:
-                target.clear()
-                target.update(copied)
-            elif target:
-                target.clear()
         for put, thing, held in self.others:
             put(thing, held)
 
-    def changed(self) -> list[int]:
-        """Return the indices of the `contents` that are no longer the same.
+    def changed(self) -> dict[int, list[str] | None]:
+        """Return the indices of the `contents` that are no longer the same. Values are compared by identity.
 
-        A value is the same only if it is the same object.
+        For an object with many attributes that has neither gained nor lost one, return those with new values too.
         """
-        is_same, found, number = operator.is_, [], -1
+        is_same, number = operator.is_, -1
+        found: dict[int, list[str] | None] = {}
         for saved in self.contents:
             number += 1
-            thing, copied = saved.thing, saved.copied
-            if not copied:
-                if thing:
-                    found.append(number)
+            if not (saved.size or saved.thing):
                 continue
-            if len(thing) != len(copied):
-                found.append(number)
-                continue
-            kind = saved.kind
-            if kind is list:
-                same = all(map(is_same, thing, copied))
-            elif kind is set:
-                same = copied.keys() == thing
-            elif not all(map(is_same, thing.values(), copied.values())):
+            thing, size = saved.thing, saved.size
+            if len(thing) != size:
                 same = False
-            elif kind is dict:
-                same = all(map(is_same, thing, copied))
-            else:  # the names of attributes are texts, which are the same if they are equal
-                same = [*thing] == [*copied]
+            elif (kind := saved.kind) is list:
+                same = all(map(is_same, thing, saved.copied))
+            elif kind is set:
+                same = saved.copied == thing
+            elif size < MANY_ATTRIBUTES or kind is dict:
+                same = _is_same_dict(thing, saved.names, saved.values)
+            else:
+                same = [*thing] == saved.names  # texts are the same if they are equal
+                if same and (edited := [*compress(saved.names, map(operator.is_not, thing.values(), saved.values))]):
+                    found[number] = edited
             if not same:
-                found.append(number)
+                found[number] = None
         return found
 
     def has_same_others(self) -> bool:
@@ -265,23 +281,35 @@ class ObjectSnapshot:
         return self.walk.sets
 
 
-def _is_same_sequence(thing: Sequence[Any], held: Sequence[Any]) -> bool:
-    return len(thing) == len(held) and all(map(operator.is_, thing, held))
+def _is_same_dict(thing: dict[Any, Any], names: list[Any], values: list[Any]) -> bool:
+    place = 0  # most dicts are small: `zip` or `map` would take longer to start than this loop takes in all
+    for name, value in thing.items():
+        if value is not values[place] or name is not names[place]:
+            return False
+        place += 1  # noqa: SIM113
+    return True
+
+
+def _is_same_sequence(thing: Collection[Any], held: Sequence[Any]) -> bool:
+    return len(thing) == len(held) and (not held or all(map(operator.is_, thing, held)))
 
 
 def _is_same_set(thing: set[Any], held: Sequence[Any]) -> bool:
-    return _is_same_sequence([*thing], held) or set(map(identity, thing)) == set(map(identity, held))
+    return _is_same_sequence(thing, held) or set(map(identity, thing)) == set(map(identity, held))
 
 
 def _has_same_slots(thing: Any, contents: tuple[tuple[str, ...], dict[str, Any], type]) -> bool:
     slots, held, kind = contents
-    return type(thing) is kind and all(getattr(thing, name, _ABSENT) is held.get(name, _ABSENT) for name in slots)
+    for name in slots:
+        if getattr(thing, name, _ABSENT) is not held.get(name, _ABSENT):
+            return False
+    return type(thing) is kind
 
 
 PRESENT: Final = PresentContents()
 MAX_PRESENT: Final = 20_000
+MANY_ATTRIBUTES: Final = 8  # with so many, it pays to look only at those that have changed
 _ABSENT: Final = object()
-_attributes_of: Final = operator.attrgetter("__dict__")
 _CHECKS: Final[dict[Any, Callable[[Any, Any], bool]]] = {
     put_bytes: operator.eq,
     put_cell: lambda thing, held: thing.cell_contents is held,

@@ -34,7 +34,7 @@ from typing import Any, Final, TypeAlias
 
 from checker.objects.awaitables import Contents, reader_of
 from checker.objects.clock import Instant
-from checker.objects.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker, Pick, pick_items
+from checker.objects.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker
 from checker.objects.paths import frozen_fields, identity, is_python_class, is_value_class, slots_of
 from checker.objects.restoring import (
     put_bytes,
@@ -83,7 +83,7 @@ class Snapshotter:
     def __init__(self, ignore: Iterable[str] = (), *, orders_dicts: bool = True) -> None:
         self.ignore = frozenset(ignore)
         self._orders_dicts = orders_dicts
-        self._layouts: dict[tuple[Any, ...], tuple[AttributeLayout, Pick, Pick]] = {}
+        self._layouts: dict[tuple[Any, ...], tuple[AttributeLayout, AttributeLayout]] = {}
         self._known_layouts: dict[tuple[type, tuple[str, ...]], AttributeLayout] = {}
         self._key_parts = KeyPartMaker()
         self.changed: list[SavedContents] | None = None  # since the snapshot before the last one, if it was of use
@@ -150,7 +150,7 @@ class Snapshotter:
                 self._add_moments(number, part, is_ignored=True)
             self._each(part.parts)
             self._visit_sets()
-        self._walk.end(self._contents)
+        self._walk.addresses = [saved.address for saved in self._contents]
         key, hidden = tuple(self._out[:size]), tuple(self._out[size:])
         return ObjectSnapshot(root, now, key, hidden, self._contents, self._others, self._walk, self._can_put_back)
 
@@ -163,9 +163,10 @@ class Snapshotter:
         walk, numbers, contents = before.walk, before.changed(), before.contents.copy()
         can_repeat, self.changed = walk.can_repeat, []
         replaced: list[tuple[Any, Any]] = []
-        for number in numbers:
+        for number, edited in numbers.items():
             old = contents[number]
-            saved = contents[number] = self._look_again(old.kind, old.thing)
+            saved = self._look_at_edits(old, edited) if edited else self._look_again(old.kind, old.thing)
+            contents[number] = saved
             self.changed.append(saved)
             if can_repeat and not saved.is_like(old):
                 pairs = saved.replaced_parts(old)
@@ -182,20 +183,8 @@ class Snapshotter:
         for number, saved in found.items():
             contents[number] = saved
             self.changed.append(saved)
-            if number not in numbers:
-                numbers.append(number)
-        size, words = len(before.key), [*before.key, *before.hidden]
-        for number in numbers:
-            saved = contents[number]
-            words[walk.places[number]] = saved.visible.word
-            if saved.ignored is not None:
-                words[walk.hidden_places[number]] = saved.ignored.word
-        for number, place, is_ignored in walk.timed:
-            if now == before.now and number not in numbers:
-                continue
-            part = contents[number].ignored if is_ignored else contents[number].visible
-            words[place] = part.distances(now) if part is not None else ()
-        return ObjectSnapshot(before.root, now, tuple(words[:size]), tuple(words[size:]), contents, before.others, walk)
+            numbers[number] = None
+        return before.with_contents(contents, numbers, walk, now)
 
     def _replace_leaves(
         self, before: ObjectSnapshot, pairs: Iterable[tuple[Any, Any]]
@@ -223,8 +212,15 @@ class Snapshotter:
             saved = found[number] = self._look_again(kind, space)
             if not saved.is_leaf or not saved.is_like(before.contents[number]):
                 return impossible
-            walk.things[number], walk.addresses[number] = space, saved.address
+            walk.addresses[number] = saved.address
         return walk, found
+
+    def _look_at_edits(self, old: SavedContents, edited: list[str]) -> SavedContents:
+        """Return the present contents of an object, which differ from the *old* ones in the *edited* attributes."""
+        copied = old.thing.copy()
+        visible = self._key_parts.edit(old.visible, copied, edited)
+        ignored = old.ignored and self._key_parts.edit(old.ignored, copied, edited)
+        return SavedContents(old.thing, copied, old.kind, visible, ignored, old.names)
 
     def _look_again(self, kind: type, thing: Any) -> SavedContents:
         """Return the present contents of a collection, or of the attributes of an object of the class *kind*."""
@@ -253,15 +249,11 @@ class Snapshotter:
         """Check whether *thing* was visited in this walk, and then refer to it."""
         numbers, key = self._numbers, identity(thing)
         if key in numbers:
-            self._refer(key)
+            self._walk.shared.append(key)
+            self._out += (SEEN, numbers[key])
             return True
         numbers[key] = len(numbers)
         return False
-
-    def _refer(self, address: int) -> None:
-        """Refer to an object that was visited in this walk."""
-        self._walk.shared.append(address)
-        self._out += (SEEN, self._numbers[address])
 
     def _handler_for(self, thing: Any, kind: type) -> Handler:
         """Choose the method that visits objects of the class *kind*."""
@@ -303,17 +295,13 @@ class Snapshotter:
     # --- objects ------------------------------------------------------------------------------------------------------
 
     def _object(self, thing: Any) -> None:
-        numbers, key = self._numbers, identity(thing)
-        if key in numbers:
-            self._refer(key)
-        else:
-            numbers[key] = len(numbers)
+        if not self._is_known(thing):
             self._attributes(thing)
 
     def _attributes(self, thing: Any) -> None:
         """Visit the attributes of an object in an order that does not depend on when they were set first."""
         kind, attributes = type(thing), thing.__dict__
-        self._walk.owners.append(thing)
+        self._walk.owners.append((thing, kind, attributes))
         saved = self._known.get(identity(attributes))
         self._add(self._look_at(kind, attributes) if saved is None or saved.kind is not kind else saved)
 
@@ -330,16 +318,22 @@ class Snapshotter:
         if not part.parts:
             return
         numbers, known, handlers, shared = self._numbers, self._known, self._handlers, self._walk.shared
-        for thing in part.parts:
-            address, kind = identity(thing), type(thing)
+        if part.addressed is None:
+            part.addressed = [(identity(thing), thing) for thing in part.parts]
+        for address, thing in part.addressed:
             if address in numbers:
                 shared.append(address)
                 out += (SEEN, numbers[address])
                 continue
-            present = known.get(address)
+            present, kind = known.get(address), type(thing)
             if present is not None and present.kind is kind:  # a list, a dict, or a set of texts
                 numbers[address] = len(numbers)
-                self._add(present)
+                if present.size == 0:  # many are empty, so this saves many calls
+                    self._contents.append(present)
+                    self._walk.places.append(len(out))
+                    out.append(present.visible.word)
+                else:
+                    self._add(present)
             elif kind in handlers:
                 handlers[kind](thing)
             else:
@@ -354,27 +348,19 @@ class Snapshotter:
         """Copy the attributes of an object."""
         copied = attributes.copy()
         names = (kind, *copied)
-        layout, pick, pick_ignored = self._layouts.get(names) or self._learn_layout(names)
-        ignored = pick_ignored(copied) if self.ignore else ()
-        return SavedContents(
-            attributes,
-            copied,
-            kind,
-            self._key_parts.make(layout, pick(copied)),
-            self._key_parts.make(layout, ignored) if ignored else None,
-        )
+        visible, ignored = self._layouts.get(names) or self._learn_layouts(names)
+        make = self._key_parts.make
+        hidden = make(ignored, ignored.pick(copied)) if ignored.order else None
+        return SavedContents(attributes, copied, kind, make(visible, visible.pick(copied)), hidden)
 
-    def _learn_layout(self, names: tuple[Any, ...]) -> tuple[AttributeLayout, Pick, Pick]:
-        """Return the layout of objects with these class and attributes, and functions that return the values.
-
-        The second one returns the ignored values.
-        """
-        kind: type = names[0]
-        ignored = ignored_names(kind, self.ignore)
-        order = tuple(sorted(set(names[1:]) - ignored))
-        layout = self._known_layouts.setdefault((kind, order), AttributeLayout(kind, order))
-        known = self._layouts[names] = layout, pick_items(order), pick_items(sorted(ignored.intersection(names[1:])))
-        return known
+    def _learn_layouts(self, names: tuple[Any, ...]) -> tuple[AttributeLayout, AttributeLayout]:
+        """Return the layouts of the visible and the ignored attributes. *names* has a class and all its attributes."""
+        kind, attributes = names[0], set(names[1:])
+        left_out = ignored_names(kind, self.ignore)
+        orders = tuple(sorted(attributes - left_out)), tuple(sorted(attributes & left_out))
+        visible, ignored = (self._known_layouts.setdefault((kind, one), AttributeLayout(kind, one)) for one in orders)
+        self._layouts[names] = visible, ignored
+        return visible, ignored
 
     def _slotted(self, slots: tuple[str, ...], thing: Any) -> None:
         if not self._is_known(thing):
@@ -384,14 +370,14 @@ class Snapshotter:
         """Visit the slots of an object, and its other attributes."""
         held = {name: getattr(thing, name) for name in slots if hasattr(thing, name)}
         names = (type(thing), *held)
-        layout, pick, pick_ignored = self._layouts.get(names) or self._learn_layout(names)
+        layout, ignored = self._layouts.get(names) or self._learn_layouts(names)
         has_attributes = hasattr(thing, "__dict__")
         if slots or not has_attributes:
             self._others.append((put_slots, thing, (slots, held, type(thing))))
         self._out.append(layout)
-        self._each(pick(held))
-        if len(layout.order) < len(held):
-            part = self._key_parts.make(layout, pick_ignored(held))
+        self._each(layout.pick(held))
+        if ignored.order:
+            part = self._key_parts.make(ignored, ignored.pick(held))
             self._walk.can_repeat &= not part.moments
             self._ignored.append((-1, part))
         if has_attributes:
@@ -518,7 +504,7 @@ class Snapshotter:
         if not {str}.issuperset(map(type, thing)):  # no longer: a walk has to visit the members
             return SavedContents(thing, {}, object, KeyPart(SET, (), (thing,)))
         ordered = sorted(thing)
-        return SavedContents(thing, dict.fromkeys(ordered), set, self._key_parts.make(SET, ordered))
+        return SavedContents(thing, frozenset(ordered), set, self._key_parts.make(SET, ordered))
 
     def _visit_sets(self) -> None:
         """Visit the sets of objects. Members that are alike are told apart by what else refers to them."""
@@ -554,16 +540,22 @@ class Snapshotter:
         if number is not None:
             self._walk.shared.append(identity(member))
             return repr([SEEN, number])
-        whole = self.__dict__.copy()
+        saved = self._known.get(identity(member.__dict__)) if self._handlers.get(type(member)) == self._object else None
+        if saved is not None and saved.kind is type(member) and not saved.visible.parts and not saved.visible.moments:
+            self._walk.sorted_by.add(saved.address)
+            return repr([saved.visible.word])  # as the walk below would find
+        whole = self._out, self._numbers, self._walk, self._contents, self._others, self._sets, self._ignored
+        can_put_back = self._can_put_back  # not by `vars(self)`: Python reads all attributes more slowly after that
         self._begin(self._now)
-        self._numbers = dict(whole["_numbers"])
+        self._numbers = dict(whole[1])
         try:
             self._each((member,))
             self._visit_sets()
             return repr(self._out)
         finally:
             walk, contents = self._walk, self._contents
-            self.__dict__.update(whole)
+            self._out, self._numbers, self._walk, self._contents, self._others, self._sets, self._ignored = whole
+            self._can_put_back = can_put_back
             self._walk.sorted_by |= {identity(saved.thing) for saved in contents} | walk.sorted_by
             self._walk.shared += walk.shared
             self._walk.can_repeat &= walk.can_repeat and not walk.timed

@@ -76,6 +76,8 @@ def freeze(thing: Any, other: Callable[[Any], Any]) -> Any:
     if kind is list:
         return FrozenList([freeze(one, other) for one in thing])
     if kind is dict:
+        if ATOMS.issuperset(map(type, (*thing, *thing.values()))):  # as most messages are
+            return FrozenDict(thing)
         return FrozenDict({freeze(name, other): freeze(value, other) for name, value in thing.items()})
     if kind is set or kind is frozenset:
         return (FrozenSet if kind is set else frozenset)([freeze(one, other) for one in thing])

@@ -49,19 +49,18 @@ class NumberedObjects(Snapshotter):
             return self.numbers[id(thing.__self__)], thing.__name__
         return (self.numbers[id(thing)], "") if id(thing) in self.numbers else None
 
-    def _begin(self, now: float) -> None:
-        super()._begin(now)
-        self.things = {}
+    def _text_of(self, member: Any) -> str:
+        things, self.things = self.things, {}  # a look at a member before its turn gives no numbers
+        try:
+            return super()._text_of(member)
+        finally:
+            self.things = things
 
     def _is_known(self, thing: Any) -> bool:
         if super()._is_known(thing):
             return True
         self.things[len(self.things)] = thing
         return False
-
-    def _object(self, thing: Any) -> None:
-        if not self._is_known(thing):
-            self._attributes(thing)
 
     def _frozen(self, layout: AttributeLayout, thing: Any) -> None:
         self.things[len(self.things)] = thing

@@ -13,7 +13,7 @@ import pytest
 from checker import Bounds, Full, check
 from checker.objects import ObjectSystem
 from checker.objects.clock import Instant
-from checker.objects.saved_contents import ObjectSnapshot
+from checker.objects.saved_contents import MANY_ATTRIBUTES, PRESENT, ObjectSnapshot
 from checker.objects.snapshots import Snapshotter
 from examples.mutex import mutexes
 
@@ -40,7 +40,7 @@ def walks(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
 
     def put_back_and_check(self: ObjectSnapshot) -> None:
         put_back(self)
-        assert self.changed() == []
+        assert not self.changed()
         assert self.has_same_others() or random.Random.setstate in [put for put, _, _ in self.others]
 
     def take_twice(self: Snapshotter, root: Any, now: float = 0.0, before: Any = None) -> ObjectSnapshot:
@@ -140,9 +140,11 @@ def rename(part: Part) -> None:
         lambda part: setattr(part, "pair", (part.items, 1)),
     ],
 )
-def test_each_change_is_noticed(change: Callable[[Any], object]) -> None:
+@pytest.mark.parametrize("more", [0, MANY_ATTRIBUTES])
+def test_each_change_is_noticed(change: Callable[[Any], object], more: int) -> None:
     part = Part(number=1, nothing=None, deadline=Instant(20.0), items=[1], names={"a"}, table={0: 0})
     part.parts, part.pair = {Part(number=1), Part(number=2)}, (part.items, 0)
+    vars(part).update({f"more{number}": number for number in range(more)})
     snapshotter = Snapshotter()
     before = snapshotter.take(part, 10.0)
     assert snapshotter.take(part, 10.0, before).key == before.key
@@ -152,6 +154,23 @@ def test_each_change_is_noticed(change: Callable[[Any], object]) -> None:
 
     assert after.key == walked.key
     assert contents_of(after) == contents_of(walked)
+
+
+def test_any_sequence_of_edits_gives_the_key_of_a_full_walk(walks: Counter[str]) -> None:
+    values = [0, 1, 2, True, False, 1.0, 0.0, -0.0, "", "a", None, (1,), (True,), Instant(1.0), Instant(2.0), [], int]
+    part = Part(**{f"a{number}": 0 for number in range(MANY_ATTRIBUTES)})
+    rng, snapshotter = random.Random(1), Snapshotter(ignore=["a0", "a1"])
+    snapshots = [snapshotter.take(part)]
+
+    for _ in range(3_000):
+        before = rng.choice(snapshots[:30])
+        PRESENT.end_step(PRESENT.begin_step(), None)  # the edits below happen outside of any step
+        before.put_back()
+        for name in rng.sample(["a0", "a1", "a2", "a3"], rng.randint(1, 2)):
+            setattr(part, name, rng.choice(values))
+        snapshots.append(snapshotter.take(part, rng.choice([0.0, 1.0]), before))  # the fixture compares
+
+    assert walks["repeated"] > 1_000
 
 
 def share_a_new_one(part: Part) -> None:
