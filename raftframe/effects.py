@@ -5,10 +5,11 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import TypeAlias
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from raftframe.completions import ApplyCompleted, StorageCompleted
 from raftframe.entries import Entry
+from raftframe.fast_evolve import fast_evolve
 from raftframe.ids import ClientId, Index, ServerId, Term
 from raftframe.log import Log
 from raftframe.messages import Message
@@ -183,20 +184,20 @@ def written(durable: DurableState, write: Write) -> DurableState:
     """Return the content of storage after *write*. This defines the writes, for every store and model."""
     match write:
         case WriteTermAndVote():
-            return evolve(durable, term=write.term, voted_for=write.voted_for)
+            return fast_evolve(durable, term=write.term, voted_for=write.voted_for)
         case TruncateLog():
-            return evolve(durable, log=durable.log.up_to(write.last_index))
+            return fast_evolve(durable, log=durable.log.up_to(write.last_index))
         case AppendToLog():
             if write.first_index != durable.log.last_index + 1:
                 raise ValueError(f"entries at {write.first_index} do not follow the stored {durable.log.last_index}")
-            return evolve(durable, log=durable.log.followed_by(write.entries))
+            return fast_evolve(durable, log=durable.log.followed_by(write.entries))
         case StoreSnapshot(snapshot):
-            return evolve(durable, snapshot=snapshot, log=log_behind(durable.log, snapshot))
+            return fast_evolve(durable, snapshot=snapshot, log=log_behind(durable.log, snapshot))
         case CompactLog():
             covered = 0 if durable.snapshot is None else durable.snapshot.last_index
             if write.index > covered:
                 raise ValueError(f"no stored snapshot covers the entries up to {write.index}, only those to {covered}")
-            return evolve(durable, log=durable.log.behind(write.index))
+            return fast_evolve(durable, log=durable.log.behind(write.index))
 
 
 def log_behind(log: Log, snapshot: Snapshot) -> Log:

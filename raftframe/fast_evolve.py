@@ -16,10 +16,15 @@ _SHAPES: Final[dict[type, tuple[dict[str, int], Callable[[Any], tuple[Any, ...]]
 
 def fast_evolve(value: T, **changes: Any) -> T:
     """Return *value* with *changes*. Its class must be an attrs class whose fields are all constructor arguments, in
-    order.
+    order. If it has these values already, the result is *value* itself.
 
     The field names of each class are looked up once. This takes a quarter of the time of `attrs.evolve`.
     """
+    for name, change in changes.items():
+        if getattr(value, name) is not change:
+            break
+    else:
+        return value
     kind = type(value)
     shape = _SHAPES.get(kind)
     if shape is None:

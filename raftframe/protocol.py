@@ -25,7 +25,7 @@ from raftframe.effects import Effect, SendMessage, Sync
 from raftframe.events import Event
 from raftframe.ids import ServerId
 from raftframe.marks import Mark
-from raftframe.server_state import DurableState, FollowerData, Role, ServerState
+from raftframe.server_state import DurableState, FollowerData, LeaderData, ServerState
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.state_map import StandardStateMap
 from raftframe.values import copy_of
@@ -92,7 +92,7 @@ def step_in_place(state: ServerState, event: Event, states: StandardStateMap) ->
     if states.options.snapshot_every:
         pending = states.rules(state).take_snapshot_if_due(pending, states.options.snapshot_every)
     pending = states.rules(state).handle(pending, event)
-    if pending.state.role is Role.LEADER:
+    if isinstance(pending.state.data, LeaderData):
         pending = states.leader.finish_reconfiguration(pending)
     if pending.state.stable is not None:
         rules = states.rules(pending.state)
@@ -105,5 +105,5 @@ def _effects(before: ServerState, pending: PendingStep, states: StandardStateMap
     rules = states.rules(pending.state)
     writes = () if before.durable is pending.state.durable else rules.writes(before, pending.state)
     sync = (Sync(),) if rules.must_sync(writes) else ()
-    sends = tuple(SendMessage(message) for message in pending.sends)
+    sends = map(SendMessage, pending.sends)
     return (*writes, *sync, *sends, *pending.applied, *pending.replies, *pending.timers)

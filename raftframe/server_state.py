@@ -5,10 +5,11 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import Final, TypeAlias
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from raftframe.configuration import Configuration
 from raftframe.entries import Command
+from raftframe.fast_evolve import fast_evolve
 from raftframe.ids import ClientId, Index, ServerId, Term
 from raftframe.log import Log
 from raftframe.sessions import NO_SESSIONS, Sessions
@@ -184,7 +185,7 @@ class LeaderData:
 
     def with_progress(self, changed: Progress) -> LeaderData:
         """Replace the progress of one server by *changed*."""
-        return evolve(self, progress=tuple(changed if p.server == changed.server else p for p in self.progress))
+        return fast_evolve(self, progress=tuple(changed if p.server == changed.server else p for p in self.progress))
 
 
 RoleData: TypeAlias = FollowerData | PreCandidateData | CandidateData | LeaderData

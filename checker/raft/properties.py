@@ -70,7 +70,7 @@ one_vote_per_term = Monitor("one_vote_per_term", (), _vote_given, _remember_vote
 
 def _became_leader(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Term, ActorId] | None:
     then, now = server_of(before).state, server_of(step.state).state
-    if now is None or now.role is not Role.LEADER:
+    if now is None or now is then or now.role is not Role.LEADER:
         return None
     if then is not None and then.role is Role.LEADER and then.term == now.term:
         return None
@@ -359,7 +359,7 @@ applied_is_stored = Invariant("applied_is_stored", _stored_as_believed, _applied
 
 def _appends_only(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
     then, now = server_of(before).state, server_of(step.state).state
-    if then is None or now is None or then.term != now.term:
+    if then is None or now is None or then.durable is now.durable or then.term != now.term:
         return None
     if then.role is not Role.LEADER or now.role is not Role.LEADER or now.log.starts_with(then.log):
         return None
@@ -394,9 +394,9 @@ def _progress_is_in_order(actor: ActorId, before: State, event: Event, step: Ste
 
 def _progress_in_one_term(before: State, after: State) -> Iterable[tuple[Progress, Progress]]:
     then, now = server_of(before).state, server_of(after).state
-    if then is None or now is None or then.term != now.term:
+    if then is None or now is None:
         return ()
-    if not isinstance(then.data, LeaderData) or not isinstance(now.data, LeaderData):
+    if not isinstance(then.data, LeaderData) or not isinstance(now.data, LeaderData) or then.term != now.term:
         return ()
     known = {progress.server: progress for progress in then.data.progress}
     return [(known[progress.server], progress) for progress in now.data.progress if progress.server in known]

@@ -25,7 +25,6 @@ from checker.model.system import (
     Disconnected,
     Event,
     EventKind,
-    Local,
     Message,
     Reference,
     Send,
@@ -56,12 +55,9 @@ class ServerDisk:
 
     def after(self, effect: fx.Effect) -> ServerDisk:
         """Return the disk after *effect*. Effects that are no writes leave it as it is."""
-        match effect:
-            case fx.WriteTermAndVote() | fx.TruncateLog() | fx.AppendToLog() | fx.StoreSnapshot() | fx.CompactLog():
-                return evolve(self, written=fx.written(self.written, effect))
-            case fx.Sync():
-                return ServerDisk(self.written, self.written)
-        return self
+        if isinstance(effect, fx.Write):
+            return ServerDisk(fx.written(self.written, effect), self.synced)
+        return ServerDisk(self.written, self.written) if isinstance(effect, fx.Sync) else self
 
 
 @frozen(cache_hash=True)
@@ -160,9 +156,13 @@ def add_deferred_effects(server: RaftServer, step: ProtocolStep) -> RaftServer:
 
 
 def _step_of(after: RaftServer, step: ProtocolStep) -> Step:
-    sends = tuple(Send(e.message.target, e.message) for e in step.effects if isinstance(e, fx.SendMessage))
-    outputs = tuple(e for e in step.effects if isinstance(e, fx.Reply))
-    return Step(after, sends, tuple(step.marks), outputs)
+    sends, outputs = [], []
+    for effect in step.effects:
+        if type(effect) is fx.SendMessage:
+            sends.append(Send(effect.message.target, effect.message))
+        elif type(effect) is fx.Reply:
+            outputs.append(effect)
+    return Step(after, tuple(sends), step.marks, tuple(outputs))
 
 
 def standard_operator_events(options: Options, servers: Sequence[str]) -> tuple[OperatorEvent, ...]:
@@ -266,23 +266,17 @@ class RaftSystem:
     def step(self, actor: ActorId, state: State, event: Event) -> Step | None:
         """Handle one event at one server. Messages to a server that is down are lost."""
         assert isinstance(state, RaftServer)
-        match event:
-            case Deliver(_, message):
-                if state.state is None:
-                    return Step(state, marks=("lost",))
-                return self.handle(state, ev.MessageReceived(message))  # type: ignore[arg-type]  # the network carries Raft's
-            case Local("crash"):
-                return (
-                    None if state.state is None else Step(self.crashed(state, losing_unsynced=True), marks=("crashed",))
-                )
-            case Local("restart"):
-                return (
-                    None if state.state is not None else Step(self.restarted(str(actor), state), marks=("restarted",))
-                )
-            case Local(kind, number):
-                return self._local(state, kind, number)
-            case Disconnected():
-                return None  # Raft relies on timeouts, not on connections
+        if isinstance(event, Deliver):
+            if state.state is None:
+                return Step(state, marks=("lost",))
+            return self.handle(state, ev.MessageReceived(event.message))  # type: ignore[arg-type]  # one of Raft
+        if isinstance(event, Disconnected):
+            return None  # Raft relies on timeouts, not on connections
+        if event.kind == "crash":
+            return None if state.state is None else Step(self.crashed(state, losing_unsynced=True), marks=("crashed",))
+        if event.kind == "restart":
+            return None if state.state is not None else Step(self.restarted(str(actor), state), marks=("restarted",))
+        return self._local(state, event.kind, event.number)
 
     def _local(self, server: RaftServer, kind: str, number: int) -> Step | None:
         if kind in self.orders:
@@ -378,6 +372,8 @@ class RaftSystem:
             disk = disk.after(effect)
         if step.state.stable is not None:
             return add_deferred_effects(evolve(server, state=step.state, disk=disk), step), step
+        if step.state is server.state and disk is server.disk:  # the search recognises the same object at once
+            return server, step
         return RaftServer(step.state, disk), step
 
     def complete_store(self, server: RaftServer) -> tuple[RaftServer, ProtocolStep]:

@@ -66,9 +66,9 @@ class BaseState(PreVoting, AsyncStorage, LinearizableReads, SnapshotRules, Confi
         """Handle *event*. Raises TypeError if it is not an event, which is a mistake of the driver and not of a
         peer.
         """
+        if isinstance(event, MessageReceived):  # most events are, and a pattern takes several times as long
+            return self.on_arrival(step, event.message)
         match event:
-            case MessageReceived(message):
-                return self.on_arrival(step, message)
             case ElectionTimeout():
                 return self.on_election_timeout(step)
             case HeartbeatTimeout():

@@ -14,7 +14,7 @@ from raftframe.messages import Message
 from raftframe.server_state import ServerState
 
 
-@frozen
+@frozen(slots=False)  # a step makes many, and a frozen class with slots takes twice as long
 class PendingStep:
     """A rule takes a pending step and returns the next one. Each method here returns a changed copy.
 

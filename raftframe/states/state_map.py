@@ -143,15 +143,12 @@ class StandardStateMap:
 
     def rules(self, state: ServerState) -> BaseState:
         """Return the rules for the role of *state*."""
-        match state.role:
-            case Role.FOLLOWER:
-                return self.follower
-            case Role.PRE_CANDIDATE:
-                return self.pre_candidate
-            case Role.CANDIDATE:
-                return self.candidate
-            case Role.LEADER:
-                return self.leader
+        kind = type(state.data)  # each step asks several times, and members of an enumeration are slow to look up
+        if kind is FollowerData:
+            return self.follower
+        if kind is LeaderData:
+            return self.leader
+        return self.candidate if kind is CandidateData else self.pre_candidate
 
     def event_for(self, command: Command) -> ClientRequest | ClientRead:
         """Return the event that hands *command* to a server: a `ClientRead` if it only reads and reads need no log
