@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Hashable, Iterable
 from typing import Final
 
@@ -23,7 +22,7 @@ class Sample:
 
     def __init__(self, *, every: bool = False, least: int = 0) -> None:
         self.every, self._least = every, least
-        self._met: Counter[Hashable] = Counter()
+        self._met: dict[Hashable, int] = {}
         self._last: dict[Hashable, int] = {}  # that was chosen
         self.has_all = True  # so far
 
@@ -41,7 +40,7 @@ class Sample:
         return self._has_next((event, difference), FIRST_ALIKE, cost=2)
 
     def _has_next(self, kind: Hashable, first: int, cost: int = 1) -> bool:
-        met = self._met[kind] = self._met[kind] + 1
+        met = self._met[kind] = self._met.get(kind, 0) + 1
         distance = cost * max(EVERY, met // SPARSER)
         is_chosen = self.every or met <= first or met - self._last.get(kind, 0) >= distance
         if self._least:

@@ -18,8 +18,9 @@ import time
 import traceback
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
+from itertools import repeat
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from attrs import evolve, frozen
 
@@ -70,8 +71,7 @@ class StepViolation:
     reason: str
 
 
-@frozen
-class StepOutcome:
+class StepOutcome(NamedTuple):
     """One possible outcome of an event, after all checks.
 
     If the system raised, `step` changes nothing and `violations` has the reason. `observations` has one entry for each
@@ -192,7 +192,7 @@ class StepRunner:
         self._copies.forget(keys)
         unseen = (None,) * len(self._observers.monitors)
         first, *others = outcomes or (StepOutcome(Step(given[0]), (), unseen),)
-        return evolve(first, violations=(*first.violations, *violations)), *others
+        return first._replace(violations=(*first.violations, *violations)), *others
 
 
 class Copies:
@@ -355,7 +355,7 @@ def _malformed(system: System, step: object, hash_of: Callable[[Hashable], objec
             return f"step sends {show(send)}; only the network says that a connection was lost"
         if send.target not in actors:
             return f"step sends {show(send)}; the target must be one of {', '.join(map(str, actors))}"
-    if step.marks != () and (isinstance(step.marks, str) or not all(isinstance(mark, str) for mark in step.marks)):
+    if step.marks != () and (isinstance(step.marks, str) or not all(map(isinstance, step.marks, repeat(str)))):
         return f"step has the marks {show(step.marks)}; write a tuple of strings"
     try:
         hash_of(step.state)
@@ -394,6 +394,8 @@ def _check(
     within = observers.state_constraint
     if within is not None:
         steps = tuple([step for step in steps if within(actor, step.state)])
+    if len(steps) == 1:
+        return (_observe(actor, state, event, steps[0], observers),)
     return tuple([_observe(actor, state, event, step, observers) for step in steps])
 
 
@@ -408,7 +410,8 @@ def _observe(actor: ActorId, state: State, event: Event, step: Step, observers: 
     violations: list[StepViolation] = []
     for rule in observers.step_rules:
         try:
-            reason = as_reason(rule.check(actor, state, event, step))
+            said = rule.check(actor, state, event, step)
+            reason = None if said is None else as_reason(said)
         except (Exception, SystemExit) as error:
             reason = _raised(error)
         if reason is not None:

@@ -253,10 +253,11 @@ class Tables(ChannelTables):
         outcomes = recalled
         if outcomes is None:
             outcomes = self._perform(state, column, name, once=once)
+        if len(outcomes) == 1:
+            self.coverage.note(name, outcomes[0].step.marks, self.depth)
+            return self._add_transition(state, outcomes[0], 0, copied=recalled is None)
         marks = [mark for outcome in outcomes for mark in outcome.step.marks]
         self.coverage.note(name, marks if outcomes else None, self.depth)
-        if len(outcomes) == 1:
-            return self._add_transition(state, outcomes[0], 0, copied=recalled is None)
         if outcomes:
             self.has_choices = True
             self._check_codes()
@@ -297,14 +298,16 @@ class Tables(ChannelTables):
         after = state if step.state is before else self.state_id(actor, step.state, copied=copied)
         if outcome.violations:
             self.violations[number] = outcome.violations
-        seen = tuple(map(self.observation_id, range(len(outcome.observations)), outcome.observations))
+        seen = [
+            -1 if one is None else self.observation_id(place, one) for place, one in enumerate(outcome.observations)
+        ]
         ends = self._actor_index
         sends = [self.message_id(actor, ends[send.target], send.message, copied=copied) for send in step.sends]
         if step.disconnects:
             sends = [*self.disconnecting(actor), *sends]
         self.transitions.append(
             InternedStep(
-                state, after, tuple(sends), seen, step.marks, step.outputs, step.choice, step.disconnects, left
+                state, after, tuple(sends), tuple(seen), step.marks, step.outputs, step.choice, step.disconnects, left
             )
         )
         return number
