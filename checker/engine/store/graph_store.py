@@ -1,7 +1,8 @@
 """Visited states as fingerprints, together with the whole rows of all states and every transition.
 
-This is much faster than the exact store with its graph. While the search runs, a transition has the fingerprint of the
-state that it leads to. When it has ended, one pass over all transitions looks the numbers of these states up.
+This is much faster than the exact store with its graph. A new transition has only the fingerprint of its target. Most
+targets are in the next level, so their numbers are looked up when a level ends, in a table that fits into the cache.
+The other targets are looked up when the search has ended, in a table of all states.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ from checker.engine.store.levels import LevelMemory
 from checker.engine.store.stores import Fill, HashStore, Look
 from checker.engine.workers import Workers
 
+FEW_EDGES = 1 << 16  # fewer wait for the next level: a search may have thousands of small levels
+
 
 class GraphStore(HashStore):
     """A `HashStore` that forgets nothing. Transitions that lead back to their own state are left out."""
@@ -26,7 +29,11 @@ class GraphStore(HashStore):
         self._states = LevelMemory(1 << 12, len(row))
         self._states.level.rows[0], self._states.level.fingerprint[0] = row, fingerprint
         self._edges = LevelMemory(1 << 12, 1)  # as if each led to a new state: with its source, code and fingerprint
-        self._edge_count = 0
+        self._edge_count = 0  # of these edges, which are not sorted yet
+        self._sorted = LevelMemory(1 << 12, 1)  # edges in order of sources, with a code, and the target as their row
+        self._sorted_edges = self._sorted_states = 0
+        self._first: list[Int64s] = []  # for the sorted states, level by level: the place of the first edge
+        self._missing: list[tuple[Int64s, UInt64s]] = []  # sorted edges without a target: places and fingerprints
 
     def add_candidates(self, chunks: Chunks, look: Look, fill: Fill, room: int, workers: Workers) -> bool:
         self._keep_edges(chunks)
@@ -49,6 +56,33 @@ class GraphStore(HashStore):
             edges.fingerprint[part], edges.code[part] = found.fingerprint[:count], found.code[:count]
             self._edge_count += count
 
+    def advance(self, workers: Workers) -> None:
+        super().advance(workers)
+        if self._edge_count >= FEW_EDGES:
+            self._sort_edges(self.first, self._number_table(self.first))
+
+    def _number_table(self, begin: int) -> UInt64s:
+        """Return a table from fingerprints to numbers, for the states from number *begin* on."""
+        table = np.zeros(4 * max(8, self.total - begin), np.uint64)
+        insert_numbers(table, self._states.level.fingerprint[begin : self.total], begin)
+        return table
+
+    def _sort_edges(self, end: int, table: UInt64s) -> None:
+        """Sort the new edges, whose sources have numbers below *end*, and look their targets up in *table*."""
+        edges, count, known = self._edges.level, self._edge_count, self._sorted_edges
+        self._sorted.reserve(known, count)
+        found, first = (
+            _find_targets(table, edges.fingerprint[:count]),
+            np.zeros(end - self._sorted_states + 2, np.int64),
+        )
+        first[0] = known
+        missing = np.flatnonzero(found < 0)
+        places, words, kept = np.empty(len(missing), np.int64), edges.fingerprint[missing], self._sorted.level
+        place_edges(edges.source, found, edges.code, self._sorted_states, first, kept.rows.ravel(), kept.code, places)
+        self._first.append(first[:-2])
+        self._missing.append((places, words))
+        self._edge_count, self._sorted_edges, self._sorted_states = 0, known + count, end
+
     def widen(self, empty: list[int]) -> None:
         super().widen(empty)
         self._states.widen(self.total, empty)
@@ -60,20 +94,19 @@ class GraphStore(HashStore):
 
     @property
     def memory(self) -> int:
-        return super().memory + self._states.bytes(self.total) + self._edges.bytes(self._edge_count)
+        of_sorted = 8 * (self._sorted_edges + self._sorted_states) + 16 * sum(len(one) for one, _ in self._missing)
+        return super().memory + of_sorted + self._states.bytes(self.total) + self._edges.bytes(self._edge_count)
 
     def edges(self) -> tuple[Int64s, Int32s, Int32s]:
         """Return the place of each state's first edge, and the target and action code of every edge, in order of
         sources.
         """
-        table = np.zeros(4 * max(8, self.total), np.uint64)
-        insert_numbers(table, self._states.level.fingerprint[: self.total])
-        first, edges = np.zeros(self.total + 2, np.int64), self._edges.level
-        count_edges(edges.source[: self._edge_count], first)
-        first = first.cumsum()
-        target, code = np.empty(self._edge_count, np.int32), np.empty(self._edge_count, np.int32)
-        place_edges(table, edges.fingerprint, edges.source, edges.code, first, target, code)
-        first = first[:-1]
+        table = self._number_table(0)
+        self._sort_edges(self.total, table)
+        kept, count = self._sorted.level, self._sorted_edges
+        first, target, code = np.concatenate([*self._first, [count]]), kept.rows.ravel()[:count], kept.code[:count]
+        for places, words in self._missing:
+            target[places] = _find_targets(table, words)
         if len(target) and target.min() < 0:  # a limit ended the search before these states were kept
             known = target >= 0
             first = np.concatenate([[0], known.cumsum()])[first]
@@ -82,43 +115,59 @@ class GraphStore(HashStore):
 
     def close(self) -> None:
         super().close()
-        self._states = self._edges = LevelMemory(1, 1)
+        self._states = self._edges = self._sorted = LevelMemory(1, 1)
+        self._first, self._missing = [], []
+
+
+def _find_targets(table: UInt64s, fingerprints: UInt64s) -> Int32s:
+    numbers = np.empty(len(fingerprints), np.int32)
+    find_numbers(table, fingerprints, numbers)
+    return numbers
 
 
 @compiled
-def count_edges(source: Int32s, first: Int64s) -> None:
-    """Add the number of edges from each state s to first[s + 2]."""
-    for edge in range(source.shape[0]):
-        first[source[edge] + 2] += 1
+def find_numbers(table: UInt64s, fingerprints: UInt64s, numbers: Int32s) -> None:
+    """Write the number of the state with each fingerprint into *numbers*, or -1 if *table* lacks it."""
+    size, count = table.shape[0] // 2, numbers.shape[0]
+    for place in range(count):
+        if place + PREFETCH_DISTANCE < count:
+            prefetch(table, 2 * multiply_high(fingerprints[place + PREFETCH_DISTANCE], size))
+        numbers[place] = _find_number(table, fingerprints[place], size)
 
 
 @compiled
 def place_edges(
-    table: UInt64s,
-    fingerprints: UInt64s,
     sources: Int32s,
+    targets: Int32s,
     codes: Int32s,
+    begin: Number,
     first: Int64s,
     target: Int32s,
     code: Int32s,
+    missing: Int64s,
 ) -> None:
-    """Write the number of the state to which each edge leads into *target*, and its action code into *code*.
+    """Copy *targets* and *codes* to *target* and *code* by a counting sort of *sources*, from the place first[0] on.
 
-    An edge from s goes to the place first[s + 1], which moves on. In the end, first[s] is the first edge of s. A target
-    that *table* lacks becomes -1.
+    The rest of *first* is 0. In the end, first[s - begin] is the place of the first edge of s. *missing* gets the
+    places of the targets that are -1.
     """
-    size, count = table.shape[0] // 2, target.shape[0]
-    for edge in range(count):
-        if edge + PREFETCH_DISTANCE < count:
-            prefetch(table, 2 * multiply_high(fingerprints[edge + PREFETCH_DISTANCE], size))
-        place = first[sources[edge] + 1]
-        target[place], code[place] = _find_number(table, fingerprints[edge], size), codes[edge]
-        first[sources[edge] + 1] = place + 1
+    for edge in range(targets.shape[0]):
+        first[sources[edge] - begin + 2] += 1
+    for state in range(1, first.shape[0]):
+        first[state] += first[state - 1]
+    misses = 0
+    for edge in range(targets.shape[0]):
+        place = first[sources[edge] - begin + 1]
+        first[sources[edge] - begin + 1] = place + 1
+        target[place], code[place] = targets[edge], codes[edge]
+        if targets[edge] < 0:
+            missing[misses] = place
+            misses += 1
 
 
 @compiled
-def insert_numbers(table: UInt64s, fingerprints: UInt64s) -> None:
-    """Insert the states with these fingerprints into *table*, which is empty and has two words for each place: a
+def insert_numbers(table: UInt64s, fingerprints: UInt64s, begin: Number) -> None:
+    """Insert the states from number *begin* on into *table*, which is empty and has two words for each place: a
     fingerprint, and 1 + the number of the state. So a look-up reads one cache line only.
     """
     size = table.shape[0] // 2
@@ -131,7 +180,7 @@ def insert_numbers(table: UInt64s, fingerprints: UInt64s) -> None:
             if place == 2 * size:
                 place = 0
         table[place] = fingerprints[number]
-        table[place + 1] = number + 1
+        table[place + 1] = begin + number + 1
 
 
 @inlined
