@@ -29,7 +29,7 @@ from checker.model.properties import Predicate
 from checker.model.system import ActorId, State
 from examples.raft_core import Server, raft_core
 
-ROUNDS = 3
+ROUNDS = 5
 
 
 @frozen

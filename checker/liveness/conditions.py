@@ -20,13 +20,15 @@ def states_where(graph: Graph, condition: Predicate) -> Mask:
     """
     tables, rows = graph.tables, graph.rows
     views, numbers = _views(tables, condition)
-    slots = [numbers[rows[:, actor]] for actor in range(len(tables.actors))]
+    owners = np.array([actor for actor, _state in tables.states])
+    # A condition often reads one actor or two. The others have one view, and need no pass over the states.
+    slots = [numbers[rows[:, actor]] for actor in range(len(tables.actors)) if np.ptp(numbers[owners == actor])]
     history = None
     if condition.monitor is not None:
         names = [monitor.name for monitor in tables.rules.monitors]
         history = rows[:, len(tables.actors) + 1 + names.index(condition.monitor.name)]
         slots.append(history.astype(np.int64))
-    keys, count = _numbered(slots)
+    keys, count = _numbered(slots, len(rows))
     example = np.zeros(count, np.int64)
     example[keys[::-1]] = np.arange(len(keys))[::-1]  # the first state with each key
     used = np.zeros(count, np.bool_)
@@ -34,7 +36,7 @@ def states_where(graph: Graph, condition: Predicate) -> Mask:
     holds = np.zeros(count, np.bool_)
     for key in np.flatnonzero(used).tolist():
         state = int(example[key])
-        seen = {actor: views[slots[index].item(state)] for index, actor in enumerate(tables.actors)}
+        seen = {actor: views[numbers.item(rows.item(state, index))] for index, actor in enumerate(tables.actors)}
         past = None if history is None else tables.monitor_states[history.item(state)][1]
         try:
             holds[key] = bool(condition.holds(seen, past))
@@ -61,16 +63,17 @@ def _views(tables: Tables, condition: Predicate) -> tuple[list[object], Int64s]:
     return views, numbers
 
 
-def _numbered(slots: list[Int64s]) -> tuple[Int64s, int]:
+def _numbered(slots: list[Int64s], states: int) -> tuple[Int64s, int]:
     """Return a number for each state, which is equal if all *slots* are equal, and a number above all of these.
 
     The numbers are dense enough to be indices of an array.
     """
-    states = len(slots[0])
     keys, count = np.zeros(states, np.int64), 1
     for slot in slots:
         size = int(slot.max()) + 1
-        keys, count = keys * size + slot, count * size
+        keys *= size
+        keys += slot
+        count *= size
         if count > max(1 << 16, 4 * states):
             distinct, keys = np.unique(keys, return_inverse=True)
             count = len(distinct)

@@ -73,15 +73,18 @@ def _fetch_targets(first: Int64s, target: Int32s, label: Int32s, state: Number) 
 
 @inlined
 def _next_target(target: Int32s, label: Int32s, begin: Number, end: Number, low: Number) -> tuple[Number, Number]:
-    """Return the first edge from *begin* on whose target was not visited, or *end*. Return also the lowest number among
-    *low* and the targets before.
+    """Return the last edge from *begin* to before *end* whose target was not visited, or -1. Return also the lowest
+    number among *low* and the targets behind it.
+
+    A breadth-first search has numbered the states, so those that differ only in the last events have adjacent numbers.
+    Taking the last edge first keeps the search among them, and their data in the cache.
     """
-    for edge in range(begin, end):
+    for edge in range(end - 1, begin - 1, -1):
         if target[edge] >= 0:
             if label[target[edge]] == 0:
                 return edge, low
             low = min(low, label[target[edge]])
-    return end, low
+    return -1, low
 
 
 @compiled
@@ -94,8 +97,8 @@ def find_components(
     label[s] is 0 for the states to search, and otherwise above all numbers. It becomes the component of s, ALONE or
     OMITTED. Meanwhile it is the lowest number that s leads back to, or a number above those of all states if the
     component of s is complete. So an edge costs one look at one array. The other arrays are memory, with one place for
-    each state: the path to the current state, the numbers in order of discovery and the next edges along this path, and
-    the states behind it whose components are not complete.
+    each state: the path to the current state, the numbers in order of discovery and the ends of the edges that are
+    left along this path, and the states behind it whose components are not complete.
     """
     states = label.shape[0]
     found, count, height = 0, 0, 0
@@ -106,14 +109,13 @@ def find_components(
             if after >= 0:  # enter it
                 found += 1
                 label[after] = found
-                path[depth], number[depth], edge[depth] = after, found, first[after]
+                path[depth], number[depth], edge[depth] = after, found, first[after + 1]
                 depth += 1
                 _fetch_targets(first, target, label, after)
             state = path[depth - 1]
-            end = first[state + 1]
-            place, low = _next_target(target, label, edge[depth - 1], end, label[state])
-            label[state], edge[depth - 1] = low, place
-            after = np.int64(target[place]) if place < end else -1
+            place, low = _next_target(target, label, first[state], edge[depth - 1], label[state])
+            label[state], edge[depth - 1] = low, place + 1
+            after = np.int64(target[place]) if place >= 0 else -1
             if after >= 0:
                 continue
             depth -= 1
