@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections import defaultdict
 from collections.abc import Collection, Hashable, Sequence, Set
 from operator import attrgetter
 from typing import Final, Literal
@@ -163,9 +164,9 @@ def split_by_key(calls: Sequence[ClientCall], model: SequentialModel) -> dict[Ha
     key_of = model.key_of
     if key_of is None and {call.object for call in calls} <= {None}:
         return {None: [*calls]}
-    parts: dict[Hashable, list[ClientCall]] = {}
+    parts: dict[Hashable, list[ClientCall]] = defaultdict(list)
     for call in calls:
-        parts.setdefault((call.object, key_of and key_of(call.operation)), []).append(call)
+        parts[call.object, key_of and key_of(call.operation)].append(call)
     return parts
 
 

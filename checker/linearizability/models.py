@@ -10,6 +10,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import lru_cache
+from itertools import chain
 from typing import Any, Final, NoReturn, TypeAlias
 
 from attrs import evolve, frozen
@@ -53,6 +54,8 @@ class SequentialModel:
     """Whether the call, with the answer that it got, changes no state at all."""
     overwrites: Callable[[Any], bool] = _not_known
     """Whether the operation leads from all states to the same one, with the same answer."""
+    fixes_state: Callable[[ClientCall], bool] = _not_known
+    """Whether the call leads to the same state from all states in which it has its answer."""
     refit: Callable[[Sequence[ClientCall]], SequentialModel] | None = None
     """Return a specification that fits exactly these calls, and needs a shorter search."""
     may_have_keys: bool = False
@@ -64,7 +67,9 @@ class SequentialModel:
 
 def register(_calls: Sequence[ClientCall]) -> SequentialModel:
     """A value, at first null: `read`, `write VALUE`, and `cas OLD NEW`, which returns whether the value was OLD."""
-    return SequentialModel(None, _use_register, only_reads=_only_reads_register, overwrites=_is_write)
+    return SequentialModel(
+        None, _use_register, only_reads=_only_reads_register, overwrites=_is_write, fixes_state=_fixes_register
+    )
 
 
 def _use_register(value: object, operation: tuple[Any, ...]) -> tuple[object, object]:
@@ -80,8 +85,12 @@ def _is_write(operation: tuple[Any, ...]) -> bool:
     return operation[0] in ("write", "put")
 
 
-def _only_reads_register(call: ClientCall) -> bool:
-    name = _name_of(call)
+def _fixes_register(call: Any) -> bool:
+    return call.operation[0] != "cas" or call.answer is True
+
+
+def _only_reads_register(call: Any) -> bool:
+    name: str = call.operation[0]
     return name == "read" or (name == "cas" and call.answer is False)
 
 
@@ -94,16 +103,18 @@ def key_value_map(calls: Sequence[ClientCall]) -> SequentialModel:
     Concurrent appends lead to as many texts as they have orders. All texts that no client has read the beginning of are
     one state here, since only the next `put` can lead out of it.
     """
-    read = {call.answer for call in calls if _name_of(call) == "get" and isinstance(call.answer, str)}
+    read = {call.answer for call in calls if isinstance(call.answer, str) and _only_gets(call)}
     return SequentialModel((0, 0), ReadTexts(sorted(read | {""})).apply, _key_of_map, _only_gets, _is_write)
 
 
 def _key_of_map(operation: tuple[Any, ...]) -> Hashable:
-    return key_of(operation[1])
+    key = operation[1]
+    return key if type(key) is str else key_of(key)
 
 
-def _only_gets(call: ClientCall) -> bool:
-    return _name_of(call) == "get"
+def _only_gets(call: Any) -> bool:
+    name: str = call.operation[0]
+    return name == "get"
 
 
 class ReadTexts:
@@ -122,19 +133,19 @@ class ReadTexts:
         """Run one operation on the value of its key."""
         number, length = state
         if operation[0] == "get":
-            return state, self._value(number, length)
+            if number >= 0:
+                return state, self._texts[number][:length]
+            return state, Impossible if number == -1 else length
         if operation[0] == "put":
             return self._state_of(operation[2]), None
         if number == -1:
             return state, None
         if number == -2:
             return state, Impossible
-        return self._state_of(self._texts[number][:length] + operation[2]), None
-
-    def _value(self, number: int, length: Any) -> object:
-        if number == -1:
-            return Impossible
-        return length if number == -2 else self._texts[number][:length]
+        text, more = self._texts[number], operation[2]
+        if type(more) is str and text.startswith(more, length):  # it is still the first text that begins so
+            return (number, length + len(more)), None
+        return self._state_of(text[:length] + more), None
 
     def _state_of(self, value: object) -> tuple[int, object]:
         if not isinstance(value, str):
@@ -257,8 +268,10 @@ class BuiltInModel:
             prepared = [*calls]
         else:
             silent = self.without_answer
+            known: Sequence[Any] = calls  # their operations are tuples
             prepared = [
-                call if (call.answer is None) == (_name_of(call) in silent) else self._prepared(call) for call in calls
+                call if (call.answer is None) == (call.operation[0] in silent) else self._prepared(call)
+                for call in known
             ]
         return prepared, self.make(prepared)
 
@@ -279,11 +292,9 @@ class BuiltInModel:
         except TypeError:  # it has a list, say
             return False
         for operation in operations:
-            if type(operation) is not tuple or not _SCALARS.issuperset(map(type, operation)):
+            if type(operation) is not tuple or self.operations.get(operation[0]) != len(operation) - 1:
                 return False
-            if self.operations.get(operation[0]) != len(operation) - 1:
-                return False
-        return not self.names_client
+        return not self.names_client and _SCALARS.issuperset(map(type, chain.from_iterable(operations)))
 
     def _prepared(self, call: ClientCall) -> ClientCall:
         operation = as_tuple(call.operation)

@@ -21,6 +21,7 @@ from raftframe.values import is_value
 
 LONGEST: Final = 500  # calls
 MOST_CHOICES: Final = 256
+_BITS: Final = [1 << number for number in range(LONGEST + 1)]
 
 Position: TypeAlias = tuple[int, Any, int, bool]
 """The number of the next return, the state, the calls in the order so far, and whether the last one is a *guess*: a
@@ -37,7 +38,7 @@ def last_return_reached(calls: Sequence[ClientCall], model: SequentialModel) -> 
     if len(calls) > LONGEST:
         return None
     try:
-        is_comparable = all(map(is_value, {call.answer for call in calls}))
+        is_comparable = is_value(frozenset([call.answer for call in calls]))
         return _ShortSearch(calls, model).run() if is_comparable else None
     except CheckerError:
         raise
@@ -49,25 +50,25 @@ class _ShortSearch:
     def __init__(self, calls: Sequence[ClientCall], model: SequentialModel) -> None:
         self._calls, self._model = calls, model
         self._called = [call.called for call in calls]
-        self._returning: list[tuple[float, int]] = []
-        self._reads = self._useless = 0  # calls that only read, with an answer and without one
-        bit = 1
+        returning: list[tuple[float, int]] = []
+        only_reads, reads, unknown = model.only_reads, 0, 0
         for number, call in enumerate(calls):
-            if call.returned is not None:
-                self._returning.append((call.returned, number))
-                if model.only_reads(call):
-                    self._reads |= bit
-            elif model.only_reads(call):
-                self._useless |= bit
-            bit <<= 1
-        self._returning.sort()
+            if call.returned is None:
+                unknown |= _BITS[number]
+            else:
+                returning.append((call.returned, number))
+            if only_reads(call):
+                reads |= _BITS[number]
+        returning.sort()
+        self._returning, self._reads = returning, reads
+        self._known, self._guesses = _BITS[len(calls)] - 1 ^ unknown, unknown & ~reads
         self._choices: list[Position] = []
         self._seen: set[Position] = set()
         self._furthest = 0
 
     def run(self) -> float | None:
         """Return the result of `last_return_reached`."""
-        positions: list[Position] = [(0, self._model.initial, self._useless, False)]
+        positions: list[Position] = [(0, self._model.initial, self._reads & ~self._known, False)]
         for _ in range(MOST_CHOICES):
             while positions:
                 if self._follow(*positions.pop()):
@@ -77,31 +78,46 @@ class _ShortSearch:
             positions = self._after_others(*self._choices.pop())
         return None
 
-    def _follow(self, place: int, state: Any, done: int, is_guess: bool) -> bool:
+    def _follow(self, begin: int, state: Any, done: int, is_guess: bool) -> bool:
         """Let calls take effect in the order of their returns. Return whether that explains all of them."""
-        calls, reads, apply = self._calls, self._reads, self._model.apply
-        for returned, number in self._returning[place:]:
-            bit = 1 << number
-            if not done & bit:
-                call = calls[number]
-                after, answer = apply(state, call.operation)
-                fits = answer == call.answer
-                if not fits or not reads & bit:
-                    others = (1 << bisect_right(self._called, returned)) - 1 & ~(done | bit)
-                    if others & reads and (fitting := self._fitting_reads(state, others & reads)):
-                        done, is_guess = done | fitting, False
-                    if others & ~reads:
-                        choice = place, state, done, is_guess
-                        if choice in self._seen:
-                            return False
-                        self._seen.add(choice)
-                        self._choices.append(choice)
-                    if not fits or (is_guess and self._model.overwrites(call.operation)):
-                        self._furthest = max(self._furthest, place)
+        calls, reads, apply, returning = self._calls, self._reads, self._model.apply, self._returning
+        for place in range(begin, len(returning)):
+            returned, number = returning[place]
+            bit = _BITS[number]
+            if done & bit:
+                continue
+            call = calls[number]
+            after, answer = apply(state, call.operation)
+            fits = answer == call.answer
+            if not fits or not reads & bit:
+                others = _BITS[bisect_right(self._called, returned)] - 1 & ~(done | bit)
+                if others & reads and (fitting := self._fitting_reads(state, others & reads)):
+                    done, others, is_guess = done | fitting, others ^ fitting, False
+                if fits and not others & self._known and self._model.fixes_state(call):
+                    # No guess is needed before this call: it would hide the guess, and no other call could see it.
+                    if self._choices and not done & self._guesses:
+                        self._drop_choices_before(place)
+                elif others & ~reads:
+                    choice = place, state, done, is_guess
+                    if choice in self._seen:
                         return False
-                state, done, is_guess = after, done | bit, False
-            place += 1
+                    self._seen.add(choice)
+                    self._choices.append(choice)
+                if not fits or (is_guess and self._model.overwrites(call.operation)):
+                    self._furthest = max(self._furthest, place)
+                    return False
+            state, done, is_guess = after, done | bit, False
         return True
+
+    def _drop_choices_before(self, place: int) -> None:
+        """Drop the choices before a call that fixes the state, if it overlaps no other call that returned.
+
+        Every order has the same state after it. The present order has made no guess, so no other one gets further.
+        """
+        returned, number = self._returning[place]
+        begun = _BITS[bisect_right(self._called, returned)] - 1 & self._known
+        if self._returning[place - 1][0] < self._called[number] and begun.bit_count() == place + 1:
+            self._choices = [choice for choice in self._choices if choice[0] >= place]
 
     def _fitting_reads(self, state: Any, reads: int) -> int:
         """Return those of *reads* that have their answers in *state*. No order is worse if they take effect now."""
@@ -132,5 +148,5 @@ class _ShortSearch:
                     positions.append((place, after, done | 1 << number, False))
             elif after != state and call.operation not in guessed:
                 guessed.add(call.operation)
-                positions.append((place, after, done | 1 << number, True))
+                positions.insert(0, (place, after, done | 1 << number, True))  # guesses are tried last
         return positions

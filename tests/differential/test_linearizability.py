@@ -14,6 +14,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.judge import history_until, judge, without_outcome
 from checker.linearizability.models import MODELS, Impossible, SequentialModel, as_tuple
 from checker.linearizability.plain import explain
+from tests.example_counts import examples
 
 Rng = random.Random
 OPERATIONS: dict[str, Callable[[Rng], tuple[object, ...]]] = {
@@ -102,6 +103,36 @@ def test_verdicts_are_those_of_the_plain_search(name: str, monkeypatch: pytest.M
             assert not is_explained_part(name, rest)
 
     assert 12 < verdicts.count("pass") < 108
+
+
+@pytest.mark.parametrize("unknown", [0.0, 0.15, 0.4])
+def test_the_short_search_drops_no_choice_that_is_needed(unknown: float) -> None:
+    """Calls overlap in bursts, often begin and end at the same time, and a share of them has no outcome."""
+    rng = Rng(unknown)
+    for _ in range(examples(6_000)):
+        calls, state, moment = [], None, 0
+        for number in range(10):
+            operation, moment = OPERATIONS["register"](rng), moment + rng.choice([0, 1, 4])
+            state, answer = plain_model("register", []).apply(state if rng.random() < 0.9 else 0, operation)
+            call = ClientCall(f"c{number}", operation, moment - rng.randrange(3), moment + rng.randrange(3), answer)
+            calls.append(without_outcome(call) if rng.random() < unknown else call)
+
+        assert (judge(calls, MODELS["register"]).verdict == "pass") == is_explained("register", calls), calls
+
+
+def test_a_long_call_keeps_the_choices_before_a_write_open() -> None:
+    """The first order spends the long write on the first read, but the second read needs it."""
+    writes = [(2, 0, 2), (1, 0, 3), (2, 0, 20), (0, 6, 7)]
+    calls = [ClientCall(f"c{end}", ("write", value), begin, end) for value, begin, end in writes]
+    calls += [ClientCall("reader", ("read",), begin, begin + 1, 2) for begin in (4, 8)]
+
+    assert judge(calls, MODELS["register"]).verdict == "pass"
+
+
+def test_an_append_does_not_hide_a_guess_before_it() -> None:
+    calls = [ClientCall("ann", ("append", "x", "a"), 0), ClientCall("bob", ("append", "x", "b"), 1, 2)]
+
+    assert judge([*calls, ClientCall("bob", ("get", "x"), 3, 4, "ab")], MODELS["map"]).verdict == "pass"
 
 
 def is_explained_part(name: str, calls: Sequence[ClientCall]) -> bool:
