@@ -3,7 +3,8 @@
     python -m benchmarks.histories [FOLDER]
 
 FOLDER has Porcupine's test data: `etcd/*.log` and `kv/*.txt`. Times are processor time, without the time to read the
-file, as the median of several runs. Without a folder, only generated histories are judged.
+file, as the median of several runs. Porcupine judges the same calls, if Go is installed. The target is at most twice its
+time. Without a folder, only generated histories are judged.
 """
 
 from __future__ import annotations
@@ -17,12 +18,15 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from benchmarks import porcupine
+from benchmarks.spaces import ToolUnavailable
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.formats import read_history
 from checker.linearizability.judge import judge
 from checker.linearizability.models import MODELS
 
 REPETITIONS: Final = 15
+ROUNDS: Final = 3
 LENGTH: Final = 100_000  # calls of a generated history
 CLIENTS: Final = 10
 
@@ -47,27 +51,61 @@ def register_history(length: int, *, is_wrong: bool = False) -> list[ClientCall]
     return calls
 
 
-def measure(name: str, calls: Sequence[ClientCall], model: str, repetitions: int = REPETITIONS) -> None:
-    """Print the verdict on *calls* and its time."""
+def measure(calls: Sequence[ClientCall], model: str, repetitions: int) -> tuple[str, float]:
+    """Return the verdict on *calls*, and its median time in seconds."""
     times = []
     for _ in range(repetitions):
         begin_s = time.process_time()
         judgement = judge(calls, MODELS[model])
         times.append(time.process_time() - begin_s)
-    print(
-        f"{name:24} {len(calls):7,} calls  {judgement.verdict:8} {1000 * statistics.median(times):10.2f} ms", flush=True
-    )
+    return judgement.verdict, statistics.median(times)
+
+
+def print_row(name: str, calls: Sequence[ClientCall], verdict: str, seconds: float, remark: str = "") -> None:
+    """Print one measurement."""
+    print(f"{name:24} {len(calls):7,} calls  {verdict:8} {1000 * seconds:10.2f} ms{remark}", flush=True)
+
+
+def compare(name: str, calls: Sequence[ClientCall], model: str) -> tuple[float, float]:
+    """Print and return the times of raftframe and Porcupine, which take turns. Exit if their verdicts differ."""
+    rounds = [(measure(calls, model, REPETITIONS), porcupine.measure(calls, model, REPETITIONS)) for _ in range(ROUNDS)]
+    (verdict, own_s), (other, other_s) = sorted(rounds, key=lambda both: both[0][1] / both[1][1])[ROUNDS // 2]
+    if verdict != other:
+        sys.exit(f"{name}: raftframe says {verdict}, and Porcupine {other}")
+    print_row(name, calls, verdict, own_s, f"  Porcupine {1000 * other_s:7.2f} ms  factor {own_s / other_s:5.2f}")
+    return own_s, other_s
+
+
+def measure_folder(folder: Path) -> None:
+    """Print a row for each history of Porcupine's test data in *folder*, and a summary."""
+    histories = [
+        (str(path.relative_to(folder)), read_history(path.read_text(encoding="utf-8")).calls, model)
+        for pattern, model in (("etcd/*.log", "register"), ("kv/*.txt", "map"))
+        for path in sorted(folder.glob(pattern))
+    ]
+    if not histories:
+        sys.exit(f"{folder} has no files etcd/*.log or kv/*.txt: name the folder with Porcupine's test data")
+    try:
+        porcupine.build()
+    except ToolUnavailable as error:
+        print(error)
+        for name, calls, model in histories:
+            print_row(name, calls, *measure(calls, model, REPETITIONS))
+        return
+    times = [compare(*history) for history in histories]
+    factors = [own_s / other_s for own_s, other_s in times]
+    print(f"{sum(one <= 2 for one in factors)} of {len(times)} within a factor of 2; the largest is {max(factors):.2f}")
+    print("together {:.3f} s, Porcupine {:.3f} s".format(*map(sum, zip(*times, strict=True))))
 
 
 def main() -> None:
     """Judge the histories in the folder that the command line names, and long generated ones."""
-    measure("(first, loads the code)", register_history(1_000), "register", repetitions=1)
-    for folder in map(Path, sys.argv[1:]):
-        for path in sorted([*folder.glob("etcd/*.log"), *folder.glob("kv/*.txt")]):
-            model = "register" if path.parent.name == "etcd" else "map"
-            measure(f"{path.parent.name}/{path.name}", read_history(path.read_text(encoding="utf-8")).calls, model)
-    measure("a long one", register_history(LENGTH), "register", repetitions=3)
-    measure("a long one, wrong", register_history(LENGTH, is_wrong=True), "register", repetitions=3)
+    measure(register_history(1_000), "register", repetitions=1)  # loads the kernel
+    for folder in sys.argv[1:]:
+        measure_folder(Path(folder))
+    for name, is_wrong in (("a long one", False), ("a long one, wrong", True)):
+        calls = register_history(LENGTH, is_wrong=is_wrong)
+        print_row(name, calls, *measure(calls, "register", ROUNDS))
     print(f"at most {resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10} MiB of memory")
 
 
