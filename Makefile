@@ -59,6 +59,7 @@ bench: $(INSTALLED) ## this engine alone, beside TLC and Stateright; a cluster o
 	$(BIN)/python -m benchmarks.throughput
 	$(BIN)/python -m benchmarks.scaling
 	$(BIN)/python -m benchmarks.versus
+	$(BIN)/python -m benchmarks.fairness
 	$(BIN)/python -m benchmarks.cluster
 	$(BIN)/python -m benchmarks.endurance
 	$(BIN)/python -m benchmarks.histories

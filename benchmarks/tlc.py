@@ -1,4 +1,4 @@
-"""Measures TLC on `tla/raft_core.tla`."""
+"""Measures TLC on the models in `tla/`."""
 
 from __future__ import annotations
 
@@ -50,15 +50,21 @@ def find(workers: int) -> Callable[[TlaSpace], Measurement]:
 
 def measure(space: TlaSpace, jar: Path, workers: int) -> Measurement:
     """Run TLC on *space*. Raise RuntimeError if it does not finish."""
+    return parse(run_model("raft_core", CONFIGURATION.format(space), jar, workers))
+
+
+def run_model(name: str, configuration: str, jar: Path, workers: int = 1) -> ProcessResult:
+    """Run TLC on `tla/NAME.tla`, with the text of a *configuration* file."""
     with tempfile.TemporaryDirectory(prefix="tlc-") as folder:
         place = Path(folder)
-        shutil.copy(FOLDER / "raft_core.tla", place)
-        (place / "raft_core.cfg").write_text(CONFIGURATION.format(space), encoding="utf-8")
+        shutil.copy(FOLDER / f"{name}.tla", place)
+        (place / f"{name}.cfg").write_text(configuration, encoding="utf-8")
         command = [
             *("java", "-XX:+UseParallelGC", f"-Djava.io.tmpdir={folder}", "-cp", str(jar.resolve()), "tlc2.TLC"),
-            *("-workers", str(workers), "-deadlock", "-metadir", str(place / "meta"), "raft_core.tla"),
+            *("-workers", str(workers), "-deadlock", "-lncheck", "final"),
+            *("-metadir", str(place / "meta"), f"{name}.tla"),
         ]
-        return parse(run(command, place))
+        return run(command, place)
 
 
 def parse(ended: ProcessResult) -> Measurement:
