@@ -3,8 +3,8 @@
     python -m benchmarks.histories [FOLDER]
 
 FOLDER has Porcupine's test data: `etcd/*.log` and `kv/*.txt`. Times are processor time, without the time to read the
-file, as the median of several runs. Porcupine judges the same calls, if Go is installed. The target is at most twice its
-time. Without a folder, only generated histories are judged.
+file, as the median of several runs. Porcupine judges the same calls, if Go is installed. The target is at most twice
+its time. Without a folder, only generated histories are judged.
 """
 
 from __future__ import annotations

@@ -288,7 +288,7 @@ class BuiltInModel:
     def _knows_all(self, calls: Sequence[ClientCall]) -> bool:
         """Return whether `_prepared` would change no operation. Many calls share theirs, so this takes less time."""
         try:
-            operations = [] if self.names_client else {call.operation for call in calls}
+            operations: Iterable[Any] = [] if self.names_client else {call.operation for call in calls}
         except TypeError:  # it has a list, say
             return False
         for operation in operations:
