@@ -20,7 +20,7 @@ from attrs import evolve
 
 from checker.explore import Report, check
 from checker.model.state_space import LocalEvent
-from checker.raft.mutants import SEARCHABLE, Mutant, find_mutant
+from checker.raft.mutants import MUTANTS, Mutant, find_mutant
 
 SECONDS = 30.0
 LINE = "{:<38} {:<17} {:<19} {:>6} {:>9}  {}"
@@ -101,7 +101,7 @@ def main() -> None:
     parser.add_argument("names", nargs="*", metavar="BUG", help="only these planted bugs")
     parser.add_argument("--seconds", type=float, default=SECONDS, help="processor time for each bug (default: 30)")
     arguments = parser.parse_args()
-    mutants = list(map(find_mutant, arguments.names)) or [mutant for mutant in SEARCHABLE if mutant.goal is None]
+    mutants = list(map(find_mutant, arguments.names)) or [mutant for mutant in MUTANTS if mutant.goal is None]
     found = 0
     print(LINE.format("planted bug", "", "method", "events", "processor", "bounds"))
     for row in rows(mutants, arguments.seconds):

@@ -18,7 +18,7 @@ from benchmarks.spaces import table
 from checker.explore import NO_LIMITS, Limits, Reduced, Report, check
 from checker.model.properties import Property
 from checker.model.system import Bounds, System
-from checker.raft.mutants import SEARCHABLE, Mutant
+from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from checker.reductions.choice import REDUCTIONS
@@ -115,7 +115,7 @@ def five() -> Iterator[tuple[str, ...]]:
 def mutants() -> Iterator[tuple[str, ...]]:
     """Yield a row for each planted bug."""
     yield "planted bug", "states, none", "default", "steps, none", "default", "found in", "none", "default", "ratio"
-    for mutant in SEARCHABLE:
+    for mutant in MUTANTS:
         (full, none_s), (report, default_s) = search_mutant(mutant, ()), search_mutant(mutant, None)
         sizes = full.states, report.states, full.distinct_steps, report.distinct_steps
         space = "reduced" if report.reduced_by else "full"

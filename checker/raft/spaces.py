@@ -12,6 +12,7 @@ from checker.model.system import ActorId, Bounds, State
 from checker.raft.client_history import linearizable
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.system import OperatorEvent, RaftServer, RaftSystem, Request, ServerDisk
+from checker.raft.timers import votes_restart_the_timer
 from checker.traces.replay import Properties
 from raftframe import NOOP, DurableState, Entry, Log, Options, StandardStateMap
 from raftframe.api.app import RecordingApp
@@ -46,6 +47,7 @@ class Space:
     orders: tuple[OperatorEvent, ...] = ()
     joining: tuple[str, ...] = ()
     learners: tuple[str, ...] = ()
+    checks_timers: bool = False  # by `votes_restart_the_timer`
     app: type[RecordingApp] = RecordingApp
 
     def cluster(self, states: StandardStateMap | None = None) -> RaftSystem:
@@ -65,7 +67,9 @@ class Space:
 
     def properties_of(self, system: RaftSystem) -> tuple[Property, ...]:
         """Return the properties to check in *system*, which `cluster()` has made."""
-        return (*self.properties, linearizable(system)) if self.requests else self.properties
+        history = (linearizable(system),) if self.requests else ()
+        timers = (votes_restart_the_timer(system),) if self.checks_timers else ()
+        return (*self.properties, *history, *timers)
 
     def start(self, system: RaftSystem) -> GlobalState | None:
         """Return the initial state of the search, or None for a new cluster."""

@@ -207,8 +207,10 @@ def _print_mutant_hint(state_map: str | None) -> None:
     from checker.raft.mutants import MUTANTS
 
     for mutant in MUTANTS:
-        if mutant.name == state_map and not mutant.is_searchable:
-            click.echo(f"  no search finds the mutant {state_map}, because it only changes when timers fire")
+        if mutant.name == state_map and mutant.checks_timers:
+            click.echo(
+                f"  the mutant {state_map} only changes timers: check it with checker.raft.timers.{mutant.breaks}"
+            )
         elif mutant.name == state_map:
             bounds = " ".join(f"--bound {name}={n}" for name, n in mutant.bounds.items())
             begins = (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from benchmarks.planted_bugs import from_the_beginning
 from checker.model.state_space import StateSpace
 from checker.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
-from checker.raft.mutants import SEARCHABLE, Mutant, find_mutant
+from checker.raft.mutants import MUTANTS, Mutant, find_mutant
 from checker.traces.replay import Properties
 from tests.differential.test_network_abstraction import abstraction
 
@@ -14,7 +14,7 @@ from .test_reduced_mutants import by_name
 WORK = 20_000_000  # look-ups; without an alarm so far, nothing is proven either
 
 
-@by_name(mutant for mutant in SEARCHABLE if mutant.goal is None)
+@by_name(mutant for mutant in MUTANTS if mutant.goal is None)
 def test_what_a_bug_breaks_is_not_proven(mutant: Mutant) -> None:
     """With the bug there is an alarm that no refinement settles."""
     if why_not_abstract(_rules_of(mutant)) is not None:

@@ -9,7 +9,7 @@ import pytest
 from attrs import evolve, fields, frozen
 
 from checker.explore import Full, check
-from checker.raft.mutants import SEARCHABLE, Mutant, find_mutant
+from checker.raft.mutants import MUTANTS, Mutant, find_mutant
 from checker.traces.minimise import minimise
 from raftframe import Options
 from scenarios.language.features import INVARIANTS
@@ -32,9 +32,9 @@ class Found:
 
     def example(self) -> CounterexampleFile:
         """Minimised, and verified."""
-        return counterexample_of(
-            self.setup, self.events, self.mutant.breaks, handlers=HANDLERS, properties=self.mutant.properties
-        )
+        mutant = self.mutant
+        properties = mutant.properties_of(mutant.system()) if mutant.checks_timers else mutant.properties
+        return counterexample_of(self.setup, self.events, mutant.breaks, handlers=HANDLERS, properties=properties)
 
 
 def _switch(on: bool) -> str:
@@ -91,9 +91,9 @@ def _found(mutant: Mutant) -> Found:
     return Found(mutant, setup, events)
 
 
-TOLD = tuple(mutant for mutant in SEARCHABLE if mutant.breaks in INVARIANTS)
+TOLD = tuple(mutant for mutant in MUTANTS if mutant.breaks in INVARIANTS)
 LARGE = {"reads_before_its_own_commit", "reads_from_the_beginning", "answers_before_it_is_applied"}  # spaces
-UNTOLD = tuple(mutant for mutant in SEARCHABLE if mutant not in TOLD and mutant.goal is None)
+UNTOLD = tuple(mutant for mutant in MUTANTS if mutant not in TOLD and mutant.goal is None)
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from attrs import evolve
 
 from checker.explore import Limits, Report, check
 from checker.model.state_space import Action, GlobalState
-from checker.raft.mutants import MUTANTS, SEARCHABLE, Mutant
+from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.system import RaftSystem
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.replay import replay
@@ -18,8 +18,8 @@ from checker.traces.trace import Trace
 
 from .test_reduced_mutants import by_name
 
-BREAKING = tuple(mutant for mutant in SEARCHABLE if mutant.goal is None)
-HINDERING = tuple(mutant for mutant in SEARCHABLE if mutant.goal is not None)
+BREAKING = tuple(mutant for mutant in MUTANTS if mutant.goal is None)
+HINDERING = tuple(mutant for mutant in MUTANTS if mutant.goal is not None)
 BY_NAME = by_name(BREAKING)  # `test_counterexamples.py` searches the full space for each, which is quicker
 BY_GOAL = pytest.mark.parametrize("mutant", HINDERING, ids=lambda mutant: mutant.name)
 
@@ -39,7 +39,8 @@ def test_the_mutant_is_killed_by_its_shortest_trace(mutant: Mutant) -> None:
     assert (failure.property, len(failure.schedule)) == (mutant.breaks, mutant.steps), failure.reason
     shortened = minimise(failure.schedule, _attempt(mutant, system, start))
     assert len(shortened.events) == mutant.steps, "breadth first search gave a trace that was not the shortest"
-    assert failure.trace.departures or _prelude(mutant).departures, "no step differs from standard Raft"
+    if not mutant.checks_timers:  # departures compare states and messages
+        assert failure.trace.departures or _prelude(mutant).departures, "no step differs from standard Raft"
 
 
 def _prelude(mutant: Mutant) -> Trace:
@@ -83,6 +84,14 @@ def test_the_correct_protocol_survives_the_same_search(mutant: Mutant) -> None:
 
     assert report.violations == ()
     assert report.complete or report.limits_hit == ("max_depth",)
+
+
+@by_name(mutant for mutant in MUTANTS if mutant.checks_timers)
+def test_the_correct_protocol_restarts_its_timers_right_in_competing_elections(mutant: Mutant) -> None:
+    space = evolve(mutant, servers=2, bounds={"timeouts": 3})
+    system = space.system(mutated=False)
+
+    assert check(system, properties=space.properties_of(system), bounds=space.bound).verdict == "pass"
 
 
 def _search_for_goal(mutant: Mutant, *, mutated: bool) -> Report:

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from checker.raft.mutants import SEARCHABLE, Mutant
+from checker.raft.mutants import MUTANTS, Mutant
 from tests.unit.distributed.shares import check_in_shares
 
 from .test_reduced_mutants import by_name
 
 
-@by_name(mutant for mutant in SEARCHABLE if mutant.goal is None)  # the others break nothing
+@by_name(mutant for mutant in MUTANTS if mutant.goal is None)  # the others break nothing
 def test_the_shortest_run_is_found(mutant: Mutant) -> None:
     """The same property falls, after as many events as for one engine."""
     system = mutant.system()

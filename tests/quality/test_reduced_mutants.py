@@ -8,7 +8,7 @@ from itertools import combinations
 import pytest
 
 from checker.explore import Limits, Reduced, Report, check
-from checker.raft.mutants import SEARCHABLE, Mutant
+from checker.raft.mutants import MUTANTS, Mutant
 from checker.reductions.choice import REDUCTIONS
 
 QUICK = ("forgets_vote_on_step_down", "forgets_vote_on_restart", "forgets_term_on_restart", "never_hands_over")
@@ -26,8 +26,8 @@ def by_name(mutants: Iterable[Mutant]) -> pytest.MarkDecorator:
     )
 
 
-BY_NAME = by_name(mutant for mutant in SEARCHABLE if mutant.goal is None)  # the others break nothing
-BY_GOAL = by_name(mutant for mutant in SEARCHABLE if mutant.goal is not None)
+BY_NAME = by_name(mutant for mutant in MUTANTS if mutant.goal is None)  # the others break nothing
+BY_GOAL = by_name(mutant for mutant in MUTANTS if mutant.goal is not None)
 
 
 def search(mutant: Mutant, *kinds: str, mutated: bool = True, max_states: int | None = None) -> Report:
@@ -97,7 +97,7 @@ def test_a_search_on_a_refuted_claim_is_given_up_early() -> None:
     """Messages that were taken for dead are not; that is known before there are fifty thousand states, though the
     search that left them out would find ten million.
     """
-    mutant = next(mutant for mutant in SEARCHABLE if mutant.name == "counts_stale_acknowledgements")
+    mutant = next(mutant for mutant in MUTANTS if mutant.name == "counts_stale_acknowledgements")
 
     report = search(mutant, "dead", "covered", max_states=50_000)
 

@@ -21,15 +21,12 @@ from checker.raft.mutants import (
 )
 from checker.raft.mutants.base import PLANTED, Mutant
 
-__all__ = ["MUTANTS", "SEARCHABLE", "Mutant", "find_mutant"]
+__all__ = ["MUTANTS", "Mutant", "find_mutant"]
 
 _TOPICS = (elections, liveness, replication, commit, flow, reads, sessions, membership, async_storage, snapshots)
 
 MUTANTS = tuple(mutant for topic in _TOPICS for mutant in PLANTED if mutant.rules.__module__ == topic.__name__)
 """Every planted bug, by topic."""
-
-SEARCHABLE = tuple(mutant for mutant in MUTANTS if mutant.is_searchable)
-"""The planted bugs that a search finds. Scenarios find all."""
 
 
 def find_mutant(name: str) -> Mutant:

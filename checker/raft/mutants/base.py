@@ -21,9 +21,6 @@ Rules = TypeVar("Rules", bound=type[BaseState])
 S1_LEADS: Final = "timeout s1; RequestVote s1 s2; RequestVoteResponse s2 s1"
 S2_LEADS: Final = "timeout s2; RequestVote s2 s3; RequestVoteResponse s3 s2"
 
-SCENARIO: Final = "expect"
-"""What a bug breaks that only changes when timers fire. A search knows no time, so a scenario has to find it."""
-
 PLANTED: list[Mutant] = []
 """Every mutant that was defined so far."""
 
@@ -40,8 +37,6 @@ class Mutant(Space):
 
     A bug that violates no property has a `goal`. The correct rules reach it in `steps` actions. With the bug, no state
     of the complete space satisfies it. `breaks` is then the name of the goal.
-
-    A bug that no search can find breaks `SCENARIO`, and has no `steps`.
     """
 
     rules: type[BaseState] = BaseState
@@ -64,11 +59,6 @@ class Mutant(Space):
     def name(self) -> str:
         """The name of the class in snake case, as in `--mutant NAME`."""
         return re.sub(r"\B([A-Z])", r"_\1", self.rules.__name__).lower()
-
-    @property
-    def is_searchable(self) -> bool:
-        """Check whether a search finds the bug."""
-        return self.breaks != SCENARIO
 
     @property
     def summary(self) -> str:

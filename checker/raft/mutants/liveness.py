@@ -13,7 +13,7 @@ from attrs import evolve
 
 from checker.model.properties import Predicate, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
-from checker.raft.mutants.base import S1_LEADS, SCENARIO, Mutant
+from checker.raft.mutants.base import S1_LEADS, Mutant
 from checker.raft.properties import RAFT_PROPERTIES, server_of
 from raftframe import Options, Role, ServerState
 from raftframe.effects import Timer
@@ -397,7 +397,14 @@ class IgnoresStaleCandidates(BaseState):
         return step if isinstance(message, RequestVote) else super().on_stale_message(step, message)
 
 
-@Mutant(catalogue="A17", breaks=SCENARIO, options=PLAIN, bounds={})
+@Mutant(
+    catalogue="A17",
+    breaks="votes_restart_the_timer",
+    checks_timers=True,
+    steps=2,
+    options=PLAIN,
+    bounds={"timeouts": 1},
+)
 class StandsAgainstItsCandidate(BaseState):
     """A voter does not restart its election timer, and soon stands against the candidate that it has voted for."""
 
@@ -405,7 +412,14 @@ class StandsAgainstItsCandidate(BaseState):
         return evolve(super().on_request_vote(step, message), timers=step.timers)
 
 
-@Mutant(catalogue="A18", breaks=SCENARIO, options=PREVOTE, bounds={})
+@Mutant(
+    catalogue="A18",
+    breaks="votes_restart_the_timer",
+    checks_timers=True,
+    steps=2,
+    options=PREVOTE,
+    bounds={"timeouts": 1},
+)
 class WaitsForPreCandidates(BaseState):
     """A server restarts its election timer for each pre-vote, and the next election comes later."""
 

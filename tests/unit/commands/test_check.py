@@ -300,8 +300,8 @@ def test_spilling_where_nothing_can_be_written(call: Call, tmp_path: Path) -> No
 
 
 def test_a_bug_of_timers_is_no_silent_pass(call: Call) -> None:
-    """A search knows no time, so it says that scenarios have to find the bug."""
+    """The default properties ignore timers, so the report names the rule that finds the bug."""
     code, out, _ = call("check", "--bound", "timeouts=1", "--servers", "2", "--mutant", "stands_against_its_candidate")
 
     assert code == 0
-    assert "no search finds the mutant stands_against_its_candidate" in out
+    assert "only changes timers: check it with checker.raft.timers.votes_restart_the_timer" in out
