@@ -26,7 +26,7 @@ from checker.linearizability.judge import judge
 from checker.linearizability.models import MODELS
 
 REPETITIONS: Final = 15
-ROUNDS: Final = 3
+ROUNDS: Final = 5
 LENGTH: Final = 100_000  # calls of a generated history
 CLIENTS: Final = 10
 

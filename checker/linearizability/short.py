@@ -22,11 +22,12 @@ from raftframe.values import is_value
 LONGEST: Final = 500  # calls
 MOST_CHOICES: Final = 256
 _BITS: Final = [1 << number for number in range(LONGEST + 1)]
+_BELOW: Final = [bit - 1 for bit in _BITS]  # all calls before each number
 
 Position: TypeAlias = tuple[int, Any, int, bool]
-"""The number of the next return, the state, the calls in the order so far, and whether the last one is a *guess*: a
-call with unknown outcome, which is useful only if the next call would otherwise have another answer or lead to another
-state.
+"""The number of the next return, the state, the calls that are not in the order yet, and whether the last call in the
+order is a *guess*: a call with unknown outcome, which is useful only if the next call would otherwise have another
+answer or lead to another state.
 """
 
 
@@ -61,14 +62,16 @@ class _ShortSearch:
                 reads |= _BITS[number]
         returning.sort()
         self._returning, self._reads = returning, reads
-        self._known, self._guesses = _BITS[len(calls)] - 1 ^ unknown, unknown & ~reads
+        self._known, self._guesses = _BELOW[len(calls)] ^ unknown, unknown & ~reads
+        self._writes = _BELOW[len(calls)] ^ reads
         self._choices: list[Position] = []
         self._seen: set[Position] = set()
         self._furthest = 0
+        self._overwrites = 0  # the calls that were found to overwrite the state
 
     def run(self) -> float | None:
         """Return the result of `last_return_reached`."""
-        positions: list[Position] = [(0, self._model.initial, self._reads & ~self._known, False)]
+        positions: list[Position] = [(0, self._model.initial, self._known | self._guesses, False)]
         for _ in range(MOST_CHOICES):
             while positions:
                 if self._follow(*positions.pop()):
@@ -78,35 +81,35 @@ class _ShortSearch:
             positions = self._after_others(*self._choices.pop())
         return None
 
-    def _follow(self, begin: int, state: Any, done: int, is_guess: bool) -> bool:
+    def _follow(self, begin: int, state: Any, left: int, is_guess: bool) -> bool:
         """Let calls take effect in the order of their returns. Return whether that explains all of them."""
         calls, reads, apply, returning = self._calls, self._reads, self._model.apply, self._returning
         for place in range(begin, len(returning)):
             returned, number = returning[place]
             bit = _BITS[number]
-            if done & bit:
+            if not left & bit:
                 continue
-            call = calls[number]
+            call, rest = calls[number], left ^ bit
             after, answer = apply(state, call.operation)
             fits = answer == call.answer
             if not fits or not reads & bit:
-                others = _BITS[bisect_right(self._called, returned)] - 1 & ~(done | bit)
+                others = _BELOW[bisect_right(self._called, returned)] & rest
                 if others & reads and (fitting := self._fitting_reads(state, others & reads)):
-                    done, others, is_guess = done | fitting, others ^ fitting, False
+                    rest, others, is_guess = rest ^ fitting, others ^ fitting, False
                 if fits and not others & self._known and self._model.fixes_state(call):
                     # No guess is needed before this call: it would hide the guess, and no other call could see it.
-                    if self._choices and not done & self._guesses:
+                    if self._choices and rest & self._guesses == self._guesses:
                         self._drop_choices_before(place)
-                elif others & ~reads:
-                    choice = place, state, done, is_guess
+                elif others & self._writes:
+                    choice = place, state, rest | bit, is_guess
                     if choice in self._seen:
                         return False
                     self._seen.add(choice)
                     self._choices.append(choice)
                 if not fits or (is_guess and self._model.overwrites(call.operation)):
-                    self._furthest = max(self._furthest, place)
+                    self._furthest = place if place > self._furthest else self._furthest
                     return False
-            state, done, is_guess = after, done | bit, False
+            state, left, is_guess = after, rest, False
         return True
 
     def _drop_choices_before(self, place: int) -> None:
@@ -115,7 +118,7 @@ class _ShortSearch:
         Every order has the same state after it. The present order has made no guess, so no other one gets further.
         """
         returned, number = self._returning[place]
-        begun = _BITS[bisect_right(self._called, returned)] - 1 & self._known
+        begun = _BELOW[bisect_right(self._called, returned)] & self._known
         if self._returning[place - 1][0] < self._called[number] and begun.bit_count() == place + 1:
             self._choices = [choice for choice in self._choices if choice[0] >= place]
 
@@ -124,29 +127,32 @@ class _ShortSearch:
         fitting = 0
         while reads:
             number = reads.bit_length() - 1
-            reads ^= 1 << number
+            reads ^= _BITS[number]
             if self._model.apply(state, self._calls[number].operation)[1] == self._calls[number].answer:
-                fitting |= 1 << number
+                fitting |= _BITS[number]
         return fitting
 
-    def _after_others(self, place: int, state: Any, done: int, is_guess: bool) -> list[Position]:
+    def _after_others(self, place: int, state: Any, left: int, is_guess: bool) -> list[Position]:
         """Return the positions after each open call that can take effect before the one that returns next."""
         apply, overwrites = self._model.apply, self._model.overwrites
         positions: list[Position] = []
-        guessed = set[Hashable]()  # of equal calls with unknown outcomes, one is enough
+        guessed: set[Hashable] = set()  # of equal calls with unknown outcomes, one is enough
         returned, returning = self._returning[place]
-        others = (1 << bisect_right(self._called, returned)) - 1 & ~(done | self._reads | 1 << returning)
+        others = _BELOW[bisect_right(self._called, returned)] & self._writes & (left ^ _BITS[returning])
+        if is_guess:
+            others ^= others & self._overwrites
         while others:
             number = others.bit_length() - 1
-            others ^= 1 << number
-            call = self._calls[number]
+            call, bit = self._calls[number], _BITS[number]
+            others ^= bit
             if is_guess and overwrites(call.operation):
+                self._overwrites |= bit
                 continue
             after, answer = apply(state, call.operation)
             if call.returned is not None:
                 if answer == call.answer:
-                    positions.append((place, after, done | 1 << number, False))
+                    positions.append((place, after, left ^ bit, False))
             elif after != state and call.operation not in guessed:
                 guessed.add(call.operation)
-                positions.insert(0, (place, after, done | 1 << number, True))  # guesses are tried last
+                positions.insert(0, (place, after, left ^ bit, True))  # guesses are tried last
         return positions
