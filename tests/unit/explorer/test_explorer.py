@@ -190,7 +190,7 @@ def test_any_title_fits(tmp_path: Path) -> None:
     assert preview["text"].splitlines()[:2] == ["scenario: costs '5' servers: 9", "servers: 3"]
 
 
-@pytest.mark.parametrize("name", ["../a.scenario", "/tmp/a.scenario", ".a.scenario", "a.txt", "a\n.scenario", ""])
+@pytest.mark.parametrize("name", ["../a.scenario", "/a.scenario", ".a.scenario", "a.txt", "a\n.scenario", ""])
 def test_only_the_name_of_a_file_comes_from_the_page(tmp_path: Path, name: str) -> None:
     with pytest.raises(UsageError):
         explore(tmp_path).answer({"ask": "save", "node": 0, "title": "a", "name": name})
