@@ -102,6 +102,18 @@ class StepRandom(random.Random):
         self._seed_once()
         return super().getrandbits(bits)
 
+    def getstate(self) -> tuple[Any, ...]:
+        """Return the position in the sequence of this step."""
+        self._count_draw()
+        self._seed_once()
+        return super().getstate()
+
+    def setstate(self, state: tuple[Any, ...]) -> None:
+        """Continue from *state* until the step ends."""
+        self._count_draw()
+        self._is_seeded = True
+        super().setstate(state)
+
     def seed(self, *_given: Any, **_named: Any) -> None:
         """Do nothing: the numbers are the same in every step already."""
 

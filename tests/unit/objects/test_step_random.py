@@ -18,3 +18,15 @@ def test_each_step_begins_the_same_sequence_whatever_it_draws_first() -> None:
         StepRandom.begin_step()
 
         assert [draw(generator) for draw in draws] == [draw(plain) for draw in draws]
+
+
+def test_a_step_can_save_and_set_the_state_of_its_generator() -> None:
+    generator = StepRandom()
+    StepRandom.begin_step()
+    assert generator.getstate() == Random(0).getstate()
+    assert generator.random() == Random(0).random()
+
+    StepRandom.begin_step()
+    generator.setstate(Random(7).getstate())
+
+    assert generator.random() == Random(7).random()
