@@ -74,9 +74,7 @@ def test_a_limit_on_depth_hides_nothing(monkeypatch: pytest.MonkeyPatch, first: 
 
             assert lengths(every) == lengths(full), (seed, kinds)
             assert every.complete or not full.complete, (seed, kinds)
-            # The default ends when its full search reaches the depth, even if the reduced space is less deep.
-            verdicts = (every.verdict, full.verdict) if kinds is None else (every.verdict,)
-            assert first_only.verdict in verdicts, (seed, kinds)
+            assert first_only.verdict == every.verdict, (seed, kinds)
             assert min(lengths(first_only).values(), default=0) == min(lengths(full).values(), default=0), (seed, kinds)
             assert first_only.shortest and every.shortest
 
