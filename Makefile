@@ -29,7 +29,7 @@ test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random
 
 browser: $(INSTALLED) ## install Chromium for the tests of pages, if the system has none
 	@command -v chromium >/dev/null || \
-	  { apt-get update -qq && apt-get install -qq --no-install-recommends chromium; } || \
+	  { apt-get update -qq && apt-get install -qq --no-install-recommends chromium fonts-liberation; } || \
 	  $(BIN)/playwright install chromium
 
 pictures: $(INSTALLED) ## draw the pictures of the documents again, from real runs in Chromium
