@@ -39,8 +39,8 @@ def test_the_mutant_is_killed_by_its_shortest_trace(mutant: Mutant) -> None:
     assert (failure.property, len(failure.schedule)) == (mutant.breaks, mutant.steps), failure.reason
     shortened = minimise(failure.schedule, _attempt(mutant, system, start))
     assert len(shortened.events) == mutant.steps, "breadth first search gave a trace that was not the shortest"
-    if not mutant.checks_timers:  # departures compare states and messages
-        assert failure.trace.departures or _prelude(mutant).departures, "no step differs from standard Raft"
+    departs = bool(failure.trace.departures or (mutant.prelude and _prelude(mutant).departures))
+    assert departs != mutant.checks_timers, "a step differs from standard Raft, unless the bug changes only timers"
 
 
 def _prelude(mutant: Mutant) -> Trace:
