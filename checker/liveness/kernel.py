@@ -73,7 +73,7 @@ def _fetch_targets(first: Int64s, target: Int32s, label: Int32s, state: Number) 
 
 @inlined
 def _next_target(target: Int32s, label: Int32s, begin: Number, end: Number, low: Number) -> tuple[Number, Number]:
-    """Return the last edge from *begin* to before *end* whose target was not visited, or -1. Return also the lowest
+    """Return the last edge in range(begin, end) whose target was not visited, or -1. Return also the lowest
     number among *low* and the targets behind it.
 
     A breadth-first search has numbered the states, so those that differ only in the last events have adjacent numbers.

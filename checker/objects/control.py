@@ -91,7 +91,7 @@ class StepRandom(random.Random):
     def random(self) -> float:
         """Return the next number between 0 and 1."""
         self._count_draw()
-        if self._draws == 1:  # most steps draw one timeout, and seeding takes as long as a small step
+        if self._draws == 1:  # most steps draw one timeout, and seeding is slow
             return _FIRST_RANDOM
         self._seed_once()
         return super().random()

@@ -59,11 +59,11 @@ class KeyPart:
 
     def __init__(self, word: Marker, moments: Sequence[Instant], parts: Sequence[Any]) -> None:
         self.word, self.moments, self.parts = word, moments, parts
-        self.addressed: list[tuple[int, Any]] | None = None  # the parts behind their identities, once a walk needs them
+        self.addressed: list[tuple[int, Any]] | None = None  # (identity, part); the first walk fills it
 
     def distances(self, now: float) -> tuple[float, ...]:
         """Return how many seconds the moments are away from *now*."""
-        return tuple([_to_microseconds(float(moment) - now) for moment in self.moments])
+        return tuple([_round_to_microseconds(float(moment) - now) for moment in self.moments])
 
     def is_like(self, other: KeyPart) -> bool:
         """Check whether both parts of a key are equal, apart from their words and moments."""
@@ -92,7 +92,7 @@ class KeyPartMaker:
         return self._make(layout, split, values)
 
     def edit(self, part: KeyPart, attributes: dict[str, Any], edited: Iterable[str]) -> KeyPart:
-        """Return what `make` returns for *attributes*. It returned *part* before the *edited* ones got new values."""
+        """Return *part* with the new values of the *edited* attributes. The result equals that of `make`."""
         word = part.word
         assert type(word) is ValuesWord, "`make` has made it"
         layout, split, is_simple = word.layout, word.split, True
@@ -175,7 +175,7 @@ def pick_items(names: Sequence[Any]) -> Pick:
 
 
 @lru_cache(maxsize=1 << 12)  # `round` goes through decimal digits, and few distances are distinct
-def _to_microseconds(seconds: float) -> float:
+def _round_to_microseconds(seconds: float) -> float:
     return round(seconds, 6)
 
 

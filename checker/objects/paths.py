@@ -25,7 +25,7 @@ _VALUES: Final = (complex, range, type(Ellipsis), type(NotImplemented), re.Patte
 _VALUE_MODULES: Final = ("datetime", "decimal", "fractions", "uuid", "pathlib", "ipaddress", "zoneinfo")
 
 
-def _by_class(function: Callable[[type], T]) -> Callable[[type], T]:
+def _cache_by_class(function: Callable[[type], T]) -> Callable[[type], T]:
     """Remember the results of *function* for recent classes."""
     return lru_cache(maxsize=MAX_CLASSES)(function)
 
@@ -64,7 +64,7 @@ def attributes(thing: Any) -> dict[str, Any]:
     return {name: found[name] for name in sorted(found)}
 
 
-@_by_class
+@_cache_by_class
 def slots_of(kind: type) -> tuple[str, ...]:
     """Return the names of all slots of a class, as its objects have them."""
     found: list[str] = []
@@ -77,7 +77,7 @@ def slots_of(kind: type) -> tuple[str, ...]:
     return tuple(found)
 
 
-@_by_class
+@_cache_by_class
 def is_value_class(kind: type) -> bool:
     """Check whether objects of a class of the standard library are told apart by `==`.
 

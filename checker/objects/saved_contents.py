@@ -27,7 +27,7 @@ class SavedContents:
     """The contents of a list, a dict, a set of texts, or of the attributes of an object.
 
     `thing` is the collection, and `copied` a copy. `kind` is its class, or that of the object. `visible` is for the
-    key, and `ignored` for the hidden key. `names` and `values` list those of a dict or object, in their order.
+    key, and `ignored` for the hidden key. Only dicts and objects have `names` and `values`.
     """
 
     __slots__ = ("address", "copied", "ignored", "kind", "names", "size", "thing", "values", "visible")
@@ -158,7 +158,7 @@ class Walk:
 
     def has_same_owners(self) -> bool:
         """Check whether no object has another class or another `__dict__` now."""
-        for owner, kind, space in self.owners:  # noqa: SIM110  # a generator takes twice as long
+        for owner, kind, space in self.owners:  # noqa: SIM110  # each step runs this, and `all` is slower
             if type(owner) is not kind or owner.__dict__ is not space:
                 return False
         return True
@@ -239,7 +239,8 @@ class ObjectSnapshot:
     def changed(self) -> dict[int, list[str] | None]:
         """Return the indices of the `contents` that are no longer the same. Values are compared by identity.
 
-        For an object with many attributes that has neither gained nor lost one, return those with new values too.
+        An index maps to the attributes with new values, if its object is large and has the same attributes as before.
+        Other indices map to None.
         """
         is_same, number = operator.is_, -1
         found: dict[int, list[str] | None] = {}
@@ -282,11 +283,11 @@ class ObjectSnapshot:
 
 
 def _is_same_dict(thing: dict[Any, Any], names: list[Any], values: list[Any]) -> bool:
-    place = 0  # most dicts are small: `zip` or `map` would take longer to start than this loop takes in all
+    place = 0
     for name, value in thing.items():
         if value is not values[place] or name is not names[place]:
             return False
-        place += 1  # noqa: SIM113
+        place += 1  # noqa: SIM113  # most dicts are small, so starting another iterator costs more than counting
     return True
 
 

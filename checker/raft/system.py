@@ -269,7 +269,7 @@ class RaftSystem:
         if isinstance(event, Deliver):
             if state.state is None:
                 return Step(state, marks=("lost",))
-            return self.handle(state, ev.MessageReceived(event.message))  # type: ignore[arg-type]  # one of Raft
+            return self.handle(state, ev.MessageReceived(event.message))  # type: ignore[arg-type]  # servers sent it
         if isinstance(event, Disconnected):
             return None  # Raft relies on timeouts, not on connections
         if event.kind == "crash":

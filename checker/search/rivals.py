@@ -41,7 +41,8 @@ SMALL_SPACE = 100_000  # states: expanding these takes less time than starting t
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same, while there may be a proof, or if most of the work is expanding states
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
-LIMITS_FOR_ALL = frozenset({"max_depth", "max_time_s", "interrupted"})  # no other search gets further
+# These limits end all searches. The reduced space may be less deep, but searching it too would take longer.
+LIMITS_FOR_ALL = frozenset({"max_depth", "max_time_s", "interrupted"})
 FOUND_IN_THE_FULL_SPACE = "the violation was found without them"
 FULL_SPACE_IS_SMALL = "the full space was searched whole"
 ENDED_IN_THE_FULL_SPACE = "a limit ended the search before they were needed"

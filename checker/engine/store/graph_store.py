@@ -71,10 +71,8 @@ class GraphStore(HashStore):
         """Sort the new edges, whose sources have numbers below *end*, and look their targets up in *table*."""
         edges, count, known = self._edges.level, self._edge_count, self._sorted_edges
         self._sorted.reserve(known, count)
-        found, first = (
-            _find_targets(table, edges.fingerprint[:count]),
-            np.zeros(end - self._sorted_states + 2, np.int64),
-        )
+        found = _find_targets(table, edges.fingerprint[:count])
+        first = np.zeros(end - self._sorted_states + 2, np.int64)
         first[0] = known
         missing = np.flatnonzero(found < 0)
         places, words, kept = np.empty(len(missing), np.int64), edges.fingerprint[missing], self._sorted.level
