@@ -6,8 +6,8 @@ messages. The union of all messages that were sent on any path to the state is i
 The loop takes states from a queue. Messages that are new in the network of a state are passed on to all its successors,
 and delivered there once. A delivery removes nothing, so networks only grow and the loop ends at a fixpoint.
 
-The tables can lack an entry. The loop then notes a miss and puts the event back; Python fills the tables and calls the
-loop again.
+The tables can lack an entry. The loop then notes a miss, puts the event back, and lists the state as `late`. Python
+fills the tables and calls the loop again, which begins with the late states.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from checker.reductions.flight import put
 from checker.reductions.kernel import observe, represent
 from checker.reductions.layout import MISS_PAIR, MISS_ROOM, MISS_SPENT, NOTHING, Pairs, Room
 
-STATES, EDGES, QUEUED, HEAD, LOOK_UPS = 0, 1, 2, 3, 4  # in `AbstractSpace.counts`
+STATES, EDGES, QUEUED, HEAD, LOOK_UPS, LATE = 0, 1, 2, 3, 4, 5  # in `AbstractSpace.counts`
 IN_QUEUE, EXPANDED = 1, 2  # bits of `AbstractSpace.progress`
 
 
@@ -54,6 +54,7 @@ class AbstractSpace(NamedTuple):
     pending: UInt64s  # [S, W] those of them that were not delivered in the state yet
     progress: UInt8s  # [S] IN_QUEUE; EXPANDED: its local events have happened
     queue: Int32s  # [S] a ring of states that have something pending
+    late: Int32s  # states that have left the queue, but whose events needed an entry that the tables lacked
     parent: Int32s  # [S] the state from which it was found first
     code: Int32s  # [S] by which event
     permutation: Int32s  # [S] by which permutation its representative was found
@@ -312,7 +313,6 @@ def _deliver(look: Pairs, space: AbstractSpace, room: Room, source: Number, note
                 code = DELIVER << CODE_BITS | message
                 if not _handle(look, space, room, source, actor, column, budget, code, notes):
                     space.pending[source, part] |= bit
-                    _enqueue(space, source)
 
 
 @compiled
@@ -325,22 +325,28 @@ def _expand_state(look: Pairs, space: AbstractSpace, room: Room, source: Number,
     while edge >= 0:
         _pass_on(look, space, np.int64(space.target[edge]), np.int64(space.turn[edge]), space.arriving)
         edge = np.int64(space.next_edge[edge])
-    if not space.progress[source] & EXPANDED:
-        if _take_local_events(look, space, room, source, notes):
-            space.progress[source] |= EXPANDED
-        else:
-            _enqueue(space, source)
+    if not space.progress[source] & EXPANDED and _take_local_events(look, space, room, source, notes):
+        space.progress[source] |= EXPANDED
     _deliver(look, space, room, source, notes)
 
 
 @compiled
 def expand(look: Pairs, space: AbstractSpace, room: Room, many: Number, notes: Notes) -> None:
-    """Take *many* states from the queue, or fewer if the memory or the list of misses is full."""
+    """Expand the late states, and then *many* from the queue. `space.late` must have room for all of them."""
     counts = space.counts
-    while many > 0 and not _is_full(space) and notes.counts[N_MISSES] < notes.misses.shape[0]:
-        many -= 1
-        source = np.int64(space.queue[counts[HEAD]])
+    total = counts[LATE] + many
+    for place in range(counts[LATE], total):
+        space.late[place] = space.queue[counts[HEAD]]
         counts[HEAD] = counts[HEAD] + 1 if counts[HEAD] + 1 < space.queue.shape[0] else 0
-        counts[QUEUED] -= 1
-        space.progress[source] &= ~IN_QUEUE
-        _expand_state(look, space, room, source, notes)
+    counts[QUEUED] -= many
+    counts[LATE] = 0
+    for place in range(total):
+        source, misses = np.int64(space.late[place]), notes.counts[N_MISSES]
+        if place >= total - many:
+            space.progress[source] &= ~IN_QUEUE
+        has_room = not _is_full(space) and misses < notes.misses.shape[0]
+        if has_room:
+            _expand_state(look, space, room, source, notes)
+        if not has_room or notes.counts[N_MISSES] > misses:
+            space.late[counts[LATE]] = source
+            counts[LATE] += 1

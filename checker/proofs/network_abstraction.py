@@ -9,6 +9,9 @@ Such a network allows everything that a real one does, and more. So if no abstra
 property, no run does, whatever is lost, duplicated or reordered. The converse is false: an *alarm* may belong to no
 run. docs/network_abstraction.md has the proof.
 
+The computation runs in *sweeps*. A sweep expands the states that were queued when it began. After n sweeps, the
+abstraction contains every run of n events. So a proof that a limit ends has still proven something.
+
 An alarm is settled in three ways. First, the caller replays the path to it with real messages. Then it searches a
 *slice* of the real state space, with only those local states that lie on some path to an alarm. If either breaks a
 property, a counterexample is found. Otherwise the abstraction is *refined*. The path mostly delivers a message that was
@@ -39,7 +42,7 @@ from checker.errors import CheckerError, LimitError
 from checker.model.state_space import DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import StateConstraint
 from checker.proofs import abstraction_kernel as kernel
-from checker.proofs.abstraction_kernel import EDGES, LOOK_UPS, QUEUED, STATES, AbstractSpace
+from checker.proofs.abstraction_kernel import EDGES, LATE, LOOK_UPS, QUEUED, STATES, AbstractSpace
 from checker.proofs.asked_pairs import AskedPairs
 from checker.reductions.claims import Claims
 from checker.reductions.image_checks import ImageChecker
@@ -94,11 +97,14 @@ class NetworkAbstraction(Search):
     why_open: str | None = None
     symmetry: Symmetry | None = None
     kept: set[int] = Factory(set)  # the messages that are kept exactly
+    work_by_depth: list[int] = Factory(lambda: [0])  # when it first contained every run of so many events
     pairs: AskedPairs = field(init=False)
     _forms: NormalForms = field(init=False)
     _image_checker: ImageChecker = field(init=False)
     space: AbstractSpace = field(init=False)
     _notes: Notes = field(init=False)
+    _sweeps: int = 0  # that were completed since the last refinement
+    _left: int = 0  # states of this sweep that are still queued
     _checked: int = 0  # states on which the properties were checked
     _messages: int = 0  # messages that `space.partitions` covers
     _look_ups: int = 0  # before the last refinement, and in slices
@@ -132,6 +138,10 @@ class NetworkAbstraction(Search):
     @property
     def shortest(self) -> bool:
         return not self._runs
+
+    @property
+    def searched_events(self) -> int:
+        return len(self.work_by_depth) - 1
 
     def close(self) -> None:
         """Do nothing: all memory is in this object."""
@@ -177,7 +187,8 @@ class NetworkAbstraction(Search):
         """Expand a part of the queue, fill the tables, and check the properties on new states."""
         space, notes = self.space, self._notes
         notes.counts[:] = 0
-        many = min(int(space.counts[QUEUED]), TOGETHER)
+        many = min(self._left, TOGETHER - int(space.counts[LATE]))
+        self._left -= many
         kernel.expand(self.pairs.packed, space, new_room(self._width), many, notes)
         new = space.rows[self._checked : self.states]
         alarms = [*self._broken_steps(), *self._broken_invariants(new)]
@@ -191,8 +202,16 @@ class NetworkAbstraction(Search):
             self.pairs.fill(misses)
         self._make_room()
         self.counts.transitions = int(space.counts[EDGES])
-        self.complete = not self.space.counts[QUEUED]
+        if not self._left and not space.counts[LATE]:
+            self._end_sweep()
         self.why_open = self.watch.check_limits(self.states, self.counts.depth, many, self._memory)
+
+    def _end_sweep(self) -> None:
+        self._sweeps += 1
+        if self._sweeps > self.searched_events:
+            self.work_by_depth.append(self.work)
+        self._left = int(self.space.counts[QUEUED])
+        self.complete = not self._left
 
     def _memory(self) -> int:
         images = 0 if self.symmetry is None else self.symmetry.bytes
@@ -215,12 +234,12 @@ class NetworkAbstraction(Search):
         self._notes = new_notes(1)
         self._image_checker.forget()
         self.property_checker.reset()
-        self._checked = self._messages = 0
+        self._checked = self._messages = self._sweeps = 0
         self._make_room()
         space = self.space
         space.rows[0, : len(row)] = row
         space.parent[0] = space.first_edge[0] = -1
-        space.counts[STATES] = space.counts[QUEUED] = 1
+        space.counts[STATES] = space.counts[QUEUED] = self._left = 1
         space.progress[0] = kernel.IN_QUEUE
         kernel.rehash(space)
         for message in first.flight:
@@ -398,6 +417,7 @@ def _new_space(width: int, states: int = 1 << 10, edges: int = 1 << 12) -> Abstr
         pending=np.zeros((states, 1), np.uint64),
         progress=np.zeros(states, np.uint8),
         queue=np.zeros(states, np.int32),
+        late=np.zeros(TOGETHER, np.int32),
         parent=np.zeros(states, np.int32),
         code=np.zeros(states, np.int32),
         permutation=np.zeros(states, np.int32),

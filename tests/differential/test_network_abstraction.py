@@ -16,6 +16,7 @@ from checker.model import sample
 from checker.model.properties import AnyProperty, Invariant, Monitor, StepRule
 from checker.model.state_space import DROPS, DUPLICATES, GlobalState, StateSpace
 from checker.model.system import Bounds
+from checker.proofs import network_abstraction
 from checker.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
 from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
@@ -113,6 +114,30 @@ def test_what_is_proven_holds(first: int, end: int) -> None:
         assert not report.violations
         proven += 1
     assert min(proven, open_ones) >= (end - first) // 8
+
+
+@pytest.mark.parametrize("together", [2, 1 << 13])
+@pytest.mark.parametrize(("first", "end"), [(0, 30), pytest.param(30, 1000, marks=pytest.mark.slow)])
+def test_sweeps_contain_the_runs_of_as_many_events(
+    monkeypatch: pytest.MonkeyPatch, first: int, end: int, together: int
+) -> None:
+    """As soon as a proof counts n events as searched, it contains every state that the plain space has after n."""
+    monkeypatch.setattr(network_abstraction, "TOGETHER", together)
+    compared = 0
+    for rules, _properties in _random_systems(first, end):
+        proof, level = abstraction(rules, (), work=0), {rules.initial()}
+        for events in range(1, 6):
+            while proof.searched_events < events and not proof.complete and proof.why_open is None:
+                proof._expand_some()
+            if proof.why_open is not None or proof.kept or len(level) > 100:
+                break
+            taken = (rules.apply(state, action) for state in level for action in rules.actions(state))
+            level = {transition.state for transition in taken if transition is not None}
+
+            _assert_contains(proof, level)
+            compared += len(level)
+
+    assert compared > 10 * (end - first)
 
 
 def test_votes_of_two_histories_are_kept_apart() -> None:
@@ -219,23 +244,29 @@ def _rules_of(space: Space, system: RaftSystem) -> StateSpace:
 
 def _assert_contains_walks(proof: NetworkAbstraction, rules: StateSpace, walks: int, length: int) -> None:
     """Walk through the plain state space, and look each state up."""
-    contained: dict[Hashable, list[set[int]]] = {}
-    for abstract, sent in _networks_in_numbers(proof):
-        contained.setdefault(_without_faults(proof, abstract), []).append(sent)
-    chance = random.Random(1)
+    chance, met = random.Random(1), []
     for _walk in range(walks):
         state = rules.initial()
         for _step in range(length):
             actions = list(rules.actions(state))
             transition = rules.apply(state, chance.choice(actions)) if actions else None
-            if transition is None:
-                continue
-            state = transition.state
-            assert any(
-                {*image.flight} <= sent
-                for image in _images(proof, reduced_state(proof.tables, state))
-                for sent in contained.get(_without_faults(proof, image), ())
-            ), state
+            if transition is not None:
+                state = transition.state
+                met.append(state)
+    _assert_contains(proof, met)
+
+
+def _assert_contains(proof: NetworkAbstraction, states: Iterable[GlobalState]) -> None:
+    """Assert that an abstract state contains an image of each of *states*."""
+    contained: dict[Hashable, list[set[int]]] = {}
+    for abstract, sent in _networks_in_numbers(proof):
+        contained.setdefault(_without_faults(proof, abstract), []).append(sent)
+    for state in states:
+        assert any(
+            {*image.flight} <= sent
+            for image in _images(proof, reduced_state(proof.tables, state))
+            for sent in contained.get(_without_faults(proof, image), ())
+        ), state
 
 
 def _without_faults(proof: NetworkAbstraction, state: ReducedState) -> Hashable:
