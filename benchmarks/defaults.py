@@ -2,6 +2,7 @@
 
 python -m benchmarks.defaults            every system
 python -m benchmarks.defaults paxos      the systems whose names contain "paxos"
+python -m benchmarks.defaults --cut 5    spaces that are too large: the events that each has searched in 5 seconds
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from collections.abc import Callable, Iterator
 from functools import partial
 
 from benchmarks.spaces import table
-from checker import Bounds, Full, Report, check
+from checker import Bounds, Full, Limits, Reduced, Report, check
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from examples import lamport_mutex, lock_server, mutex, raft_core, replicated_register, two_phase_commit
@@ -93,6 +94,37 @@ SEARCHES: dict[str, Search] = {
     "raft_core, 2 timeouts, 1 command": core(timeouts=2, commands=1),
     "Raft, 1 timeout": raft(timeouts=1),
     "Raft, 2 timeouts": raft(timeouts=2),
+    # In these, the full search runs long enough for the choice of the method to matter.
+    "paxos, 3 clients": register(paxos(clients=3)),
+    "quorum register, 3 servers": register(quorum_register(servers=3)),
+    "transaction commit, 8": partial(check, transaction_commit(9), properties=[consistent], network="ever-sent"),
+    "two-phase commit, 6": partial(
+        check,
+        two_phase_commit.two_phase_commit(6),
+        properties=[two_phase_commit.atomic],
+        bounds=Bounds({"transactions": 1, "timeouts": 3, "refusals": 2, "crashes": 2}),
+    ),
+    "replicated register, 4 writes": partial(
+        check,
+        replicated_register.careful_replicas,
+        properties=[replicated_register.one_value],
+        bounds=Bounds({"write": 4, "read": 3}),
+    ),
+    "raft_core, 3 timeouts": core(timeouts=3),
+    "raft_core, fifo": partial(core(timeouts=3, commands=1), network="fifo"),
+    "Raft, fifo": partial(raft(timeouts=2, commands=1), network="fifo"),
+    "Raft, 2 timeouts, 1 crash": raft(timeouts=2, crashes=1, restarts=1),
+}
+TOO_LARGE: dict[str, Search] = {
+    "paxos, 5 clients": register(paxos(clients=5)),
+    "quorum register, 3 servers": SEARCHES["quorum register, 3 servers"],
+    "quorum register, 4 servers": register(quorum_register(servers=4)),
+    "transaction commit, 10": partial(check, transaction_commit(11), properties=[consistent], network="ever-sent"),
+    "lamport mutex, clocks to 15": mutual_exclusion(15),
+    "raft_core, 5 timeouts": core(timeouts=5, commands=3),
+    "raft_core, with `sometimes`": partial(core(timeouts=4, commands=2), sometimes=[lambda _servers: True]),
+    "Raft, 4 timeouts, 1 crash": raft(timeouts=4, commands=3, crashes=1, restarts=1),
+    "Raft, fifo": partial(raft(timeouts=3, commands=2), network="fifo"),
 }
 
 
@@ -113,6 +145,15 @@ def rows(wanted: str) -> Iterator[tuple[str, ...]]:
         yield name, *(f"{size:,}" for size in sizes), *times, method
 
 
+def cut_rows(wanted: str, seconds: float) -> Iterator[tuple[str, ...]]:
+    """Yield a row for each large space whose name contains *wanted*: the events of which every run was searched."""
+    yield "system", "events, full", "default"
+    for name, search in TOO_LARGE.items():
+        if wanted in name:
+            reports = [search(strategy=one, limits=Limits(time_s=seconds)) for one in (Full(), Reduced())]
+            yield name, *("all" if report.complete else str(report.searched_events) for report in reports)
+
+
 def _processor_ms(search: Search) -> float:
     gc.collect()  # else a search pays for the garbage of the one before
     begin_s = time.process_time()
@@ -124,7 +165,9 @@ def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("system", nargs="?", default="", help="a part of its name")
-    header, *body = rows(parser.parse_args().system)
+    parser.add_argument("--cut", type=float, metavar="SECONDS", help="compare searches that this time limit ends")
+    given = parser.parse_args()
+    header, *body = rows(given.system) if given.cut is None else cut_rows(given.system, given.cut)
     print(table(header, body))
 
 

@@ -71,8 +71,8 @@ class Rival(Protocol):
     def bytes(self) -> int:
         """Return the memory that the rival keeps between its turns."""
 
-    def run(self, work: int) -> bool:
-        """Do a share of *work*, the work that the reduced search has done. Return True if the question is answered."""
+    def run(self, work: int, depth: int) -> bool:
+        """Take a turn after the reduced search has reached *depth* events with *work*. Return True for an answer."""
 
 
 @define
@@ -101,6 +101,9 @@ class ReducedSearch(Search):
     _covering: Subsumption = field(init=False)
     _visited: Fingerprints = Factory(Fingerprints)
     _next_turn: int = 0  # the size at which the rival has its next turn
+    _levels: int = 0  # that this search has expanded completely
+    _proven_levels: int = 0  # the most that any search had expanded when its claims held
+    _discarded_states: int = 0  # of searches whose claims did not hold
     _links: Links = field(init=False)
     _now: Level = field(init=False)
     _size: int = 0  # states in `now`
@@ -182,6 +185,11 @@ class ReducedSearch(Search):
         return self.proven and not self._performs_events
 
     @property
+    def searched_events(self) -> int:
+        """Return the levels whose claims were checked. A reduced run takes at most one step for each event."""
+        return self._proven_levels
+
+    @property
     def _performs_events(self) -> bool:
         """Check whether normal forms perform events, which may make a counterexample longer than necessary."""
         return CONFLUENT in self.kinds or self.claims.fuses or (DEAD in self.kinds and self.tables.has_queues)
@@ -191,6 +199,7 @@ class ReducedSearch(Search):
         self.watch.start()
         while True:
             self.rounds += 1
+            self._discarded_states += self.states
             if self.states > self._furthest[0]:
                 self._furthest = self.states, self.states_represented, self.counts
             self.counts = SearchCounts()
@@ -231,7 +240,10 @@ class ReducedSearch(Search):
             # Reconstructing a run computes the normal forms again. This needs the claims that the search used, and
             # `all_hold` may refute some.
             self._runs[discovery] = self.schedule(discovery)
-        return self.claims.all_hold(self.watch.until_time_is_up) and self.watch.check_time() is None
+        hold = self.claims.all_hold(self.watch.until_time_is_up) and self.watch.check_time() is None
+        if hold:
+            self._proven_levels = max(self._proven_levels, self._levels)
+        return hold
 
     def _recall_counts(self) -> None:
         """Report the counts of the largest search, if a limit has ended a later one."""
@@ -298,6 +310,7 @@ class ReducedSearch(Search):
             self._check_level(self._new.rows, self._fill)
             if not whole:
                 return
+            self._levels += 1
             self._now, self._new = self._new, self._now
             self._size, self._fill = self._fill, 0
             if not self._size:
@@ -315,7 +328,7 @@ class ReducedSearch(Search):
         self._visited.add_first(int(kernel.fingerprint(state)))
         self._covering.forget()
         self._covering.keep(state)
-        self._size, self._fill, self._first = 1, 0, 0
+        self._size, self._fill, self._first, self._levels = 1, 0, 0, 0
         self.states, self.states_represented = 1, orbit_size
         self._shares.forget()
 
@@ -351,8 +364,10 @@ class ReducedSearch(Search):
         size = max(self.states, self.tables.distinct_steps)
         if self.rival is not None and size >= self._next_turn:
             self._next_turn = max(2 * size, SMALL)
-            work = WORK_OF_A_STEP * self.tables.distinct_steps + WORK_OF_A_STATE * self.states
-            self.is_answered = self.rival.run(work)
+            work = WORK_OF_A_STEP * self.tables.distinct_steps + WORK_OF_A_STATE * (
+                self._discarded_states + self.states
+            )
+            self.is_answered = self.rival.run(work, self._levels)
         return self.is_answered
 
     def _expand_level(self) -> bool:

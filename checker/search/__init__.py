@@ -2,6 +2,7 @@
 
 1. `problem` has the question, and `strategy` the kinds of search that a user can choose.
 2. `reduced` runs the default search. `rivals` lets it take turns with a full search and with a proof.
+   `redundancy` predicts which of them is faster.
 3. `run_search` runs any search, `confirm` replays what it has found, and `report` has the result.
 4. `liveness` checks temporal properties on the graph of a full search.
 5. `step_comparison` repeats some steps in another process, and `stored_steps` keeps them for the next run.

@@ -68,8 +68,8 @@ def _explore_symmetric(
             if report.shortest:
                 return report, chosen
             return _with_shortest_runs(problem, shortened(report, problem), chosen, tables, FEW), chosen
-        if rivals is not None and not report.complete:
-            report = evolve(report, searched_events=rivals.searched_events)
+        if rivals is not None and report.verdict == "unknown":
+            report = rivals.with_furthest(report, report)
         return _with_shortest_runs(problem, report, chosen, tables) if shortest else shortened(report, problem), chosen
     return None, chosen
 

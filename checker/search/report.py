@@ -115,6 +115,7 @@ class Report:
     transitions: int  # from expanded states, including those to known states
     depth: int  # levels of the search: the initial state is at depth 1, a run of n events reaches depth n + 1
     searched_events: int | None = None  # every run of so many events was searched, if not all runs were
+    searched_by: str | None = None  # the method that got so far, if the counts are those of another one
     seconds: float  # of the search
     compile_seconds: float  # of compiling the kernel before it, or of loading it
     distinct_steps: int  # distinct pairs of actor state and event on which the system's code was run
@@ -173,7 +174,7 @@ class Report:
         searched = ""
         if self.verdict == "unknown" and self.searched_events:
             events = "1 event" if self.searched_events == 1 else f"up to {self.searched_events} events"
-            searched = f"; every run of {events} was searched"
+            searched = f"; every run of {events} was searched{f' by {self.searched_by}' if self.searched_by else ''}"
         return f"{space}, {size}, depth {self.depth}{searched}"
 
     @property

@@ -2,15 +2,18 @@
 
 One is a search of the full space, the other a proof. All take turns with the reduced search. The length of a turn is
 measured in work, not in time, so the report does not depend on the machine. All share the results of steps.
+
+One search *leads*: it does most of the work. The full search leads unless its states show that the others have much to
+merge, or one of them reaches the same depth with far less work. docs/reductions.md lists the rules.
 """
 
 from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
-from functools import cache, partial
+from functools import cached_property, partial
 
 from attrs import define, evolve, field
 
@@ -18,7 +21,7 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.search import FullSearch
 from checker.engine.tables.memory_estimate import bytes_of_tables
 from checker.engine.tables.tables import Tables
-from checker.engine.watchdog import Limits, Watchdog, expected_states
+from checker.engine.watchdog import Watchdog, expected_states
 from checker.model.sample import RecordedSample
 from checker.model.state_space import Action, StateSpace
 from checker.model.system import SupportsStepCost
@@ -28,6 +31,7 @@ from checker.reductions.normal import SYMMETRY
 from checker.reductions.search import WORK_OF_A_STEP
 from checker.reductions.symmetry import NotSymmetric, Symmetry, reduced_state
 from checker.search.problem import SearchProblem
+from checker.search.redundancy import estimate_redundancy
 from checker.search.report import Report
 from checker.search.run_search import run_search
 from checker.search.slices import search_slice
@@ -35,14 +39,21 @@ from checker.search.stored_steps import StoredProof
 from checker.traces.replay import Execution, replay_rules
 
 STATES_PER_STEP = 96  # expanding so many states of the full space takes about as long as one step of the system's code
+STEPS_PER_LEVEL = 2  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
 SMALL_SPACE = 100_000  # states: expanding these takes less time than starting the others
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same, while there may be a proof, or if most of the work is expanding states
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
-# These limits end all searches. The reduced space may be less deep, but searching it too would take longer.
-LIMITS_FOR_ALL = frozenset({"max_depth", "max_time_s", "interrupted"})
+LEADING_SHARE = 30  # the work of the full search while it leads, for each unit of work of the two others
+TRIAL_WORK = 10 * FIRST_WORK  # of the reduced search, before it counts as slow: claims make its first levels expensive
+LONGEST_ALONE = 200 * FIRST_WORK  # of the full search, before the others are tried although they promise nothing
+CLEARLY = 2  # a search is faster than another one if that needs so many times its work for the same depth
+# The others take ten to forty times as long for a state. They promise a gain from this redundancy on, since redundancy
+# grows with the depth. With queues, there is no proof and no state covers another, so most of it cannot be removed.
+LEAST_REDUNDANCY, LEAST_REDUNDANCY_OF_QUEUES = 8, 2_000
+LIMITS_FOR_ALL = frozenset({"max_time_s", "interrupted"})  # these end all searches
 FOUND_IN_THE_FULL_SPACE = "the violation was found without them"
 FULL_SPACE_IS_SMALL = "the full space was searched whole"
 ENDED_IN_THE_FULL_SPACE = "a limit ended the search before they were needed"
@@ -65,7 +76,7 @@ class Rivals:
     _attempt: ProofAttempt | None = None
 
     def __attrs_post_init__(self) -> None:
-        self._full = FullSpaceSearch(self.problem)
+        self._full = FullSpaceSearch(self.problem, self.chosen.used)
 
     @property
     def bytes(self) -> int:
@@ -95,22 +106,42 @@ class Rivals:
 
         Most violations are found here, by a shortest run, and without the preparations of a reduced search.
         """
-        self.report = self._full.search_alone(self.chosen.used)
+        self.report = self._full.search_alone()
         return self.report is not None
 
-    def run(self, work: int) -> bool:
-        """Continue each rival until it has done its share of *work*. Return True if one has the answer."""
+    def run(self, work: int, depth: int) -> bool:
+        """Give each rival a turn after the reduced search has reached *depth* events with *work*.
+
+        Return True if one has the answer.
+        """
         if self._attempt is None:
             self._attempt = ProofAttempt(self.problem, self.chosen.used, before_alarm=self._look_further)
-        share = FULL_SHARE if self._full.runs_mostly_steps and not self._attempt.is_open else SMALL_SHARE
-        self.report = self._full.advance(FIRST_WORK + int(share * work))
+        has_proof, full_leads = self._attempt.is_open, self._does_full_search_lead(work, depth)
+        if full_leads:
+            self.report = self._full.lead(LEADING_SHARE * (2 * work if has_proof else work))
+        else:
+            share = FULL_SHARE if self._full.runs_mostly_steps and not has_proof else SMALL_SHARE
+            self.report = self._full.advance(FIRST_WORK + int(share * work))
         if self.report is None:
-            proof_work = PROOF_SHARE * max(work, FIRST_WORK)
+            proof_lags = work > TRIAL_WORK and _work_for(self._attempt.work_by_depth, depth) > CLEARLY * work
+            proof_work = (1 if full_leads or proof_lags else PROOF_SHARE) * max(work, FIRST_WORK)
             with suppress(FoundInTheFullSpaceError):
                 self.report = self._attempt.run(proof_work)
                 if self.report is not None:
                     self.proof = StoredProof(proof_work, self._attempt.sample.chosen)
         return self.report is not None
+
+    def _does_full_search_lead(self, work: int, depth: int) -> bool:
+        """Compare the full search with the proof, and with a reduced search that has reached *depth* with *work*."""
+        if self._full.is_over:
+            return False
+        others = [(work, depth)]
+        if self._attempt is not None and self._attempt.is_open:
+            others.append((self._attempt.work_by_depth[-1], self._attempt.searched_events))
+        pairs = [(_work_for(self._full.work_by_depth, reached), done) for done, reached in others]
+        if self._full.is_redundant:
+            return work > TRIAL_WORK and all(CLEARLY * full < other for full, other in pairs)
+        return all(full <= CLEARLY * max(other, FIRST_WORK) for full, other in pairs)
 
     def _look_further(self) -> None:
         """Continue the full search a little, since an alarm may be a violation that is near.
@@ -121,13 +152,12 @@ class Rivals:
         if self.report is not None:
             raise FoundInTheFullSpaceError
 
-    def finish_full_search(self) -> bool:
-        """Continue the full search to its limit on states. Return True if it has the answer.
+    def finish_full_search(self) -> None:
+        """Continue the full search to its limit on states. `report` then has its answer, if any.
 
         So a default search with this limit reaches at least what the full search reaches.
         """
-        self.report = self._full.advance(math.inf)
-        return self.report is not None
+        self.report = self._full.lead(math.inf)
 
     def final_report(self, whole: Report | None) -> Report:
         """Return the report of the rival that has the answer, with the times of *whole*, the reduced search."""
@@ -136,20 +166,34 @@ class Rivals:
         report = evolve(self.report, not_reduced={**self.chosen.refused, **why})
         if whole is None:
             return report
+        if report.verdict == "unknown":
+            report = self.with_furthest(report, whole)
         return evolve(
             report,
             seconds=whole.seconds - report.compile_seconds,
             compile_seconds=whole.compile_seconds + report.compile_seconds,
         )
 
-    @property
-    def searched_events(self) -> int:
-        """Return the largest number of events of which the full search has searched every run."""
-        return self._full.searched_events
+    def with_furthest(self, report: Report, reduced: Report) -> Report:
+        """Return *report* with the most events of which a rival, or the *reduced* search, has covered every run."""
+        events = {
+            "the full search": self._full.searched_events,
+            "the reduced search": reduced.searched_events or 0,
+            NETWORK_ABSTRACTION: 0 if self._attempt is None else self._attempt.searched_events,
+        }
+        method = max(events, key=events.__getitem__)
+        if events[method] <= (report.searched_events or 0):
+            return report
+        return evolve(report, searched_events=events[method], searched_by=method)
 
     def close(self) -> None:
         """Release the memory of the full search."""
         self._full.close()
+
+
+def _work_for(work_by_depth: Sequence[float], depth: int) -> float:
+    """Return the work with which a search reached *depth*, or infinity if it has not."""
+    return work_by_depth[depth] if depth < len(work_by_depth) else math.inf
 
 
 def _why_not_reduced(report: Report) -> str:
@@ -166,63 +210,96 @@ class FullSpaceSearch:
     or runs steps that no other search needs. Only symmetry saves many steps.
     """
 
-    def __init__(self, problem: SearchProblem) -> None:
-        self._problem, self._compile_seconds, self._seconds = problem, 0.0, 0.0
+    def __init__(self, problem: SearchProblem, reductions: Collection[str]) -> None:
+        self._problem, self._reductions = problem, reductions
+        self._compile_seconds = self._seconds = 0.0
         self._search: FullSearch | None = None
-        self._is_over = False
+        self._next_estimate = 0  # the number of states at which the redundancy is estimated again
+        self._local_states = 0  # that were known before the last level
+        self._table_bytes = 0
+        self.is_over = False
+        self.is_redundant = False  # so much that the other searches promise to be faster
         self.searched_events = 0
+        self.work_by_depth: list[float] = []  # when it had searched every run of so many events
         system = problem.space.system
         self._states_per_step = system.states_per_step if isinstance(system, SupportsStepCost) else STATES_PER_STEP
 
-    def search_alone(self, reductions: Collection[str]) -> Report | None:
-        """Search as long as the other searches, with *reductions*, would hardly be faster.
-
-        Return the report if that answers the problem.
-        """
+    def search_alone(self) -> Report | None:
+        """Search as long as the others would hardly be faster. Return the report if that answers the problem."""
+        shared = _watch_beside(self._problem).limits
         search = self._search = self._begin()
-        search.watch.on_progress = self._problem.watch.on_progress
-
-        @cache
-        def has_symmetry() -> bool:
-            return SYMMETRY in reductions and _is_symmetric(self._problem.space)
-
-        def is_cheap() -> bool:
-            if self.work < FIRST_WORK:
-                return True
-            expected = expected_states([*search.watch.level_sizes, search.store.frontier[2]])
-            is_small = expected is not None and expected <= SMALL_SPACE
-            return is_small or (self.runs_mostly_steps and not has_symmetry())
-
-        report = self._advance(is_cheap)
-        search.watch.on_progress = None  # the reduced search reports its own
+        report = self._advance(self._stays_alone, shows_progress=True)
+        search.watch.limits = shared  # it had all the memory so far
         return report
+
+    def lead(self, work: float) -> Report | None:
+        """Continue like `advance`, and report progress, because this turn is long."""
+        return self._advance(lambda _search: self.work < work, shows_progress=True)
 
     def advance(self, work: float) -> Report | None:
         """Continue until *work* is done in all, in look-ups. Return the report if that answers the problem."""
-        return None if self._is_over else self._advance(lambda: self.work < work)
+        return self._advance(lambda _search: self.work < work, shows_progress=False)
 
-    def _advance(self, may_begin_level: Callable[[], bool]) -> Report | None:
+    def _stays_alone(self, search: FullSearch) -> bool:
+        """Check whether the next level should be searched before any other search begins."""
+        if self.work < FIRST_WORK:
+            return True
+        expected = expected_states([*search.watch.level_sizes, search.store.frontier[2]])
+        ends_soon = expected is not None and expected <= max(SMALL_SPACE, 2 * search.states)
+        if ends_soon or (self.runs_mostly_steps and self._permutations == 1):
+            return True
+        if search.states >= self._next_estimate:
+            self._next_estimate = search.states + search.states // 2
+            least = LEAST_REDUNDANCY_OF_QUEUES if search.tables.has_queues else LEAST_REDUNDANCY
+            self.is_redundant = self._permutations * estimate_redundancy(search) >= least
+        return not self.is_redundant and self.work < LONGEST_ALONE
+
+    @cached_property
+    def _permutations(self) -> int:
+        return _count_permutations(self._problem.space) if SYMMETRY in self._reductions else 1
+
+    def _advance(self, may_begin_level: Callable[[FullSearch], bool], *, shows_progress: bool) -> Report | None:
         search = self._search
-        assert search is not None
+        if search is None:
+            return None
+        search.watch.on_progress = self._problem.watch.on_progress if shows_progress else None
+
+        def before_level() -> bool:
+            self._local_states = len(search.tables.states)
+            if len(self.work_by_depth) < search.store.depth:
+                self.work_by_depth.append(self.work)
+            return may_begin_level(search)
+
         begin_s = time.perf_counter()
         with relaxed_gc():
-            search.advance(may_begin_level)
+            search.advance(before_level)
         self._seconds += time.perf_counter() - begin_s
         self.searched_events = search.searched_events or 0
-        limits_hit = set(search.counts.limits_hit)
-        if search.discoveries.has_answer or search.complete or limits_hit & LIMITS_FOR_ALL:
+        if self._has_last_word(search):
             report = run_search(search, self._problem)
             return evolve(report, seconds=self._seconds, compile_seconds=self._compile_seconds)
-        if limits_hit:
+        self._table_bytes = bytes_of_tables(search.tables)
+        if search.counts.limits_hit:
             self.close()
         return None
+
+    def _has_last_word(self, search: FullSearch) -> bool:
+        """Check whether *search* has the answer, or was ended by a limit within which no other search can know more."""
+        if search.discoveries.has_answer or search.complete:
+            return True
+        if "max_depth" in search.counts.limits_hit:
+            # The reduced space may end within the limit, but not if the last level has a new local state.
+            return len(search.tables.states) > self._local_states
+        return not LIMITS_FOR_ALL.isdisjoint(search.counts.limits_hit)
 
     @property
     def work(self) -> float:
         """Return the work done so far and that of the next level, in look-ups, without the steps of that level."""
-        if self._search is None:
+        search = self._search
+        if search is None:
             return 0
-        return WORK_OF_A_STEP * (self._search.tables.distinct_steps + self._search.states / self._states_per_step)
+        expanding = search.states / self._states_per_step + STEPS_PER_LEVEL * search.store.depth
+        return WORK_OF_A_STEP * (search.tables.distinct_steps + expanding)
 
     @property
     def runs_mostly_steps(self) -> bool:
@@ -232,18 +309,19 @@ class FullSpaceSearch:
 
     @property
     def bytes(self) -> int:
-        """Return the memory of the states."""
-        return 0 if self._search is None else self._search.store.memory
+        """Return the memory of the states and the tables. The tables outlive the search."""
+        return self._table_bytes + (0 if self._search is None else self._search.store.memory)
 
     def _begin(self) -> FullSearch:
         tables, property_checker = self._problem.make_tables()
-        search = evolve(self._problem, watch=_watch_beside(self._problem)).search(tables, property_checker)
+        watch = evolve(self._problem.watch, level_sizes=[])
+        search = evolve(self._problem, watch=watch).search(tables, property_checker)
         self._compile_seconds = _compile(search, self._problem.watch)
         return search
 
     def close(self) -> None:
         """End the search, and release its memory."""
-        self._is_over = True
+        self.is_over = True
         if self._search is not None:
             self._search.close()
             self._search = None
@@ -263,6 +341,7 @@ class ProofAttempt:
         self._problem, self._compile_seconds = problem, 0.0
         self.sample = RecordedSample(problem.sample, chosen_before)
         self._proof: NetworkAbstraction | None = None
+        self.work_by_depth = [0]  # the list of the proof, which outlives it
         if not _may_be_proven(problem):
             return
 
@@ -277,10 +356,16 @@ class ProofAttempt:
             watch=_watch_beside(problem),
             with_symmetry=SYMMETRY in reductions,
             discoveries=problem.new_discoveries(),
+            work_by_depth=self.work_by_depth,
             replay=replay,
             search_slice=partial(search_slice, problem, reductions),
         )
         self._compile_seconds = _compile(self._proof, problem.watch)
+
+    @property
+    def searched_events(self) -> int:
+        """Return the largest number of events within which the proof has excluded a violation."""
+        return len(self.work_by_depth) - 1
 
     @property
     def is_open(self) -> bool:
@@ -307,14 +392,13 @@ class ProofAttempt:
         return None
 
 
-def _is_symmetric(space: StateSpace) -> bool:
-    """Check whether some actors are alike in the initial state and the rules."""
+def _count_permutations(space: StateSpace) -> int:
+    """Return the number of permutations of the actors that leave the initial state and the rules as they are."""
     tables = Tables(space)
     try:
-        Symmetry(tables, reduced_state(tables, space.initial()))
+        return len(Symmetry(tables, reduced_state(tables, space.initial())).group)
     except NotSymmetric:
-        return False
-    return True
+        return 1
 
 
 def _may_be_proven(problem: SearchProblem) -> bool:
@@ -338,7 +422,7 @@ def _compile(search: FullSearch | NetworkAbstraction, watch: Watchdog) -> float:
 
 def _watch_beside(problem: SearchProblem) -> Watchdog:
     """Return a watchdog for a rival. It may use half of the memory that the tables of the other searches leave."""
-    limits: Limits = problem.watch.limits
+    limits = problem.watch.limits
     if limits.memory_bytes is not None:
         taken = sum(map(bytes_of_tables, problem.tables))
         limits = evolve(limits, memory_bytes=max((limits.memory_bytes - taken) // 2, 1))

@@ -27,6 +27,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
         "transitions": report.transitions,
         "depth": report.depth,
         "searched_events": report.searched_events if report.verdict == "unknown" else None,
+        "searched_by": report.searched_by,
         "seconds": round(report.seconds, 3),
         "compile_seconds": round(report.compile_seconds, 3),
         "states_per_second": round(report.states_per_second),

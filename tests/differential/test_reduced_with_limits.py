@@ -105,3 +105,29 @@ def test_a_limit_on_states_adds_nothing(monkeypatch: pytest.MonkeyPatch, first: 
                     assert length == shortest if report.shortest else length >= shortest, (seed, kinds, name)
 
     assert cut > end - first
+
+
+@pytest.mark.parametrize(("first", "end"), [(0, 30), pytest.param(30, 3000, marks=pytest.mark.slow)])
+def test_no_violation_lies_within_the_searched_events(first: int, end: int) -> None:
+    """A reduced search that is cut before it finds a violation claims fewer events than the shortest one has."""
+    gaps = []
+    for seed in range(first, end):
+        asked = draw(seed)
+        full = check(**asked, limits=Limits(states=ALL_STATES), strategy=Full())
+        for most in (1, 2, 3, 5, 8, 13, 21, 34, 55, 89, 144) if full.violations else ():
+            report = check(**asked, limits=Limits(states=most), strategy=Reduced(REDUCTIONS))
+            if report.verdict != "unknown":
+                break
+            if report.searched_events:
+                gaps.append((min(lengths(full).values()) - report.searched_events, seed, most))
+
+    assert min(gaps)[0] == 1, min(gaps)
+
+
+def test_a_reduced_space_may_end_within_the_limit_on_depth() -> None:
+    """The default search passes, although its full search is cut."""
+    asked, limits = draw(64), Limits(depth=random.Random(64).randint(1, 7))
+
+    verdicts = [check(**asked, limits=limits, strategy=strategy).verdict for strategy in (Full(), Reduced())]
+
+    assert verdicts == ["unknown", "pass"]

@@ -56,7 +56,7 @@ def test_no_proof_where_more_than_the_verdict_matters(options: dict[str, Any]) -
 
 def test_the_path_to_an_alarm_can_be_a_counterexample(monkeypatch: pytest.MonkeyPatch) -> None:
     """It is replayed with real messages. The run that is reported is as short as that of a full search."""
-    monkeypatch.setattr(rivals.FullSpaceSearch, "_advance", lambda *_given: None)  # else it finds the violation first
+    monkeypatch.setattr(rivals.FullSpaceSearch, "_advance", lambda *_given, **_named: None)  # else it is first
 
     def never_two_logs(servers: dict[str, Server]) -> str | None:
         return "two servers have entries" if sum(bool(one.log) for one in servers.values()) > 1 else None

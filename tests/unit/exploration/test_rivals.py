@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import itertools
+import math
 from collections import Counter
 from collections.abc import Hashable, Mapping
 from typing import Any
 
+import numpy as np
 import pytest
 from attrs import evolve
 
 from checker.explore import Full, Limits, Reduced, Report, check
-from checker.model.system import ActorId, Bounds, Event, Step
+from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Send, Step
 from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.system import RaftSystem
 from checker.reductions import search
 from checker.reductions.choice import REDUCTIONS
 from checker.search import rivals
+from checker.search.redundancy import copies_of_a_row
 from examples.raft_core import RaftCore, Server, election_safety, raft_core
+from examples.transaction_commit import transaction_commit
 
 BUG = next(mutant for mutant in MUTANTS if mutant.name == "switches_directly")
 
@@ -150,10 +155,10 @@ def test_a_limit_on_states_costs_no_knowledge(network: str, states: int) -> None
     assert default.verdict == "fail" or default.searched_events >= full.searched_events > 0
 
 
-@pytest.mark.parametrize("steps", [400, 3_000])
+@pytest.mark.parametrize("steps", [400, 3_000, pytest.param(12_000, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("network", ["unordered", "fifo"])
-def test_the_full_search_has_its_share_of_the_time(monkeypatch: pytest.MonkeyPatch, network: str, steps: int) -> None:
-    """A default search reaches at least what a full search reaches in a twentieth of the time."""
+def test_a_limit_on_time_costs_no_knowledge(monkeypatch: pytest.MonkeyPatch, network: str, steps: int) -> None:
+    """A default search reaches at least what a full search reaches in the same time."""
     step, ran = RaftCore.step, [0]  # the time is the number of steps that ran
 
     def counted(*given: Any) -> Step | None:
@@ -162,15 +167,133 @@ def test_the_full_search_has_its_share_of_the_time(monkeypatch: pytest.MonkeyPat
 
     def searched_in(most: int, strategy: Full | Reduced) -> int | None:
         ran[0] = 0
-        bounds = Bounds({"timeouts": 3, "commands": 2})
+        bounds = Bounds({"timeouts": 4, "commands": 3})
         report = check(raft_core(), bounds=bounds, network=network, strategy=strategy, stop=lambda: ran[0] >= most)
         assert report.verdict == "unknown"
         return report.searched_events
 
     monkeypatch.setattr(RaftCore, "step", counted)
 
-    default, shares = searched_in(steps, Reduced()), [searched_in(steps // part, Full()) for part in (20, 1)]
+    default, full = searched_in(steps, Reduced()), searched_in(steps, Full())
 
-    assert default is not None
-    assert 0 < shares[0] <= default <= shares[1]
-    assert default == shares[1] or steps > 500, "at first, the full search has all the time"
+    assert default >= full > 0
+
+
+@pytest.mark.parametrize("mebibytes", [4, 8, 20])
+@pytest.mark.parametrize("network", ["unordered", "fifo"])
+def test_a_limit_on_memory_costs_no_knowledge(network: str, mebibytes: int) -> None:
+    """The full search has all the memory while it is alone. Later, the others need less for the same depth."""
+    bounds, limits = Bounds({"timeouts": 4, "commands": 2}), Limits(memory_bytes=mebibytes << 20)
+
+    default, full = (
+        check(raft_core(), bounds=bounds, network=network, limits=limits, strategy=one) for one in (Reduced(), Full())
+    )
+
+    assert default.limits_hit == full.limits_hit == ("max_memory_bytes",)
+    assert default.searched_events >= full.searched_events
+
+
+def test_a_cut_report_names_the_method_that_got_furthest() -> None:
+    """The counts are those of the reduced search, which is less deep than the proof."""
+    report = check(raft_core(), bounds=Bounds({"timeouts": 4, "commands": 3}), limits=Limits(states=3_000))
+
+    assert report.summary().endswith(f"up to {report.searched_events} events was searched by network abstraction")
+
+
+@pytest.mark.parametrize(
+    "asked",
+    [
+        {"system": transaction_commit(8), "network": "ever-sent"},
+        {"system": raft_core(), "bounds": Bounds({"timeouts": 2, "commands": 2}), "network": "fifo"},
+        {"system": raft_core(), "bounds": Bounds({"timeouts": 2, "commands": 1}), "limits": Limits(depth=4)},
+    ],
+    ids=["few states are alike", "queues", "new local states at the limit on depth"],
+)
+def test_no_other_search_begins_without_a_promise(monkeypatch: pytest.MonkeyPatch, asked: dict[str, Any]) -> None:
+    """The default search is the full search."""
+    monkeypatch.delattr(search.ReducedSearch, "run")
+
+    assert told(check(**asked)) == told(check(**asked, strategy=Full()))
+
+
+def test_a_search_that_is_clearly_faster_takes_the_lead(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The full search of five servers leads by a wrong prediction, for no more than its first turns."""
+    leads: list[float] = []
+    monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", math.inf)
+    monkeypatch.setattr(rivals, "LONGEST_ALONE", 4 * rivals.FIRST_WORK)
+    monkeypatch.setattr(rivals.FullSpaceSearch, "lead", lambda _full, work: leads.append(work))
+
+    report = check(raft_core(5), bounds=Bounds({"timeouts": 2}), network="fifo")
+
+    assert report.verdict == "pass" and "symmetry" in report.reduced_by
+    assert len(leads) == 1
+
+
+class Counters:
+    """Eight actors count to four and send nothing, so no reduction saves a state."""
+
+    actors, local_kinds = tuple(range(8)), (EventKind("count"),)
+
+    def initial(self, actor: ActorId) -> int:
+        """Return 0."""
+        return 0
+
+    def step(self, actor: ActorId, state: Any, event: Event) -> Step | None:
+        """Count on."""
+        return Step(state + 1) if state < 4 else None
+
+
+def test_the_full_search_takes_the_lead_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The others begin by a wrong prediction. The full search decides, although it has the small share at first."""
+    monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", 0)
+    monkeypatch.setattr(rivals, "TRIAL_WORK", rivals.FIRST_WORK)
+    lead, reports = rivals.FullSpaceSearch.lead, []
+
+    def noted(full: rivals.FullSpaceSearch, work: float) -> Report | None:
+        reports.append(lead(full, work))
+        return reports[-1]
+
+    monkeypatch.setattr(rivals.FullSpaceSearch, "lead", noted)
+
+    check(Counters(), network="fifo")
+
+    assert reports[-1].verdict == "pass"
+
+
+class Heartbeats:
+    """Actor 0 sends heartbeats without a budget, so the full space is infinite."""
+
+    local_kinds = (EventKind("beat"),)
+
+    def __init__(self, actors: int) -> None:
+        self.actors = tuple(range(actors))
+
+    def initial(self, actor: ActorId) -> bool:
+        """Return False: the actor has heard nothing."""
+        return False
+
+    def step(self, actor: ActorId, state: Hashable, event: Event) -> Step | None:
+        """Send a heartbeat, or hear one."""
+        if isinstance(event, Deliver):
+            return Step(True)
+        return None if actor else Step(state, tuple(Send(peer, "beat") for peer in self.actors[1:]))
+
+
+@pytest.mark.parametrize(("actors", "network"), [(2, "unordered"), (3, "fifo")])
+def test_endless_small_levels_do_not_keep_the_others_waiting(actors: int, network: str) -> None:
+    """The states of one level differ, but they repeat those of earlier levels with more messages."""
+    rounds = itertools.count()
+
+    report = check(Heartbeats(actors), network=network, stop=lambda: next(rounds) > 500)
+
+    assert report.verdict == "pass"
+
+
+@pytest.mark.parametrize(("distinct", "copies"), [(1, 1), (100, 7), (200_000, 1), (20_000, 10)])
+def test_the_estimate_of_copies_is_close(distinct: int, copies: int) -> None:
+    """Small levels are counted, large ones are sampled."""
+    numbers = np.tile(np.arange(distinct, dtype=np.int32), copies)
+
+    estimate = copies_of_a_row(np.column_stack([numbers % 50, numbers // 50 % 50, numbers // 2500]))
+
+    assert estimate == pytest.approx(copies, rel=0.1)
