@@ -25,7 +25,8 @@ from examples.register_clients import RegisterSystem, one_value
 from examples.single_copy_register import single_copy_register
 from examples.transaction_commit import consistent, transaction_commit
 
-RUNS = 5
+RUNS = 5  # at least
+ENOUGH_MS = 6_000  # short searches are repeated until all their runs together took as long
 
 Search = Callable[..., Report]
 
@@ -116,7 +117,7 @@ SEARCHES: dict[str, Search] = {
     "Raft, 2 timeouts, 1 crash": raft(timeouts=2, crashes=1, restarts=1),
 }
 TOO_LARGE: dict[str, Search] = {
-    "paxos, 5 clients": register(paxos(clients=5)),
+    "paxos, 7 clients": register(paxos(clients=7)),
     "quorum register, 3 servers": SEARCHES["quorum register, 3 servers"],
     "quorum register, 4 servers": register(quorum_register(servers=4)),
     "transaction commit, 10": partial(check, transaction_commit(11), properties=[consistent], network="ever-sent"),
@@ -137,7 +138,9 @@ def rows(wanted: str) -> Iterator[tuple[str, ...]]:
         full, default = partial(search, strategy=Full()), search
         reports = full(), default()  # compiles the loops
         assert reports[0].verdict == reports[1].verdict
-        pairs = [(_processor_ms(full), _processor_ms(default)) for _ in range(RUNS)]
+        pairs: list[tuple[float, float]] = []
+        while len(pairs) < RUNS or sum(map(sum, pairs)) < ENOUGH_MS:
+            pairs.append((_processor_ms(full), _processor_ms(default)))
         full_ms, default_ms = (statistics.median(times) for times in zip(*pairs, strict=True))
         sizes = reports[0].states, reports[0].distinct_steps, reports[1].distinct_steps
         method = reports[1].decided_by or ("reduced search" if reports[1].reduced_by else "full search")

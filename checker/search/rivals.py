@@ -44,10 +44,10 @@ FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may b
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
 SMALL_SPACE = 100_000  # states: expanding these takes less time than starting the others
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
-SMALL_SHARE = 0.5  # the same, while there may be a proof, or if most of the work is expanding states
+SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
 LEADING_SHARE = 30  # the work of the full search while it leads, for each unit of work of the two others
-TRIAL_WORK = 10 * FIRST_WORK  # of the reduced search, before it counts as slow: claims make its first levels expensive
+TRIAL_WORK = 20 * FIRST_WORK  # of the reduced search, before it counts as slow: claims make its first levels expensive
 LONGEST_ALONE = 200 * FIRST_WORK  # of the full search, before the others are tried although they promise nothing
 CLEARLY = 2  # a search is faster than another one if that needs so many times its work for the same depth
 # The others take ten to forty times as long for a state. They promise a gain from this redundancy on, since redundancy
@@ -118,13 +118,13 @@ class Rivals:
             self._attempt = ProofAttempt(self.problem, self.chosen.used, before_alarm=self._look_further)
         has_proof, full_leads = self._attempt.is_open, self._does_full_search_lead(work, depth)
         if full_leads:
-            self.report = self._full.lead(LEADING_SHARE * (2 * work if has_proof else work))
+            self.report = self._full.lead(LEADING_SHARE * work * (1 + SMALL_SHARE * has_proof))
         else:
             share = FULL_SHARE if self._full.runs_mostly_steps and not has_proof else SMALL_SHARE
             self.report = self._full.advance(FIRST_WORK + int(share * work))
         if self.report is None:
-            proof_lags = work > TRIAL_WORK and _work_for(self._attempt.work_by_depth, depth) > CLEARLY * work
-            proof_work = (1 if full_leads or proof_lags else PROOF_SHARE) * max(work, FIRST_WORK)
+            proof_lags = full_leads or _lags(self._attempt.work_by_depth, self._full.work_by_depth)
+            proof_work = int((SMALL_SHARE if proof_lags else PROOF_SHARE) * max(work, FIRST_WORK))
             with suppress(FoundInTheFullSpaceError):
                 self.report = self._attempt.run(proof_work)
                 if self.report is not None:
@@ -194,6 +194,12 @@ class Rivals:
 def _work_for(work_by_depth: Sequence[float], depth: int) -> float:
     """Return the work with which a search reached *depth*, or infinity if it has not."""
     return work_by_depth[depth] if depth < len(work_by_depth) else math.inf
+
+
+def _lags(one: Sequence[float], other: Sequence[float]) -> bool:
+    """Check whether *one* search needed clearly more work than the *other* for the last depth that both reached."""
+    depth = min(len(one), len(other)) - 1
+    return depth > 0 and one[depth] > CLEARLY * max(other[depth], FIRST_WORK)
 
 
 def _why_not_reduced(report: Report) -> str:

@@ -7,6 +7,7 @@ import math
 from collections import Counter
 from collections.abc import Hashable, Mapping
 from typing import Any
+from unittest.mock import patch
 
 import numpy as np
 import pytest
@@ -20,7 +21,9 @@ from checker.reductions import search
 from checker.reductions.choice import REDUCTIONS
 from checker.search import rivals
 from checker.search.redundancy import copies_of_a_row
+from examples.quorum_register import quorum_register
 from examples.raft_core import RaftCore, Server, election_safety, raft_core
+from examples.register_clients import one_value
 from examples.transaction_commit import transaction_commit
 
 BUG = next(mutant for mutant in MUTANTS if mutant.name == "switches_directly")
@@ -227,6 +230,21 @@ def test_a_search_that_is_clearly_faster_takes_the_lead(monkeypatch: pytest.Monk
 
     assert report.verdict == "pass" and "symmetry" in report.reduced_by
     assert len(leads) == 1
+
+
+def test_a_slow_proof_loses_its_share() -> None:
+    """The abstraction of this register raises one false alarm after another. The reduced search decides."""
+    system, given, run = quorum_register(servers=3), [], rivals.ProofAttempt.run
+
+    def noted(attempt: rivals.ProofAttempt, work: int) -> Report | None:
+        given.append(work)
+        return run(attempt, work)
+
+    with patch.object(rivals.ProofAttempt, "run", noted):
+        report = check(system, properties=[one_value], initial=system.start([one_value]))
+
+    assert report.verdict == "pass" and report.reduced_by
+    assert max(given) < search.WORK_OF_A_STATE * report.states
 
 
 class Counters:
