@@ -36,6 +36,7 @@ class CheckedApp:
             self._unused = copy.deepcopy(app)  # no pickle: the module may be gone when it is to be copied again
         except Exception:  # copying raises what it likes; then the application itself makes the second call, too
             self._unused = app
+        self._reader = app if isinstance(app, SupportsReadOnlyOperations) else None  # asking a protocol is slow
         self._has_nothing = type(app).__new__ is object.__new__ and app.__getstate__() is None
 
     def __getattr__(self, name: str) -> Any:  # Any: what the application has beside the methods of the API
@@ -97,7 +98,7 @@ class CheckedApp:
 
     def only_reads(self, operation: Any) -> bool:
         """Return the application's result, or False if it does not have this method."""
-        return isinstance(self.app, SupportsReadOnlyOperations) and self.app.only_reads(operation)
+        return self._reader is not None and self._reader.only_reads(operation)
 
     def _another(self) -> AppAPI:
         """Return the application as it was before the first call."""

@@ -20,6 +20,11 @@ def fast_evolve(value: T, **changes: Any) -> T:
 
     The field names of each class are looked up once. This takes a quarter of the time of `attrs.evolve`.
     """
+    return with_fields(value, changes)
+
+
+def with_fields(value: T, changes: dict[str, Any]) -> T:
+    """Return `fast_evolve(value, **changes)`, without a copy of *changes*."""
     for name, change in changes.items():
         if getattr(value, name) is not change:
             break

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from functools import cache
-from itertools import pairwise
 from typing import Final, TypeAlias, get_args
 
 from attrs import field, fields, frozen
@@ -214,7 +213,8 @@ def _problem_with_types(message: Message) -> str | None:
     message_type: type = type(message)
     for name, kind, text in _expected_types(message_type):
         value = getattr(message, name)
-        if not isinstance(value, kind) or (kind is int and (not is_whole_number(value) or value < 0)):
+        is_valid = (is_whole_number(value) and value >= 0) if kind is int else isinstance(value, kind)
+        if not is_valid:
             return f"{name} is {text}, not {value!r}"
     return None
 
@@ -269,9 +269,9 @@ def _problem_with_entries(message: AppendEntries) -> str | None:
         problem = problem_with_entry(entry)
         if problem is not None:
             return problem
-    terms = (message.previous_term, *(entry.term for entry in message.entries), message.term)
-    if any(earlier > later for earlier, later in pairwise(terms)):
-        return f"the entries' terms {terms[1:-1]} fall, or leave {message.previous_term}..{message.term}"
+    terms = [message.previous_term, *[entry.term for entry in message.entries], message.term]
+    if terms != sorted(terms):
+        return f"the entries' terms {tuple(terms[1:-1])} fall, or leave {message.previous_term}..{message.term}"
     return _problem_with_log_end(message.previous_index, message.previous_term, message.term)
 
 

@@ -74,16 +74,17 @@ class Interner:
         kinds = (kind, *map(type, parts))
         layout, inner = self._layouts.get(kinds) or self._add_layout(kinds)
         numbered = [layout, *parts]
-        by_address = self._by_address
+        by_address, part, number = self._by_address, None, 0
         for place in inner:
-            part = numbered[place]
-            number = by_address.get(id(part)) or self.number_of_part(part)
-            bits |= number & (MUTABLE | UNHASHABLE)
+            if numbered[place] is not part:  # neighbours are often the same, such as empty tuples
+                part = numbered[place]
+                number = by_address.get(id(part)) or self.number_of_part(part)
             numbered[place] = number
         key = tuple(numbered)
         known = self._numbers.get(key)
         if known is not None:
             return known
+        bits |= _bits_of([numbered[place] for place in inner])
         if not bits:  # the parts exist as long as the value does
             for place in inner:
                 part = parts[place - 1]

@@ -120,11 +120,12 @@ class StepRunner:
 
     def run_in_place(self, actor: ActorId, given: StepInput) -> Outcomes:
         """Run the step once, without copies. The state and the event must be immutable."""
+        state, event = given
         try:
-            steps, trouble = _run(self._system, actor, *given, self._hash_of)
+            steps, trouble = _run(self._system, actor, state, event, self._hash_of)
         except NondeterminismError as error:
-            return _nondeterministic(given[0], error, self._observers)
-        return _check(actor, *given, steps, trouble, self._observers)
+            return _nondeterministic(state, error, self._observers)
+        return _check(actor, state, event, steps, trouble, self._observers)
 
     def run_twice(self, keys: CopyKeys, actor: ActorId, given: StepInput) -> Outcomes:
         """Run the event of *given* at *actor* on two copies of the state, and return the checked outcomes.

@@ -35,10 +35,13 @@ def server_of(state: State) -> RaftServer:
 
 
 def _vote_given(actor: ActorId, before: State, event: Event, step: Step) -> tuple[ActorId, Term, str] | None:
-    then, now = server_of(before).promised, server_of(step.state).promised
-    told = _vote_told(step) if server_of(step.state).stores else None
+    after = server_of(step.state)
+    told = _vote_told(step) if after.stores else None
     if told is not None:
         return actor, *told
+    if after is before:
+        return None
+    then, now = server_of(before).promised, after.promised
     if now.voted_for is None or (then.term, then.voted_for) == (now.term, now.voted_for):
         return None
     return actor, now.term, now.voted_for
@@ -367,6 +370,8 @@ def _appends_only(actor: ActorId, before: State, event: Event, step: Step) -> Re
 
 
 def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
+    if step.state is before:
+        return None
     then, now = server_of(before).promised.term, server_of(step.state).promised.term
     return f"{actor} went back from term {then} to term {now}" if now < then else None
 

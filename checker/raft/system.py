@@ -53,11 +53,15 @@ class ServerDisk:
     written: DurableState = field(factory=DurableState)
     synced: DurableState = field(factory=DurableState)
 
-    def after(self, effect: fx.Effect) -> ServerDisk:
-        """Return the disk after *effect*. Effects that are no writes leave it as it is."""
-        if isinstance(effect, fx.Write):
-            return ServerDisk(fx.written(self.written, effect), self.synced)
-        return ServerDisk(self.written, self.written) if isinstance(effect, fx.Sync) else self
+    def after(self, *effects: fx.Effect) -> ServerDisk:
+        """Return the disk after *effects*. Only writes and syncs change it."""
+        written, synced = self.written, self.synced
+        for effect in effects:
+            if isinstance(effect, fx.Write):
+                written = fx.written(written, effect)
+            elif isinstance(effect, fx.Sync):
+                synced = written
+        return self if written is self.written and synced is self.synced else ServerDisk(written, synced)
 
 
 @frozen(cache_hash=True)
@@ -367,9 +371,7 @@ class RaftSystem:
         """
         assert server.state is not None, "a server that is down takes no step"
         step = raftframe.step(server.state, event, self.states_of(server.state.identity))
-        disk = server.disk
-        for effect in step.effects:
-            disk = disk.after(effect)
+        disk = server.disk.after(*step.effects)
         if step.state.stable is not None:
             return add_deferred_effects(evolve(server, state=step.state, disk=disk), step), step
         if step.state is server.state and disk is server.disk:  # the search recognises the same object at once
@@ -383,9 +385,7 @@ class RaftSystem:
         assert server.state is not None, "a server that is down stores nothing"
         oldest, *rest = server.stores
         done = (*oldest.writes, fx.Sync(), *(fx.SendMessage(message) for message in oldest.messages))
-        disk = server.disk
-        for effect in done:
-            disk = disk.after(effect)
+        disk = server.disk.after(*done)
         receipts = (*server.receipts, oldest.completion)
         after = evolve(server, disk=disk, stores=tuple(rest), receipts=receipts)
         return after, ProtocolStep(server.state, done, ())
@@ -402,9 +402,7 @@ class RaftSystem:
 
     def torn(self, server: RaftServer, count: int) -> RaftServer:
         """Return *server* after its machine crashed during the next deferred write, with *count* writes on disk."""
-        disk = server.disk
-        for write in server.stores[0].writes[:count]:
-            disk = disk.after(write)
+        disk = server.disk.after(*server.stores[0].writes[:count])
         return RaftServer(None, ServerDisk(disk.written, disk.written))
 
     def crashed(self, server: RaftServer, *, losing_unsynced: bool) -> RaftServer:

@@ -7,7 +7,7 @@ from typing import Any
 from attrs import frozen
 
 from raftframe.effects import Apply, Reply, StartTimer, StopTimer, Timer
-from raftframe.fast_evolve import fast_evolve
+from raftframe.fast_evolve import with_fields
 from raftframe.ids import Term
 from raftframe.marks import Mark
 from raftframe.messages import Message
@@ -31,12 +31,12 @@ class PendingStep:
     # The names and types of the fields are attrs' business: Any is the boundary of changed.
     def change(self, **fields: Any) -> PendingStep:
         """Change *fields* of the server's state."""
-        state = fast_evolve(self.state, **fields)
+        state = with_fields(self.state, fields)
         return PendingStep(state, self.sends, self.applied, self.replies, self.timers, self.marks)
 
     def store(self, **fields: Any) -> PendingStep:
         """Change *fields* of the durable state."""
-        return self.change(durable=fast_evolve(self.state.durable, **fields))
+        return self.change(durable=with_fields(self.state.durable, fields))
 
     def send(self, *messages: Message) -> PendingStep:
         """Add *messages*, in order, behind those that are there."""

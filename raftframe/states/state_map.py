@@ -213,15 +213,15 @@ class StandardStateMap:
         return self.leader.on_elected(step)
 
     def _become_follower(self, step: PendingStep, cause: Cause, term: Term, leader: ServerId | None) -> PendingStep:
-        state = step.state
-        if state.role is Role.LEADER:
+        state, role, rules = step.state, step.state.role, self.rules(step.state)
+        if role is Role.LEADER:
             step = _reply_unknown_to_pending(step).stop_timer(Timer.HEARTBEAT).start_timer(Timer.ELECTION)
-        step = self.rules(state).redirect_reads(step, leader)
-        if state.role is not Role.FOLLOWER:
+        step = rules.redirect_reads(step, leader)
+        if role is not Role.FOLLOWER:
             step = step.mark(Mark.BECAME_FOLLOWER)
-        if state.role is Role.FOLLOWER and state.leader is not None:
+        elif state.leader is not None:
             step = self.follower.stop_lease_timer(step)
-        vote = self.rules(state).vote_after_step_down(state, term)
+        vote = rules.vote_after_step_down(state, term)
         return _become(step.store(term=term, voted_for=vote), cause, FollowerData(leader))
 
 

@@ -35,7 +35,8 @@ class LeaderStickiness(Rules):
 
     def hear_from_leader(self, step: PendingStep, leader: ServerId) -> PendingStep:
         """Follow *leader*, and restart the timers that wait for its silence (§5.2)."""
-        step = step.change(data=FollowerData(leader=leader)).start_timer(Timer.ELECTION)
+        data = FollowerData(leader)
+        step = (step if step.state.data == data else step.change(data=data)).start_timer(Timer.ELECTION)
         return step.start_timer(Timer.LEASE) if self.states.options.check_quorum else step
 
     def stop_lease_timer(self, step: PendingStep) -> PendingStep:

@@ -30,6 +30,8 @@ class Persistence(Rules):
         if (before.term, before.voted_for) != (after.term, after.voted_for):
             writes.append(self.write_of_term_and_vote(after))
         stored = before.log
+        if after.log is stored and after.snapshot is None:
+            return tuple(writes)
         if after.snapshot is not None:
             writes += self.writes_of_snapshot(before, after.snapshot, after.log)
             stored = log_behind(stored, after.snapshot).behind(after.log.base_index)
