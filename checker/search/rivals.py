@@ -304,8 +304,8 @@ class FullSpaceSearch:
         search = self._search
         if search is None:
             return 0
-        expanding = search.states / self._states_per_step + STEPS_PER_LEVEL * search.store.depth
-        return WORK_OF_A_STEP * (search.tables.distinct_steps + expanding)
+        steps = search.tables.distinct_steps + search.states / self._states_per_step
+        return WORK_OF_A_STEP * max(steps, STEPS_PER_LEVEL * search.store.depth)
 
     @property
     def runs_mostly_steps(self) -> bool:
