@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from checker.engine.tables.tables import Tables
 from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.properties import Invariant
 from checker.model.state_space import StateSpace
@@ -131,3 +132,20 @@ def test_a_reduced_space_may_end_within_the_limit_on_depth() -> None:
     verdicts = [check(**asked, limits=limits, strategy=strategy).verdict for strategy in (Full(), Reduced())]
 
     assert verdicts == ["unknown", "pass"]
+
+
+@pytest.mark.parametrize(("first", "end"), SEEDS)
+def test_the_default_runs_no_more_steps(monkeypatch: pytest.MonkeyPatch, first: int, end: int) -> None:
+    """On random systems, all its searches together take at most a tenth more distinct steps than the full search."""
+    take_step, taken = Tables._take_step, []
+    monkeypatch.setattr(Tables, "_take_step", lambda *given: taken.append(1) or take_step(*given))
+    for seed in range(first, end):
+        full = check(**draw(seed), limits=Limits(states=ALL_STATES), strategy=Full())
+        if full.limits_hit:
+            continue
+        taken.clear()
+
+        default = check(**draw(seed))
+
+        assert default.verdict == full.verdict, seed
+        assert len(taken) <= 1.1 * full.distinct_steps, seed
