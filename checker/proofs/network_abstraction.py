@@ -190,6 +190,9 @@ class NetworkAbstraction(Search):
         many = min(self._left, TOGETHER - int(space.counts[LATE]))
         self._left -= many
         kernel.expand(self.pairs.packed, space, new_room(self._width), many, notes)
+        if self.watch.limits.states is not None and self.states > self.watch.limits.states:
+            self.why_open = "max_states"
+            return
         new = space.rows[self._checked : self.states]
         alarms = [*self._broken_steps(), *self._broken_invariants(new)]
         self._checked = self.states

@@ -388,12 +388,10 @@ class ProofAttempt:
         if self._proof is None:
             return None
         self._proof.advance(work)
-        most = self._problem.watch.limits.states
-        is_too_large = most is not None and self._proof.states > most  # the proof looks at the limit between rounds
-        if not is_too_large and (self._proof.discoveries.has_answer or self._proof.complete):
+        if self._proof.discoveries.has_answer or self._proof.complete:
             report = run_search(self._proof, self._problem)
             return evolve(report, decided_by=NETWORK_ABSTRACTION, compile_seconds=self._compile_seconds)
-        if is_too_large or self._proof.why_open is not None:
+        if self._proof.why_open is not None:
             self._proof = None
         return None
 
