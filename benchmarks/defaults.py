@@ -115,6 +115,12 @@ SEARCHES: dict[str, Search] = {
     "raft_core, fifo": partial(core(timeouts=3, commands=1), network="fifo"),
     "Raft, fifo": partial(raft(timeouts=2, commands=1), network="fifo"),
     "Raft, 2 timeouts, 1 crash": raft(timeouts=2, crashes=1, restarts=1),
+    # These end soon after the others have begun, which is the worst case.
+    "Raft, 2 timeouts, 1 loss": raft(timeouts=2, drops=1),
+    "Raft, 1 timeout, 1 crash": raft(timeouts=1, commands=1, crashes=1, restarts=1),
+    "Raft, 1 crash, `sometimes`": partial(
+        raft(timeouts=1, commands=1, crashes=1, restarts=1), sometimes=[lambda _servers: True]
+    ),
 }
 TOO_LARGE: dict[str, Search] = {
     "paxos, 7 clients": register(paxos(clients=7)),

@@ -39,10 +39,10 @@ from checker.search.stored_steps import StoredProof
 from checker.traces.replay import Execution, replay_rules
 
 STATES_PER_STEP = 96  # expanding so many states of the full space takes about as long as one step of the system's code
-STEPS_PER_LEVEL = 2  # even a level of one state takes as long as so many steps
+STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
-SMALL_SPACE = 100_000  # states: expanding these takes less time than starting the others
+SMALL_SPACE = 300_000  # expected states, which are too many early on: expanding takes less than starting the others
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
