@@ -252,7 +252,8 @@ class FullSpaceSearch:
             return True
         expected = expected_states([*search.watch.level_sizes, search.store.frontier[2]])
         ends_soon = expected is not None and expected <= max(SMALL_SPACE, 2 * search.states)
-        if ends_soon or (self.runs_mostly_steps and self._permutations == 1):
+        has_tiny_levels = self.work == WORK_OF_A_STEP * STEPS_PER_LEVEL * search.store.depth  # they defy the estimate
+        if (ends_soon and not has_tiny_levels) or (self.runs_mostly_steps and self._permutations == 1):
             return True
         if search.states >= self._next_estimate:
             self._next_estimate = search.states + search.states // 2
