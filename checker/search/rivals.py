@@ -42,16 +42,16 @@ STATES_PER_STEP = 96  # expanding so many states of the full space takes about a
 STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
-SMALL_SPACE = 300_000  # expected states, which are too many early on: expanding takes less than starting the others
+SMALL_SPACE = 300_000  # estimated states that the full search finishes alone; early estimates are too high
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
 LEADING_SHARE = 30  # the work of the full search while it leads, for each unit of work of the two others
 TRIAL_WORK = 20 * FIRST_WORK  # of the reduced search, before it counts as slow: claims make its first levels expensive
 LONGEST_ALONE = 200 * FIRST_WORK  # of the full search, before the others are tried although they promise nothing
-CLEARLY = 2  # a search is faster than another one if that needs so many times its work for the same depth
-# The others take ten to forty times as long for a state. They promise a gain from this redundancy on, since redundancy
-# grows with the depth. With queues, there is no proof and no state covers another, so most of it cannot be removed.
+LAG_FACTOR = 2  # a search lags if it needs so many times the work of another one for the same depth
+# The other searches take much longer for a state, so they begin only at this redundancy. Queues need more, because
+# they allow neither a proof nor subsumption.
 LEAST_REDUNDANCY, LEAST_REDUNDANCY_OF_QUEUES = 8, 2_000
 LIMITS_FOR_ALL = frozenset({"max_time_s", "interrupted"})  # these end all searches
 FOUND_IN_THE_FULL_SPACE = "the violation was found without them"
@@ -140,8 +140,8 @@ class Rivals:
             others.append((self._attempt.work_by_depth[-1], self._attempt.searched_events))
         pairs = [(_work_for(self._full.work_by_depth, reached), done) for done, reached in others]
         if self._full.is_redundant:
-            return work > TRIAL_WORK and all(CLEARLY * full < other for full, other in pairs)
-        return all(full <= CLEARLY * max(other, FIRST_WORK) for full, other in pairs)
+            return work > TRIAL_WORK and all(LAG_FACTOR * full < other for full, other in pairs)
+        return all(full <= LAG_FACTOR * max(other, FIRST_WORK) for full, other in pairs)
 
     def _look_further(self) -> None:
         """Continue the full search a little, since an alarm may be a violation that is near.
@@ -199,7 +199,7 @@ def _work_for(work_by_depth: Sequence[float], depth: int) -> float:
 def _lags(one: Sequence[float], other: Sequence[float]) -> bool:
     """Check whether *one* search needed clearly more work than the *other* for the last depth that both reached."""
     depth = min(len(one), len(other)) - 1
-    return depth > 0 and one[depth] > CLEARLY * max(other[depth], FIRST_WORK)
+    return depth > 0 and one[depth] > LAG_FACTOR * max(other[depth], FIRST_WORK)
 
 
 def _why_not_reduced(report: Report) -> str:
@@ -282,7 +282,7 @@ class FullSpaceSearch:
             search.advance(before_level)
         self._seconds += time.perf_counter() - begin_s
         self.searched_events = search.searched_events or 0
-        if self._has_last_word(search):
+        if self._is_final(search):
             report = run_search(search, self._problem)
             return evolve(report, seconds=self._seconds, compile_seconds=self._compile_seconds)
         self._table_bytes = bytes_of_tables(search.tables)
@@ -290,7 +290,7 @@ class FullSpaceSearch:
             self.close()
         return None
 
-    def _has_last_word(self, search: FullSearch) -> bool:
+    def _is_final(self, search: FullSearch) -> bool:
         """Check whether *search* has the answer, or was ended by a limit within which no other search can know more."""
         if search.discoveries.has_answer or search.complete:
             return True
@@ -348,7 +348,7 @@ class ProofAttempt:
         self._problem, self._compile_seconds = problem, 0.0
         self.sample = RecordedSample(problem.sample, chosen_before)
         self._proof: NetworkAbstraction | None = None
-        self.work_by_depth = [0]  # the list of the proof, which outlives it
+        self.work_by_depth = [0]  # the proof appends to this list; it is still needed after the proof has ended
         if not _may_be_proven(problem):
             return
 
