@@ -184,7 +184,7 @@ def written(durable: DurableState, write: Write) -> DurableState:
     """Return the content of storage after *write*. This defines the writes, for every store and model."""
     match write:
         case WriteTermAndVote():
-            return fast_evolve(durable, term=write.term, voted_for=write.voted_for)
+            return DurableState(write.term, write.voted_for, durable.log, durable.snapshot)
         case TruncateLog():
             return fast_evolve(durable, log=durable.log.up_to(write.last_index))
         case AppendToLog():

@@ -213,8 +213,8 @@ def _problem_with_types(message: Message) -> str | None:
     message_type: type = type(message)
     for name, kind, text in _expected_types(message_type):
         value = getattr(message, name)
-        is_valid = (is_whole_number(value) and value >= 0) if kind is int else isinstance(value, kind)
-        if not is_valid:
+        has_type = type(value) is kind or (is_whole_number(value) if kind is int else isinstance(value, kind))
+        if not has_type or (kind is int and value < 0):
             return f"{name} is {text}, not {value!r}"
     return None
 
@@ -244,17 +244,16 @@ def _problem_with_values(message: Message) -> str | None:
         return f"{message.source} sent it to itself"
     if message.term < 1:
         return f"term {message.term} is before the first election"
-    match message:
-        case RequestVote() | PreVote():
-            return _problem_with_log_end(message.last_log_index, message.last_log_term, message.term)
-        case AppendEntries():
-            return _problem_with_entries(message)
-        case AppendEntriesResponse():
-            return _problem_with_log_end(message.hint_index, message.hint_term, message.term)
-        case InstallSnapshot():
-            return _problem_with_snapshot(message)
-        case ReadIndex() | ReadIndexResponse() if message.serial < 1:
-            return f"a client counts its requests from 1, so none is {message.serial}"
+    if isinstance(message, AppendEntries):  # class patterns take several times as long
+        return _problem_with_entries(message)
+    if isinstance(message, AppendEntriesResponse):
+        return _problem_with_log_end(message.hint_index, message.hint_term, message.term)
+    if isinstance(message, (RequestVote, PreVote)):
+        return _problem_with_log_end(message.last_log_index, message.last_log_term, message.term)
+    if isinstance(message, InstallSnapshot):
+        return _problem_with_snapshot(message)
+    if isinstance(message, (ReadIndex, ReadIndexResponse)) and message.serial < 1:
+        return f"a client counts its requests from 1, so none is {message.serial}"
     return None
 
 
@@ -265,11 +264,13 @@ def _problem_with_log_end(index: Index, term: Term, limit: Term) -> str | None:
 
 
 def _problem_with_entries(message: AppendEntries) -> str | None:
+    terms = [message.previous_term]
     for entry in message.entries:
         problem = problem_with_entry(entry)
         if problem is not None:
             return problem
-    terms = [message.previous_term, *[entry.term for entry in message.entries], message.term]
+        terms.append(entry.term)
+    terms.append(message.term)
     if terms != sorted(terms):
         return f"the entries' terms {tuple(terms[1:-1])} fall, or leave {message.previous_term}..{message.term}"
     return _problem_with_log_end(message.previous_index, message.previous_term, message.term)

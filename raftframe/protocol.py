@@ -31,7 +31,7 @@ from raftframe.states.state_map import StandardStateMap
 from raftframe.values import copy_of
 
 
-@frozen(slots=False)  # faster to make, like `PendingStep`
+@frozen(slots=False)  # faster to make
 class StepResult:
     """The server's next state, the effects that the driver must carry out in order, and the marks that name what
     happened.

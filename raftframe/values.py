@@ -31,6 +31,7 @@ T = TypeVar("T")
 _PLAIN: Final = frozenset({type(None), bool, int, float, str, bytes})
 _FLAT: Final = frozenset({list, dict, set, deque, defaultdict, OrderedDict, Counter})
 _COLLECTIONS: Final = (tuple, list, dict, set, frozenset)
+_IMMUTABLE: Final = (tuple, frozenset)
 _SINGLE: Final = (Enum, type, FunctionType, BuiltinFunctionType, ModuleType)  # equal only to themselves, copies too
 
 
@@ -39,7 +40,7 @@ def is_value(thing: object) -> bool:
     kind: Any = type(thing)  # Any: to mypy not every class can be hashed
     if kind in _PLAIN:
         return True
-    if isinstance(thing, tuple | frozenset):
+    if isinstance(thing, _IMMUTABLE):
         return _PLAIN.issuperset(map(type, thing)) or all(map(is_value, thing))
     names = _names_in(kind)
     return names is not None and all(is_value(getattr(thing, name)) for name in names)
@@ -64,7 +65,7 @@ def copy_of(thing: T) -> T:
 
     Raises TypeError if it contains something that cannot be copied, such as a lock or an open file.
     """
-    if is_value(thing):
+    if type(thing) in _PLAIN or is_value(thing):
         return thing
     if _is_flat(thing):
         return copy.copy(thing)
@@ -99,7 +100,7 @@ def key_of(thing: object) -> Hashable:
     The order of a dict counts, since an application may depend on it. For other objects, the data that pickle would
     save counts, so `__getstate__` can leave out what does not belong to the state.
     """
-    return _key_of(thing, ())
+    return thing if type(thing) in _PLAIN else _key_of(thing, ())
 
 
 def _key_of(thing: Any, around: tuple[object, ...]) -> Hashable:

@@ -1,10 +1,10 @@
-"""The intermediate value of one step: the state so far, and the effects so far. It is immutable."""
+"""The intermediate value of one step: the state so far, and the effects so far."""
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Final
 
-from attrs import frozen
+from attrs import define
 
 from raftframe.effects import Apply, Reply, StartTimer, StopTimer, Timer
 from raftframe.fast_evolve import with_fields
@@ -14,19 +14,19 @@ from raftframe.messages import Message
 from raftframe.server_state import ServerState
 
 
-@frozen(slots=False)  # a step makes many, and a frozen class with slots takes twice as long
+@define  # a step makes many, and a frozen class takes twice as long; `Final` guards the fields
 class PendingStep:
     """A rule takes a pending step and returns the next one. Each method here returns a changed copy.
 
     Storage writes are not listed, because they follow from the change of the state.
     """
 
-    state: ServerState
-    sends: tuple[Message, ...] = ()
-    applied: tuple[Apply, ...] = ()
-    replies: tuple[Reply, ...] = ()
-    timers: tuple[StartTimer | StopTimer, ...] = ()
-    marks: tuple[Mark, ...] = ()
+    state: Final[ServerState]
+    sends: Final[tuple[Message, ...]] = ()
+    applied: Final[tuple[Apply, ...]] = ()
+    replies: Final[tuple[Reply, ...]] = ()
+    timers: Final[tuple[StartTimer | StopTimer, ...]] = ()
+    marks: Final[tuple[Mark, ...]] = ()
 
     # The names and types of the fields are attrs' business: Any is the boundary of changed.
     def change(self, **fields: Any) -> PendingStep:
@@ -36,7 +36,8 @@ class PendingStep:
 
     def store(self, **fields: Any) -> PendingStep:
         """Change *fields* of the durable state."""
-        return self.change(durable=with_fields(self.state.durable, fields))
+        state = with_fields(self.state, {"durable": with_fields(self.state.durable, fields)})
+        return PendingStep(state, self.sends, self.applied, self.replies, self.timers, self.marks)
 
     def send(self, *messages: Message) -> PendingStep:
         """Add *messages*, in order, behind those that are there."""

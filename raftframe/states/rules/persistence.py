@@ -27,19 +27,20 @@ class Persistence(Rules):
         answers).
         """
         writes: list[Write] = []
-        if (before.term, before.voted_for) != (after.term, after.voted_for):
+        old, new = before.durable, after.durable
+        if old.term != new.term or old.voted_for != new.voted_for:
             writes.append(self.write_of_term_and_vote(after))
-        stored = before.log
-        if after.log is stored and after.snapshot is None:
+        stored, log = old.log, new.log
+        if log is stored and new.snapshot is None:
             return tuple(writes)
-        if after.snapshot is not None:
-            writes += self.writes_of_snapshot(before, after.snapshot, after.log)
-            stored = log_behind(stored, after.snapshot).behind(after.log.base_index)
-        kept = self.common_prefix(stored, after.log)
+        if new.snapshot is not None:
+            writes += self.writes_of_snapshot(before, new.snapshot, log)
+            stored = log_behind(stored, new.snapshot).behind(log.base_index)
+        kept = self.common_prefix(stored, log)
         if kept < stored.last_index:
             writes.append(TruncateLog(kept))
-        if kept < after.log.last_index:
-            writes.append(AppendToLog(kept + 1, after.log.between(kept + 1, after.log.last_index)))
+        if kept < log.last_index:
+            writes.append(AppendToLog(kept + 1, log.between(kept + 1, log.last_index)))
         return tuple(writes)
 
     def writes_of_snapshot(self, before: ServerState, snapshot: Snapshot, log: Log) -> list[Write]:
