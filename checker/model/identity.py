@@ -23,7 +23,7 @@ import attrs
 MUTABLE: Final = 1  # bit of a number: a step could change the value in place
 UNHASHABLE: Final = 2  # bit of a number: the value, or a part that `==` compares, cannot be hashed
 _BITS: Final = 2
-MOST_RECENT: Final = 256  # values that are kept only because their number may be asked for again
+MOST_RECENT: Final = 32  # values that are kept only because their number may be asked for again
 
 Key: TypeAlias = tuple[Any, ...]
 Parts: TypeAlias = Callable[[Any], tuple[Any, ...]]
@@ -47,10 +47,11 @@ class Interner:
 
     def number(self, value: object) -> int:
         """Return the number of *value*. Raise TypeError if it cannot be hashed, and whatever its own methods raise."""
-        number = self._by_address.get(id(value))
+        address = id(value)
+        number = self._by_address.get(address)
         if number is not None:
             return number
-        recent = self._recent.get(id(value))
+        recent = self._recent.get(address)
         if recent is not None:
             return recent[0]
         number = self.number_of_part(value)
@@ -59,7 +60,7 @@ class Interner:
         if not number & MUTABLE:
             if len(self._recent) >= MOST_RECENT:
                 self._recent.clear()
-            self._recent[id(value)] = number, value
+            self._recent[address] = number, value
         return number
 
     def number_of_part(self, value: Any) -> int:
@@ -85,12 +86,21 @@ class Interner:
         if known is not None:
             return known
         bits |= _bits_of([numbered[place] for place in inner])
-        if not bits:  # the parts exist as long as the value does
+        if not bits:
             for place in inner:
-                part = parts[place - 1]
-                if type(part) not in _STAND_INS:
-                    by_address[id(part)] = numbered[place]
+                self._note_address(parts[place - 1], numbered[place])
         return self._add(key, bits, value)
+
+    def _note_address(self, part: object, number: int | None = None) -> None:
+        """Note the address of a *part* of a kept value, and those of its own parts. They live as long as the value."""
+        kind = type(part)
+        if id(part) in self._by_address or kind in _STAND_INS:
+            return
+        split = _KINDS[kind].split
+        for inner in () if split is None else split(part):
+            if not _is_atomic(type(inner)):
+                self._note_address(inner)
+        self._by_address[id(part)] = number or self.number_of_part(part)
 
     def _add_layout(self, kinds: tuple[type, ...]) -> tuple[int, tuple[int, ...]]:
         inner = tuple([place for place, kind in enumerate(kinds) if place and not _is_atomic(kind)])
@@ -267,7 +277,9 @@ def _kind_of_fields(kind: Any, bits: int) -> _Kind:
             key = key_of(value)
             if key is not value:
                 values[place] = _Replaced(value, key)
-        return (*values, *[_Ignored(getattr(thing, name)) for name in others])
+        if others:
+            values += [_Ignored(getattr(thing, name)) for name in others]
+        return tuple(values)
 
     return _Kind(bits, split=split)
 

@@ -36,19 +36,19 @@ class Sample:
         If there is a *difference* between the two states that its test begins with, this is a kind of its own.
         """
         if difference is None:
-            return self.has_next(event)
+            return self._has_next(event, FIRST)
         return self._has_next((event, difference), FIRST_ALIKE, cost=2)
 
     def _has_next(self, kind: Hashable, first: int, cost: int = 1) -> bool:
         met = self._met[kind] = self._met.get(kind, 0) + 1
-        distance = cost * max(EVERY, met // SPARSER)
-        is_chosen = self.every or met <= first or met - self._last.get(kind, 0) >= distance
+        gap = met - self._last.get(kind, 0)
         if self._least:
-            self._least, is_chosen = self._least - 1, True
-        if is_chosen:
-            self._last[kind] = met
-        self.has_all = self.has_all and is_chosen
-        return is_chosen
+            self._least -= 1
+        elif (gap < cost * EVERY or gap < cost * (met // SPARSER)) and met > first and not self.every:
+            self.has_all = False
+            return False
+        self._last[kind] = met
+        return True
 
 
 class RecordedSample(Sample):

@@ -325,6 +325,8 @@ def _run(
     except (Exception, SystemExit) as error:  # what it returned may raise whatever is done with it
         trouble = f"what step returned cannot be used: {describe_error(error)}"
     if trouble is None:
+        if type(result) is Step:
+            return (result,), None
         ignored = result is None and isinstance(event, Disconnected)
         return (Step(state),) if ignored else as_steps(result), None
     return (Step(state),), f"{actor} on {describe_event(event)}: {trouble}"

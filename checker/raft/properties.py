@@ -73,7 +73,7 @@ one_vote_per_term = Monitor("one_vote_per_term", (), _vote_given, _remember_vote
 
 def _became_leader(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Term, ActorId] | None:
     then, now = server_of(before).state, server_of(step.state).state
-    if now is None or now is then or now.role is not Role.LEADER:
+    if now is None or now is then or not isinstance(now.data, LeaderData):
         return None
     if then is not None and then.role is Role.LEADER and then.term == now.term:
         return None
@@ -384,6 +384,8 @@ def _commit_never_falls(actor: ActorId, before: State, event: Event, step: Step)
 
 
 def _match_never_falls(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
+    if step.state is before:
+        return None
     for then, now in _progress_in_one_term(before, step.state):
         if now.match_index < then.match_index:
             return f"{actor} took back that {now.server} has stored {then.match_index}: now {now.match_index}"
@@ -398,10 +400,11 @@ def _progress_is_in_order(actor: ActorId, before: State, event: Event, step: Ste
 
 
 def _progress_in_one_term(before: State, after: State) -> Iterable[tuple[Progress, Progress]]:
-    then, now = server_of(before).state, server_of(after).state
-    if then is None or now is None:
+    now = server_of(after).state
+    if now is None or not isinstance(now.data, LeaderData):
         return ()
-    if not isinstance(then.data, LeaderData) or not isinstance(now.data, LeaderData) or then.term != now.term:
+    then = server_of(before).state
+    if then is None or not isinstance(then.data, LeaderData) or then.term != now.term:
         return ()
     known = {progress.server: progress for progress in then.data.progress}
     return [(known[progress.server], progress) for progress in now.data.progress if progress.server in known]

@@ -140,7 +140,6 @@ class ChannelTables:
 
     def message_id(self, source: int, target: int, message: Message, *, copied: bool = False) -> int:
         """Return the number of *message* on the channel between two actors. *copied* is as in `state_id`."""
-        slot = self.channel_slot(source, target)
         try:
             key = source, target, self.interner.number(message)
         except (Exception, SystemExit) as error:  # the user's __hash__ or __eq__
@@ -151,6 +150,7 @@ class ChannelTables:
             return known
         if copied and key[2] & MUTABLE:
             message = copy_of(message)
+        slot = self.channel_slot(source, target)
         number = self.message_ids[key] = len(self.messages)
         self.message_keys.append(key[2])
         self.messages.append((slot, message))

@@ -298,11 +298,11 @@ class Tables(ChannelTables):
         after = state if step.state is before else self.state_id(actor, step.state, copied=copied)
         if outcome.violations:
             self.violations[number] = outcome.violations
-        seen = [
-            -1 if one is None else self.observation_id(place, one) for place, one in enumerate(outcome.observations)
-        ]
-        ends = self._actor_index
-        sends = [self.message_id(actor, ends[send.target], send.message, copied=copied) for send in step.sends]
+        seen, sends = [], []
+        for monitor, observation in enumerate(outcome.observations):
+            seen.append(-1 if observation is None else self.observation_id(monitor, observation))
+        for send in step.sends:
+            sends.append(self.message_id(actor, self._actor_index[send.target], send.message, copied=copied))
         if step.disconnects:
             sends = [*self.disconnecting(actor), *sends]
         self.transitions.append(

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import dataclasses
 import pickle
+import subprocess
+import sys
+from http import HTTPStatus
 from typing import Any
 
 import pytest
@@ -106,6 +109,17 @@ def test_the_number_of_a_value_does_not_pass_to_another_one_at_its_address() -> 
     assert [interner.number(Point((number, "part"))) for number in range(1000)] == numbers
 
 
+def test_the_numbers_of_inner_parts_do_not_depend_on_their_addresses() -> None:
+    """Each new value has a copy of a known part. The interner notes the addresses in it, at any depth."""
+    interner = Interner()
+    known = [interner.number(Point(number)) for number in range(3)]
+    inner = [Point(number % 3) for number in range(300)]
+    for place, point in enumerate(inner):
+        interner.number((place, Frozen((point, Point((place % 2, 0.5))))))
+
+    assert [interner.number(point) for point in inner] == known * 100
+
+
 def test_what_cannot_be_hashed_is_named() -> None:
     with pytest.raises(TypeError, match="list"):
         Interner().number((1, Point([1])))
@@ -122,3 +136,14 @@ def test_numbers_stay_the_same_in_another_process() -> None:
 
     assert copied.number(Point((1, "a"))) == number
     assert copied.number(Point((2, "a"))) != number
+
+
+def test_another_process_need_not_know_the_types_of_inner_parts() -> None:
+    """A resumed search has the layouts of its checkpoint, but has not learnt their types."""
+    interner, part = Interner(), (HTTPStatus.OK,)
+    interner.number(part)
+    program = "import pickle, sys; interner, part = pickle.load(sys.stdin.buffer); print(interner.number((1, part)))"
+
+    printed = subprocess.check_output([sys.executable, "-c", program], input=pickle.dumps((interner, part)))
+
+    assert int(printed) == interner.number((1, part))
