@@ -10,6 +10,7 @@ reports it.
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing
@@ -29,7 +30,8 @@ from checker.engine.workers import Workers
 from checker.errors import UsageError, expect
 from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property
 from checker.model.sample import Sample
-from checker.model.second_process import begin
+from checker.model.second_process import SWITCH, begin
+from checker.model.source_digest import digest_of_system
 from checker.model.state_space import Channel, EventFilter, GlobalState, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import (
@@ -45,13 +47,14 @@ from checker.model.system import (
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.reductions.choice import ReductionChoice, choose_reductions
+from checker.search.certificate import CertificateFile
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Counterexample, Report, SometimesResult, Witness
 from checker.search.run_search import run_search, shortened
 from checker.search.step_comparison import compared
-from checker.search.stored_steps import StoredSteps
+from checker.search.stored_steps import StoredSteps, SystemCache
 from checker.search.strategy import Distributed, EveryTransition, ExactStates, Full, Reduced, Strategy
 from checker.traces.replay import Properties
 
@@ -127,7 +130,7 @@ def check(
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
     if reuse_steps and _may_reuse_steps(problem, strategy):
-        problem = evolve(problem, stored=StoredSteps.load(system, _describe_question(problem, strategy)))
+        return _explore_with_cache(problem, strategy, reductions)
     return _explore_and_compare(problem, strategy, reductions)
 
 
@@ -143,6 +146,21 @@ def _sample_of(system: System, *, test_every_step: bool) -> Sample:
     return Sample(
         every=test_every_step or (is_mutable and not has_histories), least=TESTED_HISTORIES if has_histories else 0
     )
+
+
+def _explore_with_cache(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
+    """Return the report of an earlier run if its certificate holds. Else search, beginning with the known steps."""
+    digest = digest_of_system(problem.space.system)
+    if digest is None:
+        return _explore_and_compare(problem, strategy, reductions)
+    cache, question = SystemCache(problem.space.system, digest), _describe_question(problem, strategy)
+    certificate = CertificateFile(cache, question)
+    report = certificate.check(problem)
+    if report is None:
+        problem = evolve(problem, stored=StoredSteps.load(cache, question))
+        report = _explore_and_compare(problem, strategy, reductions)
+        certificate.save(problem, report)
+    return report
 
 
 def _explore_and_compare(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
@@ -301,7 +319,8 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
 def _describe_question(problem: SearchProblem, strategy: Strategy) -> str:
     """Return everything that one call of `check` asks, as text."""
     about = _describe_problem(problem.space, problem.properties, problem.predicates)
-    return repr((about, problem.space.start, problem.watch.limits, problem.stop_at_first, strategy))
+    limits = evolve(problem.watch.limits, time_s=None)  # time does not change a search that ends
+    return repr((about, problem.space.start, limits, problem.stop_at_first, strategy, os.environ.get(SWITCH)))
 
 
 def _describe_problem(space: StateSpace, properties: Properties, predicates: Predicates) -> dict[str, str]:

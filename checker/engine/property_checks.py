@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from itertools import repeat
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
 from attrs import Factory, define, frozen
@@ -38,6 +38,14 @@ class PropertyResult:
     name: str
     state: int
     reason: str | None
+
+
+class CheckedRows(NamedTuple):
+    """States, without their channels, on which the properties of one group were called, and the answers."""
+
+    group: int
+    rows: Int32s
+    results: list[PropertyResult]
 
 
 @define
@@ -78,7 +86,8 @@ class PropertyChecker:
     """
 
     def __init__(self, tables: Tables, groups: Sequence[ViewGroup]) -> None:
-        self._tables = tables
+        self.tables = tables
+        self.log: list[CheckedRows] | None = None  # if it is a list, all calls of properties are appended
         self._groups = groups
         self._out: Int64s = np.empty(4096, np.int64)
         self.match_counts: dict[str, int] = {predicate.name: 0 for group in groups for predicate in group.predicates}
@@ -124,14 +133,23 @@ class PropertyChecker:
                 marked = self._mark_candidates(number, rows[:count], before, source, workers)
                 for indices in self._find_new_views(number, rows[marked]):
                     states = marked[indices]
-                    for state, (views, history) in zip(states.tolist(), self._views(number, rows[states]), strict=True):
-                        self._check_state(group, state, views, history, found)
+                    results = self.check_rows(number, rows[states, : self.tables.first_channel])
+                    found += [PropertyResult(one.name, int(states[one.state]), one.reason) for one in results]
+        return found
+
+    def check_rows(self, number: int, rows: Int32s) -> list[PropertyResult]:
+        """Return what the group with *number* says about each of *rows*, whether its views are new or not."""
+        group, found = self._groups[number], list[PropertyResult]()
+        for place, (views, history) in enumerate(self._views(number, rows)):
+            self._check_state(group, place, views, history, found)
+        if self.log is not None:
+            self.log.append(CheckedRows(number, rows, found))
         return found
 
     def _mark_candidates(self, number: int, rows: Int32s, before: Int32s, source: Int32s, workers: Workers) -> Int64s:
         """Return the indices of *rows* whose tuple of views no earlier call has seen."""
-        group, views = self._groups[number], self._tables.view_column(number)
-        marks, actors, history = np.empty(len(rows), np.uint8), len(self._tables.actors), self._history_slot(group)
+        group, views = self._groups[number], self.tables.view_column(number)
+        marks, actors, history = np.empty(len(rows), np.uint8), len(self.tables.actors), self._history_slot(group)
         turns = np.zeros(1, np.int64)
         job = call(mark_new_views, views, actors, history, rows, before, source, group.seen.slots, marks, turns)
         workers.run(job, -(-len(rows) // PIECE))
@@ -139,8 +157,8 @@ class PropertyChecker:
 
     def _find_new_views(self, number: int, rows: Int32s) -> Iterator[Int64s]:
         """Yield the indices of *rows* that are the first with their tuple of views, many at a time."""
-        group, views = self._groups[number], self._tables.view_column(number)
-        actors, history = len(self._tables.actors), self._history_slot(group)
+        group, views = self._groups[number], self.tables.view_column(number)
+        actors, history = len(self.tables.actors), self._history_slot(group)
         start = 0
         while start < len(rows):
             group.seen.reserve(len(self._out))
@@ -190,7 +208,7 @@ class PropertyChecker:
 
     def _views(self, number: int, rows: Int32s) -> Iterator[tuple[Mapping[ActorId, Any], Any]]:
         """Return what the group with *number* reads in each of *rows*: the actors' views, and its monitor's state."""
-        tables, slot = self._tables, self._history_slot(self._groups[number])
+        tables, slot = self.tables, self._history_slot(self._groups[number])
         column, values = tables.view_column(number), tables.view_values[number]
         views: list[dict[ActorId, Any]] = [{} for _ in range(len(rows))]
         for place, actor in enumerate(tables.actors):
@@ -203,11 +221,11 @@ class PropertyChecker:
     def _history_slot(self, group: ViewGroup) -> int:
         if group.monitor is None:
             return -1
-        names = [monitor.name for monitor in self._tables.rules.monitors]
-        return len(self._tables.actors) + 1 + names.index(group.monitor.name)
+        names = [monitor.name for monitor in self.tables.rules.monitors]
+        return len(self.tables.actors) + 1 + names.index(group.monitor.name)
 
     def _view_keys(self, number: int, group: ViewGroup, rows: Int32s) -> NDArray[np.uint64]:
-        return view_keys(self._tables.view_column(number), len(self._tables.actors), self._history_slot(group), rows)
+        return view_keys(self.tables.view_column(number), len(self.tables.actors), self._history_slot(group), rows)
 
 
 def view_keys(views: Int32s, actors: int, history: int, rows: Int32s) -> NDArray[np.uint64]:

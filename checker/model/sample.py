@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable
 from typing import Final
 
 FIRST: Final = 50  # steps of each kind that are tested
@@ -49,28 +49,3 @@ class Sample:
             return False
         self._last[kind] = met
         return True
-
-
-class RecordedSample(Sample):
-    """Chooses like *shared*, and records which tests of symmetry were chosen, so that a later search makes the same.
-
-    *earlier* has what another one recorded. The choice matters to the number of distinct steps.
-    """
-
-    def __init__(self, shared: Sample, earlier: Iterable[bool] = ()) -> None:
-        super().__init__(every=shared.every)
-        self._shared, self._earlier = shared, iter(earlier)
-        self.chosen: list[bool] = []
-
-    def has_next(self, kind: Hashable, *, cost: int = 1) -> bool:
-        """Choose as earlier, or as *shared* does."""
-        is_chosen = next(self._earlier, None)
-        if is_chosen is None:
-            is_chosen = self._shared.has_next(kind, cost=cost)
-        self.chosen.append(is_chosen)
-        self.has_all = self.has_all and is_chosen
-        return is_chosen
-
-    def has_next_step(self, event: str, difference: Hashable = None) -> bool:
-        """Choose as *shared* does."""
-        return self._shared.has_next_step(event, difference)

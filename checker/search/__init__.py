@@ -6,4 +6,5 @@
 3. `run_search` runs any search, `confirm` replays what it has found, and `report` has the result.
 4. `liveness` checks temporal properties on the graph of a full search.
 5. `step_comparison` repeats some steps in another process, and `stored_steps` keeps them for the next run.
+6. `certificate` keeps a search that has passed, so that the next run only asks the properties again.
 """

@@ -79,6 +79,7 @@ class SearchProblem:
     sample: Sample = field(factory=Sample)  # of the steps that are tested
     tables: list[Tables] = field(factory=list)  # of every search that was made for it
     stored: StoredSteps | None = None  # the steps of earlier runs
+    property_checkers: list[PropertyChecker] = field(factory=list)  # with `stored`: all, for the certificate
     liveness: LivenessProblem | None = None
 
     def new_discoveries(self) -> Discoveries:
@@ -86,8 +87,8 @@ class SearchProblem:
         goal = frozenset({self.predicates.goal.name} if self.predicates.goal else ())
         return Discoveries(stop_on=goal, silent=self.properties.silent, stop_at_first=self.stop_at_first)
 
-    def make_tables(self, known: Tables | None = None, sample: Sample | None = None) -> tuple[Tables, PropertyChecker]:
-        """Return tables and a property checker that uses them: the tables *known*, or new ones with *sample*.
+    def make_tables(self, known: Tables | None = None) -> tuple[Tables, PropertyChecker]:
+        """Return tables and a property checker that uses them: the tables *known*, or new ones.
 
         New tables look steps up in those of all other searches, and among those of earlier runs, before they run the
         system's code.
@@ -98,9 +99,13 @@ class SearchProblem:
             interner = self.tables[0].interner if self.tables else None
             if interner is None and self.stored is not None:
                 interner = self.stored.interner
-            known = Tables(self.space, [group.view for group in groups], find, interner, sample or self.sample)
+            known = Tables(self.space, [group.view for group in groups], find, interner, self.sample)
             self.tables.append(known)
-        return known, PropertyChecker(known, groups)
+        property_checker = PropertyChecker(known, groups)
+        if self.stored is not None:
+            property_checker.log = []
+            self.property_checkers.append(property_checker)
+        return known, property_checker
 
     def _finder(self, own: int) -> FindKnownStep:
         """Return a function that finds known steps for the tables with the index *own*."""

@@ -40,12 +40,9 @@ def explore_reduced(
     if not shortest or not problem.stop_at_first:
         return _explore_symmetric(problem, chosen, shortest=shortest)
     with closing(Rivals(problem, chosen)) as rivals:
-        if rivals.repeat_proof() or rivals.look_first():
+        if rivals.look_first():
             return rivals.final_report(None), chosen
-        report, used = _explore_symmetric(problem, chosen, rivals, shortest=True)
-        if problem.stored is not None and rivals.proof is not None and used is chosen:
-            problem.stored.proof = rivals.proof
-        return report, used
+        return _explore_symmetric(problem, chosen, rivals, shortest=True)
 
 
 def _explore_symmetric(

@@ -121,6 +121,7 @@ class Report:
     distinct_steps: int  # distinct pairs of actor state and event on which the system's code was run
     tested_every_step: bool = True  # each distinct step ran twice, and its images under symmetry ran too
     steps_reused: int = 0  # distinct steps whose results an earlier run has kept on disk
+    search_reused: bool = False  # the counts are those of an earlier run, and all properties answered as they did then
     steps_compared: int = 0  # distinct steps that a process with another hash seed has taken again
     not_compared: str | None = None  # why none were, if none were
     not_covered: tuple[str, ...] = ()  # runs that a verdict says nothing about, and events that lack a budget

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 
@@ -22,7 +22,6 @@ from checker.engine.search import FullSearch
 from checker.engine.tables.memory_estimate import bytes_of_tables
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog, expected_states
-from checker.model.sample import RecordedSample
 from checker.model.state_space import Action, StateSpace
 from checker.model.system import SupportsStepCost
 from checker.proofs.network_abstraction import NetworkAbstraction, why_not_abstract
@@ -35,7 +34,6 @@ from checker.search.redundancy import estimate_redundancy
 from checker.search.report import Report
 from checker.search.run_search import run_search
 from checker.search.slices import search_slice
-from checker.search.stored_steps import StoredProof
 from checker.traces.replay import Execution, replay_rules
 
 STATES_PER_STEP = 96  # expanding so many states of the full space takes about as long as one step of the system's code
@@ -71,7 +69,6 @@ class Rivals:
     problem: SearchProblem
     chosen: ReductionChoice
     report: Report | None = None
-    proof: StoredProof | None = None  # how `report` was proven
     _full: FullSpaceSearch = field(init=False)
     _attempt: ProofAttempt | None = None
 
@@ -82,20 +79,6 @@ class Rivals:
     def bytes(self) -> int:
         """Return the memory of the rivals."""
         return self._full.bytes + (0 if self._attempt is None else self._attempt.bytes)
-
-    def repeat_proof(self) -> bool:
-        """Make the proof that answered the same question in an earlier run. Return True if it passes again."""
-        earlier = None if self.problem.stored is None else self.problem.stored.proof
-        if earlier is None:
-            return False
-        begin_s = time.perf_counter()
-        with suppress(NotSymmetric), relaxed_gc():
-            attempt = ProofAttempt(self.problem, self.chosen.used, earlier.chosen)
-            report = attempt.run(earlier.work)
-            if report is not None and report.verdict == "pass":
-                seconds = time.perf_counter() - begin_s - report.compile_seconds
-                self.report = evolve(report, seconds=seconds)
-        return self.report is not None
 
     def restart(self, chosen: ReductionChoice) -> None:
         """Continue beside another reduced search. Drop the proof, which relied on the reductions of the last one."""
@@ -127,8 +110,6 @@ class Rivals:
             proof_work = int((SMALL_SHARE if proof_lags else PROOF_SHARE) * max(work, FIRST_WORK))
             with suppress(FoundInTheFullSpaceError):
                 self.report = self._attempt.run(proof_work)
-                if self.report is not None:
-                    self.proof = StoredProof(proof_work, self._attempt.sample.chosen)
         return self.report is not None
 
     def _does_full_search_lead(self, work: int, depth: int) -> bool:
@@ -337,16 +318,8 @@ class FullSpaceSearch:
 class ProofAttempt:
     """Attempts a proof by network abstraction in several turns, if the question allows one."""
 
-    def __init__(
-        self,
-        problem: SearchProblem,
-        reductions: Collection[str],
-        chosen_before: Iterable[bool] = (),
-        *,
-        before_alarm: Callable[[], None] = lambda: None,
-    ) -> None:
+    def __init__(self, problem: SearchProblem, reductions: Collection[str], before_alarm: Callable[[], None]) -> None:
         self._problem, self._compile_seconds = problem, 0.0
-        self.sample = RecordedSample(problem.sample, chosen_before)
         self._proof: NetworkAbstraction | None = None
         self.work_by_depth = [0]  # the proof appends to this list; it is still needed after the proof has ended
         if not _may_be_proven(problem):
@@ -356,7 +329,7 @@ class ProofAttempt:
             before_alarm()
             return replay_rules(problem.space, problem.properties, actions, tolerant=True)
 
-        tables, property_checker = problem.make_tables(sample=self.sample)
+        tables, property_checker = problem.make_tables()
         self._proof = NetworkAbstraction(
             tables=tables,
             property_checker=property_checker,

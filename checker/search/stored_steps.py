@@ -6,11 +6,9 @@ step rules and monitors see each step again. Steps that violated a property, or 
 not kept.
 
 The sources do not say everything: a step may read a file. So a sample of the steps runs again when a file is loaded.
-If one has another result, the file is deleted.
+If one has another result, all files of the system are deleted.
 
-A file also has the proofs that answered a question, each with its amount of work. The next search of the same question
-makes that proof first, and again in full, so its rivals need not run. The steps of that question are not compared with
-another process again: the earlier run has done that.
+The steps of a question are not compared with another process again if an earlier run has done that.
 """
 
 from __future__ import annotations
@@ -23,7 +21,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from attrs import define, field
+from attrs import define, field, frozen
 
 from checker.engine.garbage import relaxed_gc
 from checker.engine.layout import IMPOSSIBLE
@@ -32,13 +30,14 @@ from checker.engine.layout import IMPOSSIBLE
 from checker.engine.native.compiled import _folders, _read_code, _replace_file, _writable_by_others
 from checker.engine.tables.tables import Tables
 from checker.model.identity import MUTABLE, Interner, is_same
-from checker.model.source_digest import digest_of_question, digest_of_system
+from checker.model.source_digest import digest_of_question
 from checker.model.step_runner import Outcomes, StepObservers, observe_steps, run_step
 from checker.model.system import Event, State, Steps, System
 
 MOST_BYTES: Final = 256 << 20  # of all files together
 SAMPLE: Final = 100  # steps that run again when a file is loaded
 PREFIX: Final = "steps-"
+ALL_STEPS: Final = "all"  # the name of the file with the steps; the other files of a system are certificates
 
 StepKey = tuple[int, int, int]  # the actor's index, and the interner's numbers of the state and the event
 
@@ -52,69 +51,86 @@ class StoredStep(NamedTuple):
     steps: Steps
 
 
-class StoredProof(NamedTuple):
-    """The work that a proof took, and which tests of symmetry were chosen meanwhile."""
+@frozen
+class SystemCache:
+    """The files of one system in the cache folder. `digest` is the hash of its sources."""
 
-    work: int
-    chosen: Sequence[bool]
+    system: System
+    digest: str
+
+    def read(self, name: str) -> bytes | None:
+        """Return the content of the file *name*, or None if it is missing or cannot be trusted."""
+        for path in (folder / self._file(name) for folder in _folders()):
+            packed = _read_code(path)
+            if packed is not None:
+                with suppress(OSError):
+                    os.utime(path)  # the oldest files are deleted first
+                return packed
+        return None
+
+    def write(self, name: str, content: object) -> None:
+        """Pickle *content* into the file *name*. Do nothing if it cannot be pickled, or is too large."""
+        try:
+            packed = pickle.dumps(content, pickle.HIGHEST_PROTOCOL)
+        except (Exception, SystemExit):
+            return
+        if len(packed) <= MOST_BYTES:
+            _write(self._file(name), packed)
+
+    def is_current(self, steps: Sequence[StoredStep]) -> bool:
+        """Check whether a sample of *steps* has the same results now. If not, delete all files of the system."""
+        if all(map(self._is_same_again, steps[:: max(1, len(steps) // SAMPLE)])):
+            return True
+        for folder in _folders():
+            with suppress(OSError):
+                for path in folder.glob(self._file("*")):
+                    path.unlink(missing_ok=True)
+        return False
+
+    def _is_same_again(self, stored: StoredStep) -> bool:
+        outcomes = run_step(self.system, self.system.actors[stored.actor], stored.state, stored.event, StepObservers())
+        is_fine = not any(outcome.violations for outcome in outcomes)
+        return is_fine and is_same(tuple([outcome.step for outcome in outcomes]), stored.steps)
+
+    def _file(self, name: str) -> str:
+        return f"{PREFIX}{self.digest}-{name}.bin"
 
 
 @define(eq=False)
 class StoredSteps:
     """The steps of one system, from earlier searches and for later ones. `recalled` counts those that were used."""
 
-    _system: System
-    _file: str
+    _cache: SystemCache
     _question: str
     interner: Interner = field(factory=Interner)  # of all tables that look steps up here
     tested_all: bool = True  # every step in the file was tested when it ran
     recalled: int = 0
     _kept: list[StoredStep] = field(factory=list)
-    _proofs: dict[str, StoredProof] = field(factory=dict)
     _compared: dict[str, int] = field(factory=dict)  # by question: the steps that were the same in another process
     _steps: dict[StepKey, Steps] = field(factory=dict)
     _has_missed: bool = False  # a step was not here
     _has_news: bool = False
 
     @classmethod
-    def load(cls, system: System, question: str) -> StoredSteps | None:
-        """Return the steps of *system* that are on disk. Return None if its steps cannot be kept.
+    def load(cls, cache: SystemCache, question: str) -> StoredSteps:
+        """Return the steps that are in *cache*.
 
         *question* is the text of everything that the search is asked, but for the source of properties.
         """
-        digest = digest_of_system(system)
-        if digest is None:
-            return None
-        file = f"{PREFIX}{digest}.bin"
-        for path in (folder / file for folder in _folders()):
-            packed = _read_code(path)
-            stored = cls(system, file, digest_of_question(question))
-            if packed is None:
-                continue
-            with relaxed_gc():
-                if stored._unpack(packed):
-                    with suppress(OSError):
-                        os.utime(path)  # the oldest files are deleted first
-                    return stored
-            with suppress(OSError):
-                path.unlink()
-        return cls(system, file, digest_of_question(question))
+        digest, packed = digest_of_question(question), cache.read(ALL_STEPS)
+        stored = cls(cache, digest)
+        with relaxed_gc():
+            return stored if packed is None or stored._unpack(packed) else cls(cache, digest)
 
     def _unpack(self, packed: bytes) -> bool:
         """Read the content of a file. Return False if it is of no use, or if a step has another result now."""
         try:
-            self._kept, self._proofs, self._compared, self.tested_all = pickle.loads(packed)
+            self._kept, self._compared, self.tested_all = pickle.loads(packed)
             number = self.interner.number
             self._steps = {(one.actor, number(one.state), number(one.event)): one.steps for one in self._kept}
-            return all(map(self._is_same_again, self._kept[:: max(1, len(self._kept) // SAMPLE)]))
+            return self._cache.is_current(self._kept)
         except (Exception, SystemExit):
             return False
-
-    def _is_same_again(self, stored: StoredStep) -> bool:
-        actor = self._system.actors[stored.actor]
-        outcomes = run_step(self._system, actor, stored.state, stored.event, StepObservers())
-        is_fine = not any(outcome.violations for outcome in outcomes)
-        return is_fine and is_same(tuple([outcome.step for outcome in outcomes]), stored.steps)
 
     def find(self, tables: Tables, state: int, column: int) -> Outcomes | None:
         """Return the outcomes of the event in *column* in *state* of *tables*, or None if they are not known."""
@@ -133,16 +149,6 @@ class StoredSteps:
         return actor, number, self.interner.number(tables.columns[actor][column])
 
     @property
-    def proof(self) -> StoredProof | None:
-        """The proof that answered the same question."""
-        return self._proofs.get(self._question)
-
-    @proof.setter
-    def proof(self, made: StoredProof) -> None:
-        self._proofs[self._question] = made
-        self._has_news = True
-
-    @property
     def compared(self) -> int | None:
         """The number of steps that another process has repeated for the same question, or None if any step is new."""
         return None if self._has_missed else self._compared.get(self._question)
@@ -157,15 +163,8 @@ class StoredSteps:
         if self._has_missed:
             for tables in searches:
                 self._add_steps(tables)
-        if not self._has_news:
-            return
-        try:
-            content = self._kept, self._proofs, self._compared, self.tested_all and tested_all
-            packed = pickle.dumps(content, pickle.HIGHEST_PROTOCOL)
-        except (Exception, SystemExit):  # a state that cannot be pickled
-            return
-        if len(packed) <= MOST_BYTES:
-            _write(self._file, packed)
+        if self._has_news:
+            self._cache.write(ALL_STEPS, (self._kept, self._compared, self.tested_all and tested_all))
 
     def _add_steps(self, tables: Tables) -> None:
         rows, columns, numbers = (of_each.tolist() for of_each in tables.sparse[0].known_cells())
@@ -204,4 +203,4 @@ def _delete_oldest(folder: Path) -> None:
                 path.unlink()
 
 
-__all__ = ["StoredProof", "StoredSteps"]
+__all__ = ["StoredStep", "StoredSteps", "SystemCache"]

@@ -34,6 +34,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
         "distinct_steps": report.distinct_steps,
         "tested_every_step": report.tested_every_step,
         "steps_reused": report.steps_reused,
+        "search_reused": report.search_reused,
         "steps_compared": report.steps_compared,
         "not_compared": report.not_compared,
         "not_covered": list(report.not_covered),
@@ -74,8 +75,13 @@ def print_report(report: Report, options: CheckOptions) -> None:
         print_text(failure.trace)
         click.echo("")
     click.echo(f"{report.verdict}: {report.summary(' '.join(options.bounds))}")
-    pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s"
-    click.echo(f"  {pace}; the implementation ran {counted(report.distinct_steps, 'distinct step')}")
+    pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
+    if report.search_reused:
+        click.echo(
+            f"  {report.seconds:.2f} s; an earlier run made this search, and every property answers as it did then"
+        )
+        pace = "in that run,"
+    click.echo(f"  {pace} the implementation ran {counted(report.distinct_steps, 'distinct step')}")
     if not report.tested_every_step:
         click.echo("  a sample of these ran twice, with equal results; --test-every-step runs all twice")
     if report.steps_reused:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from checker.model.sample import FIRST, RecordedSample, Sample
+from checker.model.sample import FIRST, Sample
 
 
 def _chosen(sample: Sample, begin: int, end: int, cost: int = 1) -> int:
@@ -26,4 +26,4 @@ def test_a_test_that_takes_several_runs_is_made_less_often() -> None:
 
 
 def test_every_step_can_be_tested() -> None:
-    assert _chosen(RecordedSample(Sample(every=True)), 0, 1_000) == 1_000
+    assert _chosen(Sample(every=True), 0, 1_000) == 1_000

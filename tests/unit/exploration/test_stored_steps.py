@@ -47,7 +47,8 @@ PROPERTY = "def holds(actors):\n    return sum(actors.values()) < 100\n"
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Keep steps in a folder of the test. Machine code stays where it is."""
+    """Keep steps in a folder of the test. Machine code stays where it is. No certificate spares the search."""
+    monkeypatch.setattr("checker.search.certificate.CertificateFile.save", lambda *_: None)
     monkeypatch.setattr(stored_steps, "_folders", lambda: iter((tmp_path / "cache",)))
     return tmp_path / "cache"
 
@@ -101,7 +102,7 @@ def test_raft_has_the_same_report_with_known_steps(network: str) -> None:
     assert second.steps_reused >= second.distinct_steps > 100
 
 
-def test_a_proof_is_made_again_without_its_rivals(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proof_has_the_same_report_with_known_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """It has the same counts, although the searches beside it tested some of the images under symmetry."""
     monkeypatch.setattr(search, "SMALL", 50)
     monkeypatch.setattr(rivals, "FIRST_WORK", 1_000 * WORK_OF_A_STEP)  # so that the full search runs steps before it
@@ -109,7 +110,6 @@ def test_a_proof_is_made_again_without_its_rivals(monkeypatch: pytest.MonkeyPatc
     options: dict[str, Any] = {"properties": [election_safety], "bounds": Bounds({"timeouts": 2, "commands": 1})}
 
     plain, first = (check(raft_core(), reuse_steps=reuse, **options) for reuse in (False, True))
-    monkeypatch.setattr("checker.search.rivals.Rivals.look_first", None)
     second = check(raft_core(), reuse_steps=True, **options)
 
     assert (first.decided_by, first.not_compared) == ("network abstraction", None)
