@@ -137,6 +137,7 @@ def test_a_changed_property_that_still_holds_needs_no_search() -> None:
 COUNT = Monitor("count", 0, lambda *_: 1, lambda count, _: MonitorMove(count + 1, "three" if count == 2 else None))
 QUIET = evolve(COUNT, advance=lambda count, _: MonitorMove(count + 1))
 READER = Invariant("reader", lambda _, count: "one" if count == 1 else None, view=lambda *_: 0)
+BLIND = Invariant("blind", lambda views, _: "three" if any(views.values()) else None, view=lambda *_: False)
 LENIENT = evolve(READER, check=lambda *_: None, monitor=COUNT)
 
 
@@ -146,10 +147,11 @@ LENIENT = evolve(READER, check=lambda *_: None, monitor=COUNT)
         ({"properties": [below(4)]}, {"properties": [below(4)], "bounds": Bounds({"goes": 4})}),
         ({"properties": [LENIENT]}, {"properties": [LENIENT, COUNT]}),
         ({"properties": [QUIET, READER]}, {"properties": [QUIET, evolve(READER, monitor=QUIET)]}),
+        ({"properties": [BLIND]}, {"properties": [evolve(BLIND, view=lambda _, count: count == 3)]}),
         ({"sometimes": [below(0)]}, {"goal": below(0)}),
         ({}, {"properties": [Eventually(below(0))]}),
     ],
-    ids=["bounds", "a monitor becomes a property", "an invariant reads a monitor", "goal", "liveness"],
+    ids=["bounds", "a monitor becomes a property", "an invariant reads a monitor", "view", "goal", "liveness"],
 )
 def test_another_question_is_searched(before: dict[str, Any], now: dict[str, Any]) -> None:
     assert [counters(**before).verdict, counters(**now).verdict] == ["pass", "fail"]
