@@ -2,6 +2,7 @@
 
 python -m benchmarks.defaults            every system
 python -m benchmarks.defaults paxos      the systems whose names contain "paxos"
+python -m benchmarks.defaults --grid     Raft with all small bounds, where the choice of the method is hardest
 python -m benchmarks.defaults --cut 5    spaces that are too large: the events that each has searched in 5 seconds
 """
 
@@ -9,10 +10,12 @@ from __future__ import annotations
 
 import argparse
 import gc
+import math
 import statistics
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
+from itertools import product
 
 from benchmarks.spaces import table
 from checker import Bounds, Full, Limits, Reduced, Report, check
@@ -25,7 +28,8 @@ from examples.register_clients import RegisterSystem, one_value
 from examples.single_copy_register import single_copy_register
 from examples.transaction_commit import consistent, transaction_commit
 
-RUNS = 5  # at least
+RUNS = 8  # at least
+CUT_RUNS = 3
 ENOUGH_MS = 6_000  # short searches are repeated until all their runs together took as long
 
 Search = Callable[..., Report]
@@ -41,9 +45,11 @@ def core(**bounds: int) -> Search:
     return partial(check, raft_core.raft_core(), properties=[raft_core.election_safety], bounds=Bounds(bounds))
 
 
-def raft(**bounds: int) -> Search:
+def raft(servers: int = 3, **bounds: int) -> Search:
     """Return a search of raftframe's Raft with its default options and properties."""
-    return partial(check, Space(bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
+    return partial(
+        check, Space(servers=servers, bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds)
+    )
 
 
 def mutual_exclusion(latest: int) -> Search:
@@ -135,10 +141,34 @@ TOO_LARGE: dict[str, Search] = {
 }
 
 
-def rows(wanted: str) -> Iterator[tuple[str, ...]]:
+def grid() -> dict[str, Search]:
+    """Return the searches of Raft with 20,000 to 2 million states, for all combinations of small bounds."""
+    searches = {}
+    faults: tuple[dict[str, int], ...] = (
+        {},
+        {"heartbeats": 1},
+        {"drops": 1},
+        {"duplicates": 1},
+        {"crashes": 1},
+        {"crashes": 2, "restarts": 2},
+    )
+    for servers, (timeouts, commands), more in product(
+        (2, 3, 4), ((1, 0), (1, 1), (1, 2), (2, 0), (2, 1), (3, 0)), faults
+    ):
+        bounds = {"timeouts": timeouts, "commands": commands, **more}
+        search = raft(servers, **bounds)
+        report = search(strategy=Full(), limits=Limits(states=2_000_000))
+        if report.complete and report.states >= 20_000:
+            searches[" ".join([f"{servers} servers", *(f"{name}={most}" for name, most in bounds.items() if most)])] = (
+                search
+            )
+    return searches
+
+
+def rows(searches: Mapping[str, Search], wanted: str) -> Iterator[tuple[str, ...]]:
     """Yield a row for each search whose name contains *wanted*."""
     yield "system", "states", "steps, full", "default", "full, ms", "default", "ratio", "decided by"
-    for name, search in SEARCHES.items():
+    for name, search in searches.items():
         if wanted not in name:
             continue
         full, default = partial(search, strategy=Full()), search
@@ -146,11 +176,13 @@ def rows(wanted: str) -> Iterator[tuple[str, ...]]:
         assert reports[0].verdict == reports[1].verdict
         pairs: list[tuple[float, float]] = []
         while len(pairs) < RUNS or sum(map(sum, pairs)) < ENOUGH_MS:
-            pairs.append((_processor_ms(full), _processor_ms(default)))
+            first, second, third, fourth = map(_processor_ms, (full, default, default, full))  # no order is favoured
+            pairs += [(first, second), (fourth, third)]
         full_ms, default_ms = (statistics.median(times) for times in zip(*pairs, strict=True))
+        ratio = statistics.median(pair[1] / pair[0] for pair in pairs)  # both runs of a pair meet the same load
         sizes = reports[0].states, reports[0].distinct_steps, reports[1].distinct_steps
         method = reports[1].decided_by or ("reduced search" if reports[1].reduced_by else "full search")
-        times = f"{full_ms:.0f}", f"{default_ms:.0f}", f"{default_ms / full_ms:.2f}"
+        times = f"{full_ms:.0f}", f"{default_ms:.0f}", f"{ratio:.2f}"
         yield name, *(f"{size:,}" for size in sizes), *times, method
 
 
@@ -159,8 +191,15 @@ def cut_rows(wanted: str, seconds: float) -> Iterator[tuple[str, ...]]:
     yield "system", "events, full", "default"
     for name, search in TOO_LARGE.items():
         if wanted in name:
-            reports = [search(strategy=one, limits=Limits(time_s=seconds)) for one in (Full(), Reduced())]
-            yield name, *("all" if report.complete else str(report.searched_events) for report in reports)
+            pairs = [[_events(search, one, seconds) for one in (Full(), Reduced())] for _ in range(CUT_RUNS)]
+            medians = map(statistics.median, zip(*pairs, strict=True))
+            yield name, *("all" if events == math.inf else str(events) for events in medians)
+
+
+def _events(search: Search, strategy: Full | Reduced, seconds: float) -> float:
+    gc.collect()
+    report = search(strategy=strategy, limits=Limits(time_s=seconds))
+    return math.inf if report.complete else report.searched_events or 0
 
 
 def _processor_ms(search: Search) -> float:
@@ -174,9 +213,12 @@ def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("system", nargs="?", default="", help="a part of its name")
-    parser.add_argument("--cut", type=float, metavar="SECONDS", help="compare searches that this time limit ends")
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("--grid", action="store_true", help="compare searches of Raft with all small bounds")
+    which.add_argument("--cut", type=float, metavar="SECONDS", help="compare searches that this time limit ends")
     given = parser.parse_args()
-    header, *body = rows(given.system) if given.cut is None else cut_rows(given.system, given.cut)
+    searches = grid() if given.grid else SEARCHES
+    header, *body = rows(searches, given.system) if given.cut is None else cut_rows(given.system, given.cut)
     print(table(header, body))
 
 
