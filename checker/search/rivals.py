@@ -40,7 +40,9 @@ STATES_PER_STEP = 96  # expanding so many states of the full space takes about a
 STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
-SMALL_SPACE = 300_000  # estimated states that the full search finishes alone; early estimates are too high
+SMALL_SPACE = 300_000  # if so few states seem to be left, the full search ends sooner than the others could
+SATURATED_GROWTH = 1.35  # of the local states in one level, below which the full search counts as saturated
+SATURATED_WORK = 5 * FIRST_WORK  # that a saturated full search does alone: the others would have few steps to save
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
@@ -203,6 +205,7 @@ class FullSpaceSearch:
         self._search: FullSearch | None = None
         self._next_estimate = 0  # the number of states at which the redundancy is estimated again
         self._local_states = 0  # that were known before the last level
+        self._is_saturated = False  # the last level found few new local states, so the next one runs little code
         self._table_bytes = 0
         self.is_over = False
         self.is_redundant = False  # so much that the other searches promise to be faster
@@ -232,9 +235,10 @@ class FullSpaceSearch:
         if self.work < FIRST_WORK:
             return True
         expected = expected_states([*search.watch.level_sizes, search.store.frontier[2]])
-        ends_soon = expected is not None and expected <= max(SMALL_SPACE, 2 * search.states)
+        ends_soon = expected is not None and expected - search.states <= max(SMALL_SPACE, search.states)
         has_tiny_levels = self.work == WORK_OF_A_STEP * STEPS_PER_LEVEL * search.store.depth  # they defy the estimate
-        if (ends_soon and not has_tiny_levels) or (self.runs_mostly_steps and self._permutations == 1):
+        is_cheap = ends_soon or (self._is_saturated and self.work < SATURATED_WORK)
+        if (is_cheap and not has_tiny_levels) or (self.runs_mostly_steps and self._permutations == 1):
             return True
         if search.states >= self._next_estimate:
             self._next_estimate = search.states + search.states // 2
@@ -253,8 +257,9 @@ class FullSpaceSearch:
         search.watch.on_progress = self._problem.watch.on_progress if shows_progress else None
 
         def before_level() -> bool:
-            self._local_states = len(search.tables.states)
             if len(self.work_by_depth) < search.store.depth:
+                self._is_saturated = len(search.tables.states) < SATURATED_GROWTH * self._local_states
+                self._local_states = len(search.tables.states)
                 self.work_by_depth.append(self.work)
             return may_begin_level(search)
 

@@ -16,6 +16,8 @@ from attrs import evolve
 from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Send, Step
 from checker.raft.mutants import MUTANTS, Mutant
+from checker.raft.properties import RAFT_PROPERTIES
+from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
 from checker.reductions import search
 from checker.reductions.choice import REDUCTIONS
@@ -219,6 +221,19 @@ def test_no_other_search_begins_without_a_promise(monkeypatch: pytest.MonkeyPatc
     assert told(check(**asked)) == told(check(**asked, strategy=Full()))
 
 
+@pytest.mark.parametrize(
+    "budgets", [{"timeouts": 1, "commands": 1}, {"timeouts": 2}], ids=["saturated", "near its end"]
+)
+def test_a_full_search_with_little_left_stays_alone(monkeypatch: pytest.MonkeyPatch, budgets: dict[str, int]) -> None:
+    """These spaces are redundant, but a proof would take longer than their last levels."""
+    monkeypatch.delattr(search.ReducedSearch, "run")
+    bounds = {**budgets, "crashes": 1, "restarts": 1}
+
+    report = check(Space(bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
+
+    assert (report.verdict, report.decided_by) == ("pass", None)
+
+
 def test_a_search_that_is_clearly_faster_takes_the_lead(monkeypatch: pytest.MonkeyPatch) -> None:
     """The full search of five servers leads by a wrong prediction, for no more than its first turns."""
     leads: list[float] = []
@@ -264,6 +279,8 @@ class Counters:
 def test_the_full_search_takes_the_lead_back(monkeypatch: pytest.MonkeyPatch) -> None:
     """The others begin by a wrong prediction. The full search decides, although it has the small share at first."""
     monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", 0)
+    monkeypatch.setattr(rivals, "SATURATED_WORK", 0)
+    monkeypatch.setattr(rivals, "SMALL_SPACE", 0)
     monkeypatch.setattr(rivals, "TRIAL_WORK", rivals.FIRST_WORK)
     lead, reports = rivals.FullSpaceSearch.lead, []
 
