@@ -67,7 +67,7 @@ def _measure_of(kind: type) -> _Measure:
 
 
 def _of_fields(names: Iterable[str], value: object) -> int:
-    return _sum_of([getattr(value, name) for name in names])
+    return len(type(value).__name__) + _sum_of([getattr(value, name) for name in names])
 
 
 def _of_text(value: str) -> int:

@@ -11,7 +11,7 @@ from typing import Any
 import attrs
 import msgpack
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from bank_app import Credit, Debit, Query
@@ -163,6 +163,7 @@ def test_different_messages_have_different_bytes(one: Message, other: Message) -
 
 
 @given(commands)
+@example(Command("", MAX_INDEX, (Query(),) * 4))  # objects without fields still have the name of their class
 def test_the_estimated_size_is_close(command: Command) -> None:
     """The protocol bounds messages by `entry_bytes`, which asks no codec."""
     entry = Entry(1, command)
