@@ -95,11 +95,13 @@ class SearchProblem:
         """
         groups = groups_of(self.properties.invariants, self.predicates.watched, self.predicates.prune)
         if known is None:
-            find = self._finder(len(self.tables))
+            others = OtherSearches(self.tables, len(self.tables))
+            find_step = self._finder(others, len(self.tables))
             interner = self.tables[0].interner if self.tables else None
             if interner is None and self.stored is not None:
                 interner = self.stored.interner
-            known = Tables(self.space, [group.view for group in groups], find, interner, self.sample)
+            views = [group.view for group in groups]
+            known = Tables(self.space, views, find_step, interner, self.sample, others.find_move)
             self.tables.append(known)
         property_checker = PropertyChecker(known, groups)
         if self.stored is not None:
@@ -107,9 +109,9 @@ class SearchProblem:
             self.property_checkers.append(property_checker)
         return known, property_checker
 
-    def _finder(self, own: int) -> FindKnownStep:
+    def _finder(self, others: OtherSearches, own: int) -> FindKnownStep:
         """Return a function that finds known steps for the tables with the index *own*."""
-        find, stored = OtherSearches(self.tables, own).find, self.stored
+        find, stored = others.find_step, self.stored
         if stored is None:
             return find
 

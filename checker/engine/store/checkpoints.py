@@ -29,7 +29,7 @@ from checker.errors import UsageError
 from checker.model.step_runner import describe_error
 from checker.traces.files import write_file
 
-FORMAT: Final = 6
+FORMAT: Final = 7
 LATEST: Final = "latest.json"
 LINKS: Final = "links.bin"
 

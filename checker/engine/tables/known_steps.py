@@ -1,10 +1,10 @@
-"""Finds a step in the tables of another search, so that the system's code need not run again."""
+"""Finds steps and moves of monitors in the tables of another search, so that their code need not run again."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 
-from checker.engine.layout import IMPOSSIBLE, UNKNOWN
+from checker.engine.layout import BROKEN, IMPOSSIBLE, UNKNOWN
 from checker.engine.tables.tables import Tables
 from checker.model.step_runner import Outcomes, StepOutcome
 
@@ -18,7 +18,7 @@ class OtherSearches:
     def __init__(self, searches: Sequence[Tables], own: int) -> None:
         self._searches, self._own = searches, own
 
-    def find(self, state: int, column: int) -> Outcomes | None:
+    def find_step(self, state: int, column: int) -> Outcomes | None:
         """Return the outcomes of the event in *column* in *state*, or None if no other search has the step."""
         own = self._searches[self._own]
         for tables in self._searches:
@@ -28,6 +28,21 @@ class OtherSearches:
             if number != UNKNOWN:
                 outcomes = () if number == IMPOSSIBLE else [_outcome(tables, one) for one in tables.outcomes(number)]
                 return tuple([outcome for outcome in outcomes if _is_allowed(outcome, own, state)])
+        return None
+
+    def find_move(self, state: int, observation: int) -> tuple[Hashable, bool] | None:
+        """Return a monitor's next state and whether it reports a violation, or None if no other search has the move."""
+        if len(self._searches) == 1:
+            return None
+        own = self._searches[self._own]
+        monitor, value = own.monitor_states[state]
+        state_key, seen_key = own.interner.number(value), own.interner.number(own.observations[monitor][observation])
+        for tables in self._searches:
+            there, seen = tables.monitor_ids.get((monitor, state_key)), tables.observation_ids[monitor].get(seen_key)
+            after = UNKNOWN if there is None or seen is None else tables.known_move(there, seen)
+            if after != UNKNOWN:
+                is_broken = after <= BROKEN
+                return tables.monitor_states[BROKEN - after if is_broken else after][1], is_broken
         return None
 
 

@@ -99,6 +99,7 @@ from checker.model.system import (
 
 View: TypeAlias = Callable[[ActorId, State], Hashable]
 FindKnownStep: TypeAlias = Callable[[int, int], Outcomes | None]
+FindKnownMove: TypeAlias = Callable[[int, int], tuple[Hashable, bool] | None]
 
 
 @frozen
@@ -123,11 +124,13 @@ class Tables(ChannelTables):
         find_known_step: FindKnownStep | None = None,
         interner: Interner | None = None,
         sample: Sample | None = None,
+        find_known_move: FindKnownMove | None = None,
     ) -> None:
         self.rules = rules
         self.interner = interner or Interner()  # searches of one problem share it, and the sample
         self.sample = sample or Sample()
         self.find_known_step = find_known_step  # looks a step up in the tables of another search (`known_steps.py`)
+        self.find_known_move = find_known_move  # the same for a move of a monitor
         self.system = rules.system
         self._histories = rules.system if isinstance(rules.system, SupportsHistories) else None
         self.actors = rules.system.actors
@@ -407,19 +410,19 @@ class Tables(ChannelTables):
 
     def _start_monitors(self) -> None:
         self.monitor_states: list[tuple[int, Hashable]] = []
-        self._monitor_ids: dict[tuple[int, int], int] = {}
+        self.monitor_ids: dict[tuple[int, int], int] = {}
         self._monitor_hash = Column(np.uint64)
         self.observations: list[list[Hashable]] = [[] for _ in self.rules.monitors]
-        self._observation_ids: list[dict[int, int]] = [{} for _ in self.rules.monitors]
+        self.observation_ids: list[dict[int, int]] = [{} for _ in self.rules.monitors]
         self._move = Sparse()
 
     def monitor_id(self, monitor: int, state: Hashable) -> int:
         """The number of *state* of the monitor with index *monitor*."""
         key = monitor, self.interner.number(state)
-        known = self._monitor_ids.get(key)
+        known = self.monitor_ids.get(key)
         if known is not None:
             return known
-        number = self._monitor_ids[key] = len(self.monitor_states)
+        number = self.monitor_ids[key] = len(self.monitor_states)
         self.monitor_states.append((monitor, state))
         self._monitor_hash.append(zobrist_key("monitor", number))
         return number
@@ -429,16 +432,24 @@ class Tables(ChannelTables):
         if observation is None:
             return -1
         key = self.interner.number(observation)
-        known = self._observation_ids[monitor].setdefault(key, len(self.observations[monitor]))
+        known = self.observation_ids[monitor].setdefault(key, len(self.observations[monitor]))
         if known == len(self.observations[monitor]):
             self.observations[monitor].append(observation)
         return known
 
     def _fill_move(self, state: int, observation: int) -> None:
         monitor, value = self.monitor_states[state]
-        went = advance_monitor(self.rules.monitors[monitor], value, self.observations[monitor][observation])
-        number = self.monitor_id(monitor, went.state)
-        self._move[state, observation] = number if went.broken is None else BROKEN - number
+        known = None if self.find_known_move is None else self.find_known_move(state, observation)
+        if known is None:
+            went = advance_monitor(self.rules.monitors[monitor], value, self.observations[monitor][observation])
+            known = went.state, went.broken is not None
+        number = self.monitor_id(monitor, known[0])
+        self._move[state, observation] = BROKEN - number if known[1] else number
+
+    def known_move(self, state: int, observation: int) -> int:
+        """Return the move like `monitor_move`, but UNKNOWN if the monitor's code has not run yet."""
+        rows, columns = self._move.covered
+        return self._move[state, observation] if state < rows and observation < columns else UNKNOWN
 
     # --- misses -------------------------------------------------------------------------------------------------------
 
@@ -666,18 +677,8 @@ class Tables(ChannelTables):
 
 
 _MADE_OF_RULES = frozenset(
-    {
-        "find_known_step",
-        "_step_runner",
-        "_histories",
-        "rules",
-        "system",
-        "actors",
-        "kinds",
-        "_views",
-        "_allowed",
-        "_lookup",
-    }
+    {"rules", "system", "actors", "kinds", "find_known_step", "find_known_move"}
+    | {"_step_runner", "_histories", "_views", "_allowed", "_lookup"}
 )
 
 
