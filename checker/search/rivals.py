@@ -108,11 +108,22 @@ class Rivals:
             share = FULL_SHARE if self._full.runs_mostly_steps and not has_proof else SMALL_SHARE
             self.report = self._full.advance(FIRST_WORK + int(share * work))
         if self.report is None:
-            proof_lags = full_leads or _lags(self._attempt.work_by_depth, self._full.work_by_depth)
-            proof_work = int((SMALL_SHARE if proof_lags else PROOF_SHARE) * max(work, FIRST_WORK))
             with suppress(FoundInTheFullSpaceError):
-                self.report = self._attempt.run(proof_work)
+                self._run_proof(self._attempt, max(work, FIRST_WORK), SMALL_SHARE if full_leads else PROOF_SHARE)
         return self.report is not None
+
+    def _run_proof(self, attempt: ProofAttempt, work: int, largest_share: float) -> None:
+        """Continue the proof up to its *largest_share* of *work*. End its turn as soon as it lags."""
+        share = min(SMALL_SHARE, largest_share)
+        while True:
+            self.report = attempt.run(int(share * work))
+            share += SMALL_SHARE
+            if (
+                self.report is not None
+                or share > largest_share
+                or _lags(attempt.work_by_depth, self._full.work_by_depth)
+            ):
+                return
 
     def _does_full_search_lead(self, work: int, depth: int) -> bool:
         """Compare the full search with the proof, and with a reduced search that has reached *depth* with *work*."""

@@ -13,7 +13,12 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+from checker.engine.layout import BROKEN
+from checker.engine.tables.tables import Tables
+from checker.engine.watchdog import Watchdog
 from checker.explore import Full, Limits, Reduced, Report, check
+from checker.model.properties import Monitor, MonitorMove
+from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Send, Step
 from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.properties import RAFT_PROPERTIES
@@ -22,7 +27,9 @@ from checker.raft.system import RaftSystem
 from checker.reductions import search
 from checker.reductions.choice import REDUCTIONS
 from checker.search import rivals
+from checker.search.problem import Predicates, SearchProblem
 from checker.search.redundancy import copies_of_a_row
+from checker.traces.replay import Properties
 from examples.quorum_register import quorum_register
 from examples.raft_core import RaftCore, Server, election_safety, raft_core
 from examples.register_clients import one_value
@@ -262,6 +269,21 @@ def test_a_slow_proof_loses_its_share() -> None:
     assert max(given) < search.WORK_OF_A_STATE * report.states
 
 
+def test_a_slow_proof_does_not_use_up_its_first_turn() -> None:
+    """The abstraction of this register runs many steps that no run reaches, and falls behind the full search."""
+    system, given, run = quorum_register(servers=3), [], rivals.Rivals.run
+
+    def first_turn(both: rivals.Rivals, work: int, depth: int) -> bool:
+        answer = run(both, work, depth)
+        given.append(max(tables.distinct_steps for tables in both.problem.tables))
+        return answer
+
+    with patch.object(rivals.Rivals, "run", first_turn):
+        check(system, initial=system.start([one_value]), properties=[one_value], stop=lambda: bool(given))
+
+    assert given[0] < 2_500  # a whole turn runs more than 3,000 steps
+
+
 class Counters:
     """Eight actors count to four and send nothing, so no reduction saves a state."""
 
@@ -332,3 +354,33 @@ def test_the_estimate_of_copies_is_close(distinct: int, copies: int) -> None:
     estimate = copies_of_a_row(np.column_stack([numbers % 50, numbers // 50 % 50, numbers // 2500]))
 
     assert estimate == pytest.approx(copies, rel=0.1)
+
+
+@pytest.mark.parametrize("most", [99, 2])
+def test_no_move_of_a_monitor_is_computed_twice(most: int) -> None:
+    """Such a move may run a whole specification. A second search takes it from the first one, with its verdict."""
+    moves: Counter[Hashable] = Counter()
+
+    def advance(terms: frozenset[int], term: int) -> MonitorMove:
+        moves[terms, term] += 1
+        return MonitorMove(terms | {term}, "too many terms" if len(terms | {term}) > most else None)
+
+    monitor = Monitor("terms", frozenset(), lambda *step: step[3].state.term, advance)
+    space = StateSpace(system=raft_core(), monitors=(monitor,))
+    problem = SearchProblem(space, Properties(), Predicates(None, (), ()), Watchdog(Limits()), True, 1)
+    (first, _), (second, _) = problem.make_tables(), problem.make_tables()
+    asked = [(frozenset(terms), term) for terms in ((), (1,), (1, 2)) for term in (1, 2, 3)]
+
+    answers = [
+        {pair: _move(tables, *pair) for pair in order} for tables, order in ((first, asked), (second, asked[::-1]))
+    ]
+
+    assert answers[0] == answers[1]
+    assert answers[1][frozenset({1, 2}), 3] == ({1, 2, 3}, most == 2)
+    assert set(moves.values()) == {1}
+
+
+def _move(tables: Tables, state: Hashable, observation: Hashable) -> tuple[Hashable, bool]:
+    """Return the next state of the only monitor, and whether it reports a violation."""
+    number = tables.monitor_move(tables.monitor_id(0, state), tables.observation_id(0, observation))
+    return tables.monitor_states[BROKEN - number if number <= BROKEN else number][1], number <= BROKEN
