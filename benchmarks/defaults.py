@@ -27,6 +27,7 @@ from examples.quorum_register import quorum_register
 from examples.register_clients import RegisterSystem, one_value
 from examples.single_copy_register import single_copy_register
 from examples.transaction_commit import consistent, transaction_commit
+from raftframe import Options
 
 RUNS = 8  # at least
 CUT_RUNS = 3
@@ -46,10 +47,16 @@ def core(**bounds: int) -> Search:
 
 
 def raft(servers: int = 3, **bounds: int) -> Search:
-    """Return a search of raftframe's Raft with its default options and properties."""
+    """Return a search of raftframe's Raft with its default properties, without `noop` and `announce_commit`."""
     return partial(
         check, Space(servers=servers, bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds)
     )
+
+
+def default_raft(**bounds: int) -> Search:
+    """Return a search of the Raft that `raftframe check` searches without options."""
+    system = Space(options=Options(), bounds=bounds).cluster()
+    return partial(check, system, properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
 
 
 def mutual_exclusion(latest: int) -> Search:
@@ -121,6 +128,9 @@ SEARCHES: dict[str, Search] = {
     "raft_core, fifo": partial(core(timeouts=3, commands=1), network="fifo"),
     "Raft, fifo": partial(raft(timeouts=2, commands=1), network="fifo"),
     "Raft, 2 timeouts, 1 crash": raft(timeouts=2, crashes=1, restarts=1),
+    "default Raft, 1 timeout, 1 command": default_raft(timeouts=1, commands=1),
+    "default Raft, 1 timeout, 1 crash": default_raft(timeouts=1, crashes=1, restarts=1),
+    "default Raft, 2 timeouts": default_raft(timeouts=2),
     # These end soon after the others have begun, which is the worst case.
     "Raft, 2 timeouts, 1 loss": raft(timeouts=2, drops=1),
     "Raft, 1 timeout, 1 crash": raft(timeouts=1, commands=1, crashes=1, restarts=1),
