@@ -78,6 +78,11 @@ class PairTables:
         self._lookup: Pairs | None = None
         self._packed: Pairs | None = None
 
+    @property
+    def count(self) -> int:
+        """Return the number of pairs, with their images under symmetry."""
+        return self._after.size
+
     def forget(self) -> None:
         """Prepare the next search: raise alarms again, and claim again what still holds.
 

@@ -34,6 +34,7 @@ from examples.quorum_register import quorum_register
 from examples.raft_core import RaftCore, Server, election_safety, raft_core
 from examples.register_clients import one_value
 from examples.transaction_commit import transaction_commit
+from raftframe import Options
 
 BUG = next(mutant for mutant in MUTANTS if mutant.name == "switches_directly")
 
@@ -282,6 +283,19 @@ def test_a_slow_proof_does_not_use_up_its_first_turn() -> None:
         check(system, initial=system.start([one_value]), properties=[one_value], stop=lambda: bool(given))
 
     assert given[0] < 2_500  # a whole turn runs more than 3,000 steps
+
+
+@pytest.mark.slow
+def test_images_count_as_work_of_the_reduced_search(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A step of five servers has 120 images. If they were free, the reduced search would reach 9,000 states."""
+    sizes, close, bounds = [], search.ReducedSearch.close, {"timeouts": 2}
+    monkeypatch.setattr(search.ReducedSearch, "close", lambda one: (sizes.append(one.states), close(one)))
+    system = Space(servers=5, options=Options(), bounds=bounds).cluster()
+
+    report = check(system, properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
+
+    assert report.decided_by == "network abstraction"
+    assert max(sizes) < 4_000
 
 
 class Counters:
