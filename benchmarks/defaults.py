@@ -169,9 +169,8 @@ def grid() -> dict[str, Search]:
         search = raft(servers, **bounds)
         report = search(strategy=Full(), limits=Limits(states=2_000_000))
         if report.complete and report.states >= 20_000:
-            searches[" ".join([f"{servers} servers", *(f"{name}={most}" for name, most in bounds.items() if most)])] = (
-                search
-            )
+            named = " ".join(f"{name}={most}" for name, most in bounds.items() if most)
+            searches[f"{servers} servers {named}"] = search
     return searches
 
 
@@ -181,7 +180,8 @@ def rows(searches: Mapping[str, Search], wanted: str) -> Iterator[tuple[str, ...
     for name, search in searches.items():
         if wanted not in name:
             continue
-        full, default = partial(search, strategy=Full()), search
+        full: Search = partial(search, strategy=Full())
+        default = search
         reports = full(), default()  # compiles the loops
         assert reports[0].verdict == reports[1].verdict
         pairs: list[tuple[float, float]] = []
