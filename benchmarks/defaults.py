@@ -2,8 +2,9 @@
 
 python -m benchmarks.defaults            every system
 python -m benchmarks.defaults paxos      the systems whose names contain "paxos"
-python -m benchmarks.defaults --grid     Raft with all small bounds, where the choice of the method is hardest
+python -m benchmarks.defaults --grid     Raft with many small bounds, where the choice of the method is hardest
 python -m benchmarks.defaults --cut 5    spaces that are too large: the events that each has searched in 5 seconds
+python -m benchmarks.defaults --states 100000    the same spaces, with a limit on states: the events and the time
 """
 
 from __future__ import annotations
@@ -131,7 +132,7 @@ SEARCHES: dict[str, Search] = {
     "default Raft, 1 timeout, 1 command": default_raft(timeouts=1, commands=1),
     "default Raft, 1 timeout, 1 crash": default_raft(timeouts=1, crashes=1, restarts=1),
     "default Raft, 2 timeouts": default_raft(timeouts=2),
-    # These end soon after the others have begun, which is the worst case.
+    # These are redundant, but end too soon for the other methods to gain anything.
     "Raft, 2 timeouts, 1 loss": raft(timeouts=2, drops=1),
     "Raft, 1 timeout, 1 crash": raft(timeouts=1, commands=1, crashes=1, restarts=1),
     "Raft, 1 crash, `sometimes`": partial(
@@ -196,20 +197,23 @@ def rows(searches: Mapping[str, Search], wanted: str) -> Iterator[tuple[str, ...
         yield name, *(f"{size:,}" for size in sizes), *times, method
 
 
-def cut_rows(wanted: str, seconds: float) -> Iterator[tuple[str, ...]]:
+def cut_rows(wanted: str, limits: Limits) -> Iterator[tuple[str, ...]]:
     """Yield a row for each large space whose name contains *wanted*: the events of which every run was searched."""
-    yield "system", "events, full", "default"
+    yield "system", "events, full", "default", *(() if limits.time_s else ("seconds, full", "default"))
     for name, search in TOO_LARGE.items():
         if wanted in name:
-            pairs = [[_events(search, one, seconds) for one in (Full(), Reduced())] for _ in range(CUT_RUNS)]
-            medians = map(statistics.median, zip(*pairs, strict=True))
-            yield name, *("all" if events == math.inf else str(events) for events in medians)
+            runs = [(*_cut(search, Full(), limits), *_cut(search, Reduced(), limits)) for _ in range(CUT_RUNS)]
+            full, full_s, default, default_s = map(statistics.median, zip(*runs, strict=True))
+            events = ("all" if one == math.inf else str(one) for one in (full, default))
+            yield name, *events, *(() if limits.time_s else (f"{full_s:.1f}", f"{default_s:.1f}"))
 
 
-def _events(search: Search, strategy: Full | Reduced, seconds: float) -> float:
+def _cut(search: Search, strategy: Full | Reduced, limits: Limits) -> tuple[float, float]:
+    """Return the searched events, infinite for a complete search, and the seconds of processor time."""
     gc.collect()
-    report = search(strategy=strategy, limits=Limits(time_s=seconds))
-    return math.inf if report.complete else report.searched_events or 0
+    begin_s = time.process_time()
+    report = search(strategy=strategy, limits=limits)
+    return math.inf if report.complete else report.searched_events or 0, time.process_time() - begin_s
 
 
 def _processor_ms(search: Search) -> float:
@@ -224,11 +228,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("system", nargs="?", default="", help="a part of its name")
     which = parser.add_mutually_exclusive_group()
-    which.add_argument("--grid", action="store_true", help="compare searches of Raft with all small bounds")
+    which.add_argument("--grid", action="store_true", help="compare searches of Raft with many small bounds")
     which.add_argument("--cut", type=float, metavar="SECONDS", help="compare searches that this time limit ends")
+    which.add_argument("--states", type=int, help="compare searches that this limit on states ends")
     given = parser.parse_args()
-    searches = grid() if given.grid else SEARCHES
-    header, *body = rows(searches, given.system) if given.cut is None else cut_rows(given.system, given.cut)
+    if given.cut or given.states:
+        header, *body = cut_rows(given.system, Limits(states=given.states, time_s=given.cut))
+    else:
+        header, *body = rows(grid() if given.grid else SEARCHES, given.system)
     print(table(header, body))
 
 
