@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import time
+import timeit
+from functools import partial
 
 import pytest
 
@@ -92,9 +94,9 @@ def test_pictures_of_long_runs_take_time_in_proportion() -> None:
     for length in ("1s", "10s"):
         trace = run(f"advance {length}", header="servers: 5\n").trace
         assert trace is not None
-        begun = time.process_time()
-        render_html(trace)
-        seconds.append((time.process_time() - begun) / len(trace.steps))
+        # `timeit` switches garbage collection off, and a pause of the machine does not hit all three runs.
+        runs = timeit.repeat(partial(render_html, trace), timer=time.process_time, repeat=3, number=1)
+        seconds.append(min(runs) / len(trace.steps))
 
     assert seconds[1] < 6 * seconds[0]
 
