@@ -19,9 +19,10 @@ from checker.engine.tables.arrays import Column
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import LimitError, UsageError
+from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
 from checker.model.state_space import DISCONNECTS, Channel, Content, EverSent, Fifo, StateSpace, empty_content
-from checker.model.step_runner import copy_of, describe_error
+from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Disconnected, Event, Message
 
 Ends: TypeAlias = tuple[int, int]  # the indices of a source and a target

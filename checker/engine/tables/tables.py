@@ -58,6 +58,7 @@ from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.transitions import InternedStep, Sent, TransitionArrays
 from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import UsageError
+from checker.model.copies import copy_of
 from checker.model.description import type_of_message
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.sample import Sample
@@ -80,7 +81,6 @@ from checker.model.step_runner import (
     StepRunner,
     StepViolation,
     advance_monitor,
-    copy_of,
     describe_error,
 )
 from checker.model.system import (
