@@ -19,6 +19,7 @@ from typing import Any
 
 from attrs import evolve, fields, frozen
 
+from checker.engine.garbage import relaxed_gc
 from checker.engine.interface import Search
 from checker.engine.search import FullSearch
 from checker.engine.store.checkpoints import Checkpoint, CheckpointWriter
@@ -129,9 +130,10 @@ def check(
     reductions = _choose_reductions(problem, strategy)
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
-    if reuse_steps and _may_reuse_steps(problem, strategy):
-        return _explore_with_cache(problem, strategy, reductions)
-    return _explore_and_compare(problem, strategy, reductions)
+    with relaxed_gc():  # else each pause between two searches ends in a collection
+        if reuse_steps and _may_reuse_steps(problem, strategy):
+            return _explore_with_cache(problem, strategy, reductions)
+        return _explore_and_compare(problem, strategy, reductions)
 
 
 def _monitors_read(predicates: Predicates, liveness: LivenessProblem | None) -> Iterator[Monitor | None]:

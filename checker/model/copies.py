@@ -4,8 +4,14 @@ from __future__ import annotations
 
 import copy
 import pickle
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Generic, TypeVar
+from enum import Enum
+from functools import partial
+from types import MemberDescriptorType, NoneType
+from typing import Any, Final, Generic, TypeAlias, TypeVar
+
+import attrs
 
 from checker.model.set_order import HAS_SETS, reverse_sets
 from checker.model.system import Deliver, Event, State
@@ -127,3 +133,85 @@ class Copies:
         for key in keys:
             self._used.pop(key, None)
             self._turned.pop(key, None)
+
+
+# --- plain values -----------------------------------------------------------------------------------------------------
+
+Rebuild: TypeAlias = Callable[[Any, dict[int, Any]], Any]  # takes a value, and the copies so far by address
+
+
+class _NotPlainError(Exception):
+    """A value has a part that only pickle can copy."""
+
+
+def rebuild(given: StepInput) -> StepInput | None:
+    """Return the copies that pickle would make of an immutable state and event, or None if one is not *plain*.
+
+    Plain values are made of integers, texts, enums, tuples, and attrs classes with slots. Rebuilding them takes a third
+    of the time of pickling and unpickling. Texts and large integers are copied too, which exposes a step that compares
+    them with `is`.
+    """
+    try:
+        return _rebuild(given[0], {}), _rebuild(given[1], {})
+    except (_NotPlainError, AttributeError, RecursionError):  # a slot is empty, or the value is too deep
+        return None
+
+
+def _rebuild(value: Any, copies: dict[int, Any]) -> Any:
+    copied = copies.get(id(value))
+    if copied is None:
+        copied = copies[id(value)] = (_REBUILDERS.get(type(value)) or _learn(type(value)))(value, copies)
+    return copied
+
+
+def _rebuild_tuple(values: tuple[Any, ...], copies: dict[int, Any]) -> tuple[Any, ...]:
+    return tuple([_rebuild(value, copies) for value in values]) if values else values
+
+
+def _rebuild_slots(slots: list[Any], has_hash: bool, value: Any, copies: dict[int, Any]) -> Any:
+    copied = object.__new__(type(value))
+    for read, write in slots:
+        part = read(value)
+        is_single = type(part) in _SINGLETONS or (type(part) is int and 0 <= part <= 256)  # Python has one of each
+        write(copied, part if is_single else _rebuild(part, copies))
+    if has_hash:
+        copied.__setstate__({})  # attrs resets its cached hash
+    return copied
+
+
+def _refuse(_value: Any, _copies: dict[int, Any]) -> Any:
+    raise _NotPlainError
+
+
+def _learn(kind: Any) -> Rebuild:
+    """Remember how to rebuild values of *kind*."""
+    found: Rebuild = _refuse
+    if kind in _SINGLETONS or issubclass(kind, Enum):
+        _SINGLETONS.add(kind)
+        found = lambda value, _copies: value  # noqa: E731
+    elif _pickles_its_slots(kind):
+        slots = [getattr(kind, field.name) for field in attrs.fields(kind)]
+        has_hash = hasattr(kind, "_attrs_cached_hash")
+        found = partial(_rebuild_slots, [(slot.__get__, slot.__set__) for slot in slots], has_hash)
+    _REBUILDERS[kind] = found
+    return found
+
+
+def _pickles_its_slots(kind: Any) -> bool:
+    """Check whether *kind* is an attrs class that leaves pickling to attrs, and has all its fields in slots."""
+    if not attrs.has(kind) or kind.__dictoffset__ or hasattr(kind, "__deepcopy__"):
+        return False
+    is_default = all(getattr(kind, name, None) is getattr(object, name, None) for name in _PICKLING)
+    is_generated = all(getattr(vars(kind).get(name), "__module__", "").startswith("attr.") for name in _STATE)
+    has_slots = all(type(getattr(kind, field.name, None)) is MemberDescriptorType for field in attrs.fields(kind))
+    return is_default and is_generated and has_slots
+
+
+_PICKLING: Final = ("__new__", "__reduce__", "__reduce_ex__", "__getnewargs__", "__getnewargs_ex__")
+_STATE: Final = ("__getstate__", "__setstate__")
+_SINGLETONS: Final[set[type]] = {NoneType, bool}  # enums join them
+_REBUILDERS: Final[dict[type, Rebuild]] = {
+    tuple: _rebuild_tuple,
+    int: lambda number, _copies: number + 1 - 1,
+    str: lambda text, _copies: (text + " ")[:-1],
+}

@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 from attrs import evolve, frozen
 
 from checker.errors import NondeterminismError
-from checker.model.copies import Copies, CopyKeys, StepInput, copy_of
+from checker.model.copies import Copies, CopyKeys, StepInput, copy_of, rebuild
 from checker.model.description import describe, shorten, show
 from checker.model.properties import MAX_SHOWN, Monitor, MonitorMove, StepRule, as_reason
 from checker.model.set_order import reverse_sets
@@ -138,9 +138,10 @@ class StepRunner:
         code modifies values that nobody should modify. The result shares its parts with the original, so it takes less
         time to number it.
         """
-        if self._copies.have_sets(keys, given):  # a copy's order is not always the reverse of the original's
+        fresh = rebuild(given)
+        if fresh is None and self._copies.have_sets(keys, given):  # a copy's order is not always the reverse
             return self.run_twice(keys, actor, given)
-        return self._run_both(keys, actor, given, self._copies.fresh(keys, given), given)
+        return self._run_both(keys, actor, given, fresh or self._copies.fresh(keys, given), given)
 
     def _run_both(
         self, keys: CopyKeys, actor: ActorId, given: StepInput, fresh: StepInput, used: StepInput
@@ -154,7 +155,7 @@ class StepRunner:
         except NondeterminismError as error:
             return _nondeterministic(given[0], error, self._observers)
         same, unlike = _compare(actor, event, steps, again)
-        violations = changes or _changes(actor, given, used)
+        violations = changes if changes or in_place else _changes(actor, given, used)
         result = (again, trouble_again) if in_place else (steps, trouble)
         outcomes = _check(actor, *given, result[0], result[1] or unlike, self._observers)
         if unlike is None and (not same or bool(trouble) != bool(trouble_again)):
