@@ -109,6 +109,15 @@ def _pass_on(look: Pairs, space: AbstractSpace, state: Number, turn: Number, mes
 
 
 @inlined
+def _is_row_of(space: AbstractSpace, state: Number, row: Int32s) -> bool:
+    """Check whether *row* is that of the known *state*."""
+    same = True
+    for slot in range(row.shape[0]):
+        same &= space.rows[state, slot] == row[slot]
+    return same
+
+
+@inlined
 def _place_of(space: AbstractSpace, row: Int32s) -> Number:
     """Return the place of *row* in the hash table, or the free place where it belongs."""
     word = np.uint64(0)
@@ -116,11 +125,7 @@ def _place_of(space: AbstractSpace, row: Int32s) -> Number:
         word = mix(word ^ np.uint64(row[slot]))
     place = multiply_high(word, space.places.shape[0])
     while space.places[place] != 0:
-        known = space.places[place] - 1
-        same = True
-        for slot in range(row.shape[0]):
-            same &= space.rows[known, slot] == row[slot]
-        if same:
+        if _is_row_of(space, space.places[place] - 1, row):
             break
         place += 1
         if place == space.places.shape[0]:
@@ -196,6 +201,21 @@ def _partition(look: Pairs, space: AbstractSpace, state: Int32s, first: Number, 
             put(state, first, message, True)
 
 
+@inlined
+def _link(look: Pairs, space: AbstractSpace, source: Number, target: Number, turn: Number) -> None:
+    """Add an edge, unless it exists, and pass the whole network of *source* along it."""
+    edge = space.first_edge[source]
+    while edge >= 0 and (space.target[edge] != target or space.turn[edge] != turn):
+        edge = space.next_edge[edge]
+    if edge < 0:
+        edge = space.counts[EDGES]
+        space.counts[EDGES] = edge + 1
+        space.target[edge], space.turn[edge] = target, turn
+        space.next_edge[edge] = space.first_edge[source]
+        space.first_edge[source] = edge
+        _pass_on(look, space, target, turn, space.network[source])
+
+
 @compiled
 def _take_outcome(
     look: Pairs,
@@ -223,18 +243,11 @@ def _take_outcome(
         note_miss(notes, MISS_ROOM, 0, 0)
     if notes.counts[N_MISSES] > misses:
         return
-    _orbit_size, turn = represent(look, room)
-    target = _number_of(space, state, source, code, turn)
-    edge = space.first_edge[source]
-    while edge >= 0 and (space.target[edge] != target or space.turn[edge] != turn):
-        edge = space.next_edge[edge]
-    if edge < 0 and (target != source or turn != 0):
-        edge = space.counts[EDGES]
-        space.counts[EDGES] = edge + 1
-        space.target[edge], space.turn[edge] = target, turn
-        space.next_edge[edge] = space.first_edge[source]
-        space.first_edge[source] = edge
-        _pass_on(look, space, target, turn, space.network[source])
+    target, turn = source, 0
+    if not _is_row_of(space, source, state):  # most steps only reject an old message, and need no representative
+        _orbit_size, turn = represent(look, room)
+        target = _number_of(space, state, source, code, turn)
+        _link(look, space, source, target, turn)
     for send in range(look.send_start[pair], look.send_start[pair + 1]):
         message = np.int64(look.send[send])
         if turn != 0:
