@@ -12,10 +12,23 @@ import attrs
 
 T = TypeVar("T")
 Fields = tuple[Callable[[Any], tuple[Any, ...]], list[str] | None]
-Renamer = Callable[[Any, Mapping[Hashable, Hashable]], Any]
+Renamer = Callable[[Any, "Renaming"], Any]
+
+MOST_REMEMBERED = 2_000  # parts, for each renaming
 
 _KNOWN: dict[type, Fields] = {}
 _RENAMERS: dict[type, Renamer] = {}
+
+
+class Renaming(dict[Hashable, Hashable]):
+    """The new name of each actor. It remembers the attrs values that it has renamed, because states share their parts.
+
+    The values that it is applied to must never change.
+    """
+
+    def __init__(self, names: Mapping[Hashable, Hashable]) -> None:
+        super().__init__(names)
+        self.renamed: dict[int, tuple[Any, Any]] = {}  # by address: the result, and the value
 
 
 def rename_actors(thing: T, names: Mapping[Hashable, Hashable]) -> T:
@@ -25,11 +38,11 @@ def rename_actors(thing: T, names: Mapping[Hashable, Hashable]) -> T:
     afterwards. For attrs values, the sort key is the field `server`, or `target` for stored messages. Any other order
     must not depend on names, or else the system is not symmetric; `checker.reductions.symmetry` detects that.
     """
-    result: Any = _renamed(thing, names)
+    result: Any = _renamed(thing, names if isinstance(names, Renaming) else Renaming(names))
     return result  # type: ignore[no-any-return]  # of the same type: only names within it changed
 
 
-def _renamed(thing: Any, names: Mapping[Hashable, Hashable]) -> Any:
+def _renamed(thing: Any, names: Renaming) -> Any:
     rename = _RENAMERS.get(type(thing)) or _learn(type(thing))
     return rename(thing, names)
 
@@ -43,24 +56,24 @@ def _learn(kind: type) -> Renamer:
     elif issubclass(kind, frozenset):
         found = _set
     else:
-        found = _sequence if issubclass(kind, Sequence) else _fields
+        found = _sequence if issubclass(kind, Sequence) else _remembered
     _RENAMERS[kind] = found
     return found
 
 
-def _unchanged(thing: Any, _names: Mapping[Hashable, Hashable]) -> Any:
+def _unchanged(thing: Any, _names: Renaming) -> Any:
     return thing
 
 
-def _text(thing: Any, names: Mapping[Hashable, Hashable]) -> Any:
+def _text(thing: Any, names: Renaming) -> Any:
     return names.get(thing, thing)
 
 
-def _set(thing: Any, names: Mapping[Hashable, Hashable]) -> Any:
+def _set(thing: Any, names: Renaming) -> Any:
     return frozenset([_renamed(one, names) for one in thing])
 
 
-def _sequence(thing: Any, names: Mapping[Hashable, Hashable]) -> Any:
+def _sequence(thing: Any, names: Renaming) -> Any:
     if not thing:
         return thing
     was = tuple(thing)
@@ -72,7 +85,16 @@ def _sequence(thing: Any, names: Mapping[Hashable, Hashable]) -> Any:
     return tuple(sorted(now, key=_key)) if _ascends(was) else now
 
 
-def _fields(thing: Any, names: Mapping[Hashable, Hashable]) -> Any:
+def _remembered(thing: Any, names: Renaming) -> Any:
+    known = names.renamed.get(id(thing))
+    if known is None or known[1] is not thing:
+        if len(names.renamed) >= MOST_REMEMBERED:
+            names.renamed.clear()
+        known = names.renamed[id(thing)] = _fields(thing, names), thing
+    return known[0]
+
+
+def _fields(thing: Any, names: Renaming) -> Any:
     read, arguments = _KNOWN.get(type(thing)) or _learn_fields(type(thing))
     before = read(thing)
     after = None

@@ -76,7 +76,7 @@ class AskedPairs(PairTables):
     def _least_images(self, asked: Sequence[Pair], symmetry: Symmetry) -> tuple[Iterator[Pair], Int64s]:
         """Return the least image of each pair, and the permutation that leads back from there."""
         state_image, _monitors, _messages = symmetry.cover()
-        columns = np.array([symmetry.columns(*pair) for pair in asked])
+        columns = symmetry.all_columns(asked)
         keys = state_image[[state for state, _column in asked]].astype(np.int64) << 32 | columns
         turns = keys.argmin(axis=1)
         least = keys[np.arange(len(asked)), turns]

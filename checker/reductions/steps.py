@@ -105,7 +105,7 @@ class LocalSteps:
         least = symmetry.pair(state, column)
         if not self.can_derive((state, column), least):
             return self.compare(state, column)
-        first, images = self._look(least), symmetry.images_of(*least)
+        first, images = self._look(least), symmetry.pairs(*least)
         if not symmetry.compares_all:
             return None if first is None else symmetry.image_of_step(images.index((state, column)), first)
         for permutation, (image, event) in enumerate(images):

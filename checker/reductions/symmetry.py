@@ -26,6 +26,7 @@ from checker.engine.layout import BROKEN, UNKNOWN, Int32s
 from checker.engine.tables.arrays import Grid
 from checker.engine.tables.tables import Tables
 from checker.errors import CheckerError
+from checker.model.renaming import Renaming
 from checker.model.state_space import GlobalState
 from checker.model.step_runner import describe_error, describe_event
 from checker.model.system import ActorId, Disconnected, Local, SupportsKindRenaming, SupportsRenaming
@@ -104,13 +105,25 @@ class Images(dict[int, list[int]]):
             if at not in known:
                 known[at] = self._rename(self._group[generator], row[first])
             row[permutation] = known[at]
-        everybodys = np.array(row)[self._then]
-        self.grid.cover(max(row) + 1, len(self._group))
-        for value, images in zip(row, everybodys.tolist(), strict=True):
-            if self.setdefault(value, images) != images:
-                raise NotSymmetric("renaming twice is not what renaming once by both would be")
-            self.grid.values[value] = images
+        orbit = {value: permutation for permutation, value in enumerate(row)}
+        values, composed = np.array(row), np.array(row).take(self._then)
+        self.grid.cover(max(orbit) + 1, len(self._group))
+        self.grid.values[values] = composed
+        is_group = not orbit.keys() & self.keys() and (self.grid.values[values] == composed).all()
+        if not is_group:
+            raise NotSymmetric("renaming twice is not what renaming once by both would be")
+        self.update(zip(orbit, composed[list(orbit.values())].tolist(), strict=True))
         return self[number]
+
+
+def _composition_table(places: Int32s) -> NDArray[np.int64]:
+    """Return the number of the permutation that applies a first and then a second one. *places* is in sorted order."""
+    actors = places.shape[1]
+    digits = actors ** np.arange(actors)[::-1]  # read as a number, a permutation keeps its place in the order
+    codes, composed = places @ digits, (places[:, places] @ digits).T
+    if not np.isin(composed, codes).all():
+        raise NotSymmetric("renaming twice is not what renaming once by both would be")
+    return np.ascontiguousarray(np.searchsorted(codes, composed))
 
 
 def _generators(group: Sequence[Permutation], then: NDArray[np.int64]) -> list[int]:
@@ -176,12 +189,9 @@ class Symmetry:
         self.group = self._find_group()
         if len(self.group) == 1:
             raise NotSymmetric("no two actors are alike in the initial state and the rules")
-        by_places = {renaming.places: renaming.number for renaming in self.group}
-        self._then = np.array(
-            [[by_places[tuple(b.places[place] for place in a.places)] for b in self.group] for a in self.group]
-        )
-        self.inverse = np.argmin(self._then, axis=1)  # the identity is 0
         self.places = np.array([renaming.places for renaming in self.group], np.int32)
+        self._then = _composition_table(self.places)
+        self.inverse = np.argmin(self._then, axis=1)  # the identity is 0
         self.sources = np.argsort(self.places, axis=1).astype(np.int32)
         self.states = Images(self.group, self._then, self._renamed_state)
         self.messages = Images(self.group, self._then, self._renamed_message)
@@ -205,7 +215,8 @@ class Symmetry:
             if len(group) > MOST or len(actors) > 7:
                 raise NotSymmetric("there are too many permutations of so many actors")
             names = {actors[place]: actors[target] for place, target in enumerate(places)}
-            renaming = Permutation(len(group), places, names, {name: actor for actor, name in names.items()})
+            back = {name: actor for actor, name in names.items()}
+            renaming = Permutation(len(group), places, Renaming(names), Renaming(back))
             if self._keeps_rules(renaming) and self._keeps_initial(renaming):
                 group.append(renaming)
         return group
@@ -320,7 +331,7 @@ class Symmetry:
     # --- pairs of state and event -------------------------------------------------------------------------------------
 
     def pairs(self, state: int, column: int) -> list[tuple[int, int]]:
-        """Return the images of a state and an event under every permutation. Equal images are repeated."""
+        """Return the images of the least image of a state and an event, by permutation. Equal images are repeated."""
         return self._images[self.pair(state, column)]
 
     def pair(self, state: int, column: int) -> tuple[int, int]:
@@ -329,9 +340,8 @@ class Symmetry:
         if known is None:
             images = self.images_of(state, column)
             known = min(images)
-            self._images[known] = images
-            for image in images:
-                self._pairs[image] = known
+            self._images[known] = [images[place] for place in self._then[images.index(known)].tolist()]
+            self._pairs.update(dict.fromkeys(images, known))
         return known
 
     def images_of(self, state: int, column: int) -> list[tuple[int, int]]:
@@ -345,6 +355,22 @@ class Symmetry:
             return [self.local_column(permutation, column) for permutation in range(len(self.group))]
         message = tables.column_messages[tables.states[state][0]][column - first]
         return [tables.message_column[image] for image in self.messages[message]]
+
+    def all_columns(self, pairs: Sequence[tuple[int, int]]) -> NDArray[np.int64]:
+        """Return `columns` of all *pairs*, one row each."""
+        tables, first = self.tables, self.tables.local_columns
+        found = np.empty((len(pairs), len(self.group)), np.int64)
+        columns = np.array([column for _state, column in pairs])
+        for column in np.unique(columns[columns < first]).tolist():
+            found[columns == column] = self.columns(0, column)
+        messages = [
+            tables.column_messages[tables.states[state][0]][column - first]
+            for state, column in pairs
+            if column >= first
+        ]
+        images = self.messages.cover(tables.messages)[messages]
+        found[columns >= first] = np.array(tables.message_column, np.int64)[images]
+        return found
 
     def local_column(self, permutation: int, column: int) -> int:
         """Return the event column of the image of a local event under *permutation*."""
@@ -384,7 +410,7 @@ class Symmetry:
 
     def compared(self, state: int, column: int) -> Iterator[tuple[int, tuple[int, int]]]:
         """Return the images whose steps must be compared, each with the permutation that leads to it from the first."""
-        images = self.images_of(*(self.pair(state, column) if self.compares_all else (state, column)))
+        images = self.pairs(state, column) if self.compares_all else self.images_of(state, column)
         return ((permutation, images[permutation]) for permutation in self._compared)
 
     def compare(
