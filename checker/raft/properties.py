@@ -72,8 +72,10 @@ one_vote_per_term = Monitor("one_vote_per_term", (), _vote_given, _remember_vote
 
 
 def _became_leader(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Term, ActorId] | None:
+    if step.state is before:
+        return None
     then, now = server_of(before).state, server_of(step.state).state
-    if now is None or now is then or not isinstance(now.data, LeaderData):
+    if now is None or not isinstance(now.data, LeaderData):
         return None
     if then is not None and then.role is Role.LEADER and then.term == now.term:
         return None
@@ -122,6 +124,8 @@ class _News:
 
 
 def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> _News | None:
+    if step.state is before:
+        return None
     then, now = server_of(before).state, server_of(step.state).state
     first = then.commit_index if then is not None else 0
     if now is None or now.commit_index == first:
@@ -361,6 +365,8 @@ applied_is_stored = Invariant("applied_is_stored", _stored_as_believed, _applied
 
 
 def _appends_only(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
+    if step.state is before:
+        return None
     then, now = server_of(before).state, server_of(step.state).state
     if then is None or now is None or then.durable is now.durable or then.term != now.term:
         return None
@@ -377,6 +383,8 @@ def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -
 
 
 def _commit_never_falls(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
+    if step.state is before:
+        return None
     then, now = server_of(before).state, server_of(step.state).state
     if then is None or now is None or now.commit_index >= then.commit_index:
         return None

@@ -45,6 +45,8 @@ from raftframe.server_state import FollowerData, LeaderData
 from raftframe.states import CandidateState, FollowerState, LeaderState, PreCandidateState
 from raftframe.values import text_of
 
+_NOT_STORED: Final = frozenset({fx.SendMessage, fx.StartTimer, fx.StopTimer, fx.Apply})
+
 
 @frozen
 class ServerDisk:
@@ -57,6 +59,8 @@ class ServerDisk:
         """Return the disk after *effects*. Only writes and syncs change it."""
         written, synced = self.written, self.synced
         for effect in effects:
+            if type(effect) in _NOT_STORED:  # most effects; a test for a union of types takes several times as long
+                continue
             if isinstance(effect, fx.Write):
                 written = fx.written(written, effect)
             elif isinstance(effect, fx.Sync):
