@@ -53,6 +53,7 @@ LAG_FACTOR = 2  # a search lags if it needs so many times the work of another on
 # The other searches take much longer for a state, so they begin only at this redundancy. Queues need more, because
 # they allow neither a proof nor subsumption.
 LEAST_REDUNDANCY, LEAST_REDUNDANCY_OF_QUEUES = 8, 2_000
+LEAST_MERGED = 2  # the redundancy at which the others go on after the full search has hit the limit on states
 LIMITS_FOR_ALL = frozenset({"max_time_s", "interrupted"})  # these end all searches
 FOUND_IN_THE_FULL_SPACE = "the violation was found without them"
 FULL_SPACE_IS_SMALL = "the full space was searched whole"
@@ -288,13 +289,21 @@ class FullSpaceSearch:
         return None
 
     def _is_final(self, search: FullSearch) -> bool:
-        """Check whether *search* has the answer, or was ended by a limit within which no other search can know more."""
+        """Check whether *search* has the answer, or was ended by a limit within which no other search would know more."""
         if search.discoveries.has_answer or search.complete:
             return True
         if "max_depth" in search.counts.limits_hit:
             # The reduced space may end within the limit, but not if the last level has a new local state.
             return len(search.tables.states) > self._local_states
+        if "max_states" in search.counts.limits_hit:
+            return self._is_out_of_reach(search)
         return not LIMITS_FOR_ALL.isdisjoint(search.counts.limits_hit)
+
+    def _is_out_of_reach(self, search: FullSearch) -> bool:
+        """Check whether the others would hit the limit on states about where *search* did, and not at its end."""
+        expected = expected_states(search.watch.level_sizes)
+        is_far = expected is None or expected > LEAST_MERGED * search.states
+        return is_far and self._permutations * estimate_redundancy(search) < LEAST_MERGED
 
     @property
     def work(self) -> float:

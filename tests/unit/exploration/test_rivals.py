@@ -219,14 +219,27 @@ def test_a_cut_report_names_the_method_that_got_furthest() -> None:
         {"system": transaction_commit(8), "network": "ever-sent"},
         {"system": raft_core(), "bounds": Bounds({"timeouts": 2, "commands": 2}), "network": "fifo"},
         {"system": raft_core(), "bounds": Bounds({"timeouts": 2, "commands": 1}), "limits": Limits(depth=4)},
+        {"system": transaction_commit(11), "network": "ever-sent", "limits": Limits(states=5_000)},
     ],
-    ids=["few states are alike", "queues", "new local states at the limit on depth"],
+    ids=["few states are alike", "queues", "new local states at the limit on depth", "the limit on states"],
 )
 def test_no_other_search_begins_without_a_promise(monkeypatch: pytest.MonkeyPatch, asked: dict[str, Any]) -> None:
     """The default search is the full search."""
     monkeypatch.delattr(search.ReducedSearch, "run")
 
     assert told(check(**asked)) == told(check(**asked, strategy=Full()))
+
+
+@pytest.mark.parametrize(
+    "asked",
+    [
+        {"system": transaction_commit(7), "network": "ever-sent", "limits": Limits(states=35_000)},
+        {"system": raft_core(), "bounds": Bounds({"timeouts": 2}), "limits": Limits(states=500)},
+    ],
+    ids=["near the end", "many states are alike"],
+)
+def test_the_others_go_on_if_they_may_end_within_the_limit_on_states(asked: dict[str, Any]) -> None:
+    assert (check(**asked).verdict, check(**asked, strategy=Full()).verdict) == ("pass", "unknown")
 
 
 @pytest.mark.parametrize(
