@@ -213,9 +213,12 @@ def _problem_with_types(message: Message) -> str | None:
     message_type: type = type(message)
     for name, kind, text in _expected_types(message_type):
         value = getattr(message, name)
-        has_type = type(value) is kind or (is_whole_number(value) if kind is int else isinstance(value, kind))
-        if not has_type or (kind is int and value < 0):
-            return f"{name} is {text}, not {value!r}"
+        if kind is int:
+            if (type(value) is int or is_whole_number(value)) and value >= 0:
+                continue
+        elif isinstance(value, kind):
+            continue
+        return f"{name} is {text}, not {value!r}"
     return None
 
 

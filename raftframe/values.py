@@ -43,7 +43,10 @@ def is_value(thing: object) -> bool:
     if isinstance(thing, _IMMUTABLE):
         return _PLAIN.issuperset(map(type, thing)) or all(map(is_value, thing))
     names = _names_in(kind)
-    return names is not None and all(is_value(getattr(thing, name)) for name in names)
+    for name in names or ():  # `all` takes twice as long
+        if not is_value(getattr(thing, name)):
+            return False
+    return names is not None
 
 
 @lru_cache(maxsize=1024)

@@ -74,6 +74,9 @@ class Interner:
         parts = split(value)
         kinds = (kind, *map(type, parts))
         layout, inner = self._layouts.get(kinds) or self._add_layout(kinds)
+        if not inner:  # as in most messages
+            key = (layout, *parts)
+            return self._numbers.get(key) or self._add(key, bits, value)
         numbered = [layout, *parts]
         by_address, part, number = self._by_address, None, 0
         for place in inner:

@@ -262,7 +262,7 @@ def _run(
     except (Exception, SystemExit) as error:
         return (Step(state),), f"{actor} raised {describe_error(error)} on {describe_event(event)}"
     try:
-        trouble = _malformed_result(system, result, hash_of)
+        trouble = (_malformed if type(result) is Step else _malformed_result)(system, result, hash_of)
     except (Exception, SystemExit) as error:  # what it returned may raise whatever is done with it
         trouble = f"what step returned cannot be used: {describe_error(error)}"
     if trouble is None:
@@ -355,7 +355,9 @@ def _observe(actor: ActorId, state: State, event: Event, step: Step, observers: 
     for rule in observers.step_rules:
         try:
             said = rule.check(actor, state, event, step)
-            reason = None if said is None else as_reason(said)
+            if said is None:
+                continue
+            reason = as_reason(said)
         except (Exception, SystemExit) as error:
             reason = _raised(error)
         if reason is not None:
@@ -364,7 +366,8 @@ def _observe(actor: ActorId, state: State, event: Event, step: Step, observers: 
     for monitor in observers.monitors:
         try:
             seen = monitor.observe(actor, state, event, step)
-            hash(seen)
+            if seen is not None:
+                hash(seen)
         except (Exception, SystemExit) as error:
             violations.append(StepViolation(monitor.name, _raised(error)))
             seen = None

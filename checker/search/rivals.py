@@ -289,7 +289,7 @@ class FullSpaceSearch:
         return None
 
     def _is_final(self, search: FullSearch) -> bool:
-        """Check whether *search* has the answer, or was ended by a limit within which no other search would know more."""
+        """Check whether *search* has the answer, or has hit a limit within which no other search would know more."""
         if search.discoveries.has_answer or search.complete:
             return True
         if "max_depth" in search.counts.limits_hit:

@@ -20,6 +20,8 @@ class OtherSearches:
 
     def find_step(self, state: int, column: int) -> Outcomes | None:
         """Return the outcomes of the event in *column* in *state*, or None if no other search has the step."""
+        if len(self._searches) == 1:
+            return None
         own = self._searches[self._own]
         for tables in self._searches:
             there = None if tables is own else tables.state_ids.get(own.state_keys[state])

@@ -25,6 +25,7 @@ once it is given. Numbers are given in the order of need, so the same search giv
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from itertools import starmap
 from typing import Any, TypeAlias
 
 import numpy as np
@@ -226,6 +227,7 @@ class Tables(ChannelTables):
         self.transitions: list[InternedStep] = []
         self.violations: dict[int, tuple[StepViolation, ...]] = {}
         self.has_choices = False
+        self._unobserved = (-1,) * len(self.rules.monitors)  # most transitions share this
         self._arrays = TransitionArrays(len(self.rules.monitors))
 
     def step(self, state: int, column: int, *, once: bool = False) -> int:
@@ -301,16 +303,18 @@ class Tables(ChannelTables):
         after = state if step.state is before else self.state_id(actor, step.state, copied=copied)
         if outcome.violations:
             self.violations[number] = outcome.violations
-        seen, sends = [], []
-        for monitor, observation in enumerate(outcome.observations):
-            seen.append(-1 if observation is None else self.observation_id(monitor, observation))
+        seen, sends = self._unobserved, []
+        for observation in outcome.observations:
+            if observation is not None:
+                seen = tuple(starmap(self.observation_id, enumerate(outcome.observations)))
+                break
         for send in step.sends:
             sends.append(self.message_id(actor, self._actor_index[send.target], send.message, copied=copied))
         if step.disconnects:
             sends = [*self.disconnecting(actor), *sends]
         self.transitions.append(
             InternedStep(
-                state, after, tuple(sends), tuple(seen), step.marks, step.outputs, step.choice, step.disconnects, left
+                state, after, tuple(sends), seen, step.marks, step.outputs, step.choice, step.disconnects, left
             )
         )
         return number
@@ -678,7 +682,7 @@ class Tables(ChannelTables):
 
 _MADE_OF_RULES = frozenset(
     {"rules", "system", "actors", "kinds", "find_known_step", "find_known_move"}
-    | {"_step_runner", "_histories", "_views", "_allowed", "_lookup"}
+    | {"_step_runner", "_histories", "_views", "_allowed", "_lookup", "_unobserved"}
 )
 
 
