@@ -3,6 +3,7 @@
 python -m benchmarks.defaults            every system
 python -m benchmarks.defaults paxos      the systems whose names contain "paxos"
 python -m benchmarks.defaults --grid     Raft with many small bounds, where the choice of the method is hardest
+python -m benchmarks.defaults --random 40    random systems with half a million to five million states
 python -m benchmarks.defaults --cut 5    spaces that are too large: the events that each has searched in 5 seconds
 python -m benchmarks.defaults --states 100000    the same spaces, with a limit on states: the events and the time
 """
@@ -16,8 +17,9 @@ import statistics
 import time
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from itertools import product
+from itertools import islice, product
 
+from benchmarks.random_spaces import random_searches
 from benchmarks.spaces import table
 from checker import Bounds, Full, Limits, Reduced, Report, check
 from checker.raft.properties import RAFT_PROPERTIES
@@ -229,11 +231,14 @@ def main() -> None:
     parser.add_argument("system", nargs="?", default="", help="a part of its name")
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--grid", action="store_true", help="compare searches of Raft with many small bounds")
+    which.add_argument("--random", type=int, metavar="N", help="compare the searches of N random systems")
     which.add_argument("--cut", type=float, metavar="SECONDS", help="compare searches that this time limit ends")
     which.add_argument("--states", type=int, help="compare searches that this limit on states ends")
     given = parser.parse_args()
     if given.cut or given.states:
         header, *body = cut_rows(given.system, Limits(states=given.states, time_s=given.cut))
+    elif given.random:
+        header, *body = rows(dict(islice(random_searches(), given.random)), given.system)
     else:
         header, *body = rows(grid() if given.grid else SEARCHES, given.system)
     print(table(header, body))

@@ -3,8 +3,9 @@
 One is a search of the full space, the other a proof. All take turns with the reduced search. The length of a turn is
 measured in work, not in time, so the report does not depend on the machine. All share the results of steps.
 
-One search *leads*: it does most of the work. The full search leads unless its states show that the others have much to
-merge, or one of them reaches the same depth with far less work. docs/reductions.md lists the rules.
+The proof and the reduced search have an *allowance*: a part of the work that the full search is expected to need. If
+they have used it up, the full search *leads*, until it ends or its expected work has grown. So little time is lost on
+methods that do not help. docs/reductions.md lists the rules.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 
-from attrs import define, evolve, field
+from attrs import Factory, define, evolve, field
 
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search import FullSearch
@@ -46,7 +47,14 @@ SATURATED_WORK = 5 * FIRST_WORK  # that a saturated full search does alone: the 
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
-LEADING_SHARE = 30  # the work of the full search while it leads, for each unit of work of the two others
+# The others may do these parts of the work that the full search is expected to need. A unit of their work takes about
+# three times as long as one of the full search, so the small part costs a tenth of its time.
+SMALL_ALLOWANCE, LARGE_ALLOWANCE = 1 / 30, 1 / 3
+LEAD_FACTOR = 6  # one of the others is ahead if the full search needs so many times its work for the same depth
+DEPTH_FACTOR = 3  # it is no longer ahead at so many times the depth that the full search reached alone
+EARLY_FALL = 0.93  # the growth of the levels is expected to fall by this factor, while most work is running steps
+LATE_FALL = 0.89  # the same afterwards
+WORK_PER_SECOND = 30_000 * WORK_OF_A_STEP  # of the full search; fixed, so that a report does not depend on the machine
 TRIAL_WORK = 20 * FIRST_WORK  # of the reduced search, before it counts as slow: claims make its first levels expensive
 LONGEST_ALONE = 200 * FIRST_WORK  # of the full search, before the others are tried although they promise nothing
 LAG_FACTOR = 2  # a search lags if it needs so many times the work of another one for the same depth
@@ -74,6 +82,8 @@ class Rivals:
     report: Report | None = None
     _full: FullSpaceSearch = field(init=False)
     _attempt: ProofAttempt | None = None
+    _reduced_work: int = 0
+    _reduced_by_depth: list[int] = Factory(list)  # its work in the first turn in which it had reached each depth
 
     def __attrs_post_init__(self) -> None:
         self._full = FullSpaceSearch(self.problem, self.chosen.used)
@@ -85,7 +95,7 @@ class Rivals:
 
     def restart(self, chosen: ReductionChoice) -> None:
         """Continue beside another reduced search. Drop the proof, which relied on the reductions of the last one."""
-        self.chosen, self._attempt = chosen, None
+        self.chosen, self._attempt, self._reduced_by_depth = chosen, None, []
 
     def look_first(self) -> bool:
         """Search the full space before the others begin, as long as that is cheap. Return True if it has the answer.
@@ -102,41 +112,49 @@ class Rivals:
         """
         if self._attempt is None:
             self._attempt = ProofAttempt(self.problem, self.chosen.used, before_alarm=self._look_further)
-        has_proof, full_leads = self._attempt.is_open, self._does_full_search_lead(work, depth)
-        if full_leads:
-            self.report = self._full.lead(LEADING_SHARE * work * (1 + SMALL_SHARE * has_proof))
-        else:
-            share = FULL_SHARE if self._full.runs_mostly_steps and not has_proof else SMALL_SHARE
-            self.report = self._full.advance(FIRST_WORK + int(share * work))
-        if self.report is None:
-            with suppress(FoundInTheFullSpaceError):
-                self._run_proof(self._attempt, max(work, FIRST_WORK), SMALL_SHARE if full_leads else PROOF_SHARE)
+        self._reduced_by_depth += [work] * (depth + 1 - len(self._reduced_by_depth))
+        self._reduced_work = work
+        share = FULL_SHARE if self._full.runs_mostly_steps and not self._attempt.is_open else SMALL_SHARE
+        self.report = self._full.advance(FIRST_WORK + int(share * work))
+        with suppress(FoundInTheFullSpaceError):
+            self._run_proof(self._attempt, max(work, FIRST_WORK))
+        self._lead(max(2 * work, FIRST_WORK) + self._attempt.work)  # the reduced search doubles its size now
         return self.report is not None
 
-    def _run_proof(self, attempt: ProofAttempt, work: int, largest_share: float) -> None:
-        """Continue the proof up to its *largest_share* of *work*. End its turn as soon as it lags."""
-        share = min(SMALL_SHARE, largest_share)
-        while True:
-            self.report = attempt.run(int(share * work))
+    def _run_proof(self, attempt: ProofAttempt, work: int) -> None:
+        """Continue the proof up to its share of *work*. End its turn as soon as it lags."""
+        share = SMALL_SHARE
+        while share <= PROOF_SHARE and attempt.is_open and self.report is None:
+            self._lead(self._reduced_work + share * work)
+            if self.report is None:
+                self.report = attempt.run(int(share * work))
             share += SMALL_SHARE
-            if (
-                self.report is not None
-                or share > largest_share
-                or _lags(attempt.work_by_depth, self._full.work_by_depth)
-            ):
+            others = self._full.work_by_depth, self._reduced_by_depth
+            if any(_lags(attempt.work_by_depth, other) for other in others):
                 return
 
-    def _does_full_search_lead(self, work: int, depth: int) -> bool:
-        """Compare the full search with the proof, and with a reduced search that has reached *depth* with *work*."""
-        if self._full.is_over:
-            return False
-        others = [(work, depth)]
+    def _lead(self, work: float) -> None:
+        """Continue the full search until the two others are allowed *work* in all, unless there is an answer."""
+        if self.report is None and self._allowance() < work:
+            self.report = self._full.lead(lambda: self._allowance() < work)
+
+    def _allowance(self) -> float:
+        """Return the work that the proof and the reduced search may do in all, by what is known now."""
+        full = self._full
+        if full.is_over:
+            return math.inf
+        others = [self._reduced_by_depth]
         if self._attempt is not None and self._attempt.is_open:
-            others.append((self._attempt.work_by_depth[-1], self._attempt.searched_events))
-        pairs = [(_work_for(self._full.work_by_depth, reached), done) for done, reached in others]
-        if self._full.is_redundant:
-            return work > TRIAL_WORK and all(LAG_FACTOR * full < other for full, other in pairs)
-        return all(full <= LAG_FACTOR * max(other, FIRST_WORK) for full, other in pairs)
+            others.append(self._attempt.work_by_depth)
+        do_all_lag = all(_lags(other, full.work_by_depth) for other in others)
+        # A very deep proof probably follows a counter that only the abstraction raises, by one message again and again.
+        plausible = [other for other in others if len(other) <= DEPTH_FACTOR * full.events_alone]
+        is_one_ahead = any(_lags(full.work_by_depth, other, LEAD_FACTOR) for other in plausible)
+        if is_one_ahead or (full.is_symmetric and full.is_redundant and not do_all_lag):
+            return LARGE_ALLOWANCE * full.expected_work
+        is_on_trial = full.is_redundant and not (do_all_lag and self._reduced_work > TRIAL_WORK)
+        in_time = WORK_PER_SECOND * (self.problem.watch.limits.time_s or math.inf)
+        return SMALL_ALLOWANCE * max(full.work, min(full.expected_work, in_time) if is_on_trial else 0)
 
     def _look_further(self) -> None:
         """Continue the full search a little, since an alarm may be a violation that is near.
@@ -152,7 +170,7 @@ class Rivals:
 
         So a default search with this limit reaches at least what the full search reaches.
         """
-        self.report = self._full.lead(math.inf)
+        self.report = self._full.lead(lambda: True)
 
     def final_report(self, whole: Report | None) -> Report:
         """Return the report of the rival that has the answer, with the times of *whole*, the reduced search."""
@@ -186,15 +204,24 @@ class Rivals:
         self._full.close()
 
 
-def _work_for(work_by_depth: Sequence[float], depth: int) -> float:
-    """Return the work with which a search reached *depth*, or infinity if it has not."""
-    return work_by_depth[depth] if depth < len(work_by_depth) else math.inf
-
-
-def _lags(one: Sequence[float], other: Sequence[float]) -> bool:
-    """Check whether *one* search needed clearly more work than the *other* for the last depth that both reached."""
+def _lags(one: Sequence[float], other: Sequence[float], factor: int = LAG_FACTOR) -> bool:
+    """Check whether *one* search needed *factor* times the work of the *other* for the last depth that both reached."""
     depth = min(len(one), len(other)) - 1
-    return depth > 0 and one[depth] > LAG_FACTOR * max(other[depth], FIRST_WORK)
+    return depth > 0 and one[depth] > factor * max(other[depth], FIRST_WORK)
+
+
+def _states_to_come(levels: Sequence[int], fall: float) -> float:
+    """Estimate the states behind the *levels*, whose growth is assumed to fall by the factor *fall* from now on.
+
+    `expected_states` follows the observed fall instead. In the first levels, its result may be far too high.
+    """
+    size, total = float(levels[-1]), 0.0
+    growth = math.sqrt(size / levels[-3]) if len(levels) > 2 else math.inf  # large and small levels may alternate
+    while 1 <= size < math.inf:
+        growth *= fall
+        size *= growth
+        total += size
+    return total
 
 
 def _why_not_reduced(report: Report) -> str:
@@ -222,6 +249,7 @@ class FullSpaceSearch:
         self.is_over = False
         self.is_redundant = False  # so much that the other searches promise to be faster
         self.searched_events = 0
+        self.events_alone = 0  # that it had searched when the others began
         self.work_by_depth: list[float] = []  # when it had searched every run of so many events
         system = problem.space.system
         self._states_per_step = system.states_per_step if isinstance(system, SupportsStepCost) else STATES_PER_STEP
@@ -232,11 +260,12 @@ class FullSpaceSearch:
         search = self._search = self._begin()
         report = self._advance(self._stays_alone, shows_progress=True)
         search.watch.limits = shared  # it had all the memory so far
+        self.events_alone = self.searched_events
         return report
 
-    def lead(self, work: float) -> Report | None:
-        """Continue like `advance`, and report progress, because this turn is long."""
-        return self._advance(lambda _search: self.work < work, shows_progress=True)
+    def lead(self, goes_on: Callable[[], bool]) -> Report | None:
+        """Continue as long as *goes_on* says so before a level. Report progress, because this turn may be long."""
+        return self._advance(lambda _search: goes_on(), shows_progress=True)
 
     def advance(self, work: float) -> Report | None:
         """Continue until *work* is done in all, in look-ups. Return the report if that answers the problem."""
@@ -248,15 +277,25 @@ class FullSpaceSearch:
             return True
         expected = expected_states([*search.watch.level_sizes, search.store.frontier[2]])
         ends_soon = expected is not None and expected - search.states <= max(SMALL_SPACE, search.states)
-        has_tiny_levels = self.work == WORK_OF_A_STEP * STEPS_PER_LEVEL * search.store.depth  # they defy the estimate
         is_cheap = ends_soon or (self._is_saturated and self.work < SATURATED_WORK)
-        if (is_cheap and not has_tiny_levels) or (self.runs_mostly_steps and self._permutations == 1):
+        if (is_cheap and not self._has_tiny_levels(search)) or (self.runs_mostly_steps and self._permutations == 1):
             return True
         if search.states >= self._next_estimate:
             self._next_estimate = search.states + search.states // 2
             least = LEAST_REDUNDANCY_OF_QUEUES if search.tables.has_queues else LEAST_REDUNDANCY
             self.is_redundant = self._permutations * estimate_redundancy(search) >= least
-        return not self.is_redundant and self.work < LONGEST_ALONE
+        if not self.is_redundant:
+            return self.work < LONGEST_ALONE
+        return not self.is_symmetric and SMALL_ALLOWANCE * self.expected_work < FIRST_WORK
+
+    def _has_tiny_levels(self, search: FullSearch) -> bool:
+        """Check whether the levels are too small to estimate anything from their sizes."""
+        return self.work == WORK_OF_A_STEP * STEPS_PER_LEVEL * search.store.depth
+
+    @property
+    def is_symmetric(self) -> bool:
+        """Check whether symmetry promises a clear gain. Two permutations do not pay for the slower searches."""
+        return self._permutations > 2
 
     @cached_property
     def _permutations(self) -> int:
@@ -315,6 +354,16 @@ class FullSpaceSearch:
         return WORK_OF_A_STEP * max(steps, STEPS_PER_LEVEL * search.store.depth)
 
     @property
+    def expected_work(self) -> float:
+        """Return a cautious estimate of the work of the whole search, without the steps that it has yet to run."""
+        search = self._search
+        if search is None or self._has_tiny_levels(search):
+            return math.inf
+        levels = [*search.watch.level_sizes, search.store.frontier[2]]
+        to_come = _states_to_come(levels, EARLY_FALL if self.runs_mostly_steps else LATE_FALL)
+        return self.work + WORK_OF_A_STEP * to_come / self._states_per_step
+
+    @property
     def runs_mostly_steps(self) -> bool:
         """Check whether running the system's code has taken longer than expanding states."""
         search = self._search
@@ -371,6 +420,11 @@ class ProofAttempt:
     def searched_events(self) -> int:
         """Return the largest number of events within which the proof has excluded a violation."""
         return len(self.work_by_depth) - 1
+
+    @property
+    def work(self) -> int:
+        """Return the work done so far."""
+        return self.work_by_depth[-1] if self._proof is None else self._proof.work
 
     @property
     def is_open(self) -> bool:

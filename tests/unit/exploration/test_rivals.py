@@ -5,14 +5,16 @@ from __future__ import annotations
 import itertools
 import math
 from collections import Counter
-from collections.abc import Hashable, Mapping
-from typing import Any
+from collections.abc import Callable, Hashable, Mapping
+from functools import partial
+from typing import Any, NoReturn
 from unittest.mock import patch
 
 import numpy as np
 import pytest
 from attrs import evolve
 
+from benchmarks.random_spaces import random_search
 from checker.engine.layout import BROKEN
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
@@ -255,21 +257,66 @@ def test_a_full_search_with_little_left_stays_alone(monkeypatch: pytest.MonkeyPa
     assert (report.verdict, report.decided_by) == ("pass", None)
 
 
+def work_of(explore: Callable[[], Report]) -> tuple[Report, float, float]:
+    """Return the report of a default search, the work of its full search, and that of the two others."""
+    done, close = [], rivals.Rivals.close
+
+    def noted(both: rivals.Rivals) -> None:
+        full = max(both._full.work, both._full.work_by_depth[-1])
+        done.extend([full, both._reduced_work + (0 if both._attempt is None else both._attempt.work)])
+        close(both)
+
+    with patch.object(rivals.Rivals, "close", noted):
+        return explore(), *done
+
+
+@pytest.mark.parametrize(
+    ("seed", "ticks"),
+    [(9, 6), (83, 5), (63, 8), (136, 6), (89, 5)],
+    ids=["near the end", "small", "no faster", "a little faster", "faster, but without end"],
+)
+def test_a_proof_that_does_not_end_costs_little(seed: int, ticks: int) -> None:
+    """Each message raises a counter, so the abstractions of these systems are larger than their full spaces."""
+    report, full, others = work_of(random_search(seed, ticks))
+
+    assert (report.verdict, report.decided_by) == ("pass", None)
+    assert others < full / 12
+
+
+def test_a_proof_that_ends_within_its_allowance_decides() -> None:
+    assert random_search(25, 7)().decided_by == "network abstraction"
+
+
+def test_a_limit_on_time_bounds_the_allowance() -> None:
+    """The full search cannot do all its expected work in this time, so the others get a part of what it can do."""
+    system, allowed = quorum_register(servers=4), []
+
+    def noted(both: rivals.Rivals, _work: int, _depth: int) -> NoReturn:
+        allowed.append(both._allowance())
+        raise InterruptedError
+
+    with patch.object(rivals.Rivals, "run", noted), patch.object(rivals, "WORK_PER_SECOND", 1):
+        for limits in (Limits(), Limits(time_s=1_000)):
+            with pytest.raises(InterruptedError):
+                check(system, properties=[one_value], initial=system.start([one_value]), limits=limits)
+
+    assert allowed[1] < allowed[0] / 2
+
+
 def test_a_search_that_is_clearly_faster_takes_the_lead(monkeypatch: pytest.MonkeyPatch) -> None:
     """The full search of five servers leads by a wrong prediction, for no more than its first turns."""
-    leads: list[float] = []
     monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", math.inf)
     monkeypatch.setattr(rivals, "LONGEST_ALONE", 4 * rivals.FIRST_WORK)
-    monkeypatch.setattr(rivals.FullSpaceSearch, "lead", lambda _full, work: leads.append(work))
 
-    report = check(raft_core(5), bounds=Bounds({"timeouts": 2}), network="fifo")
+    report, full, _others = work_of(partial(check, raft_core(5), bounds=Bounds({"timeouts": 2}), network="fifo"))
 
     assert report.verdict == "pass" and "symmetry" in report.reduced_by
-    assert len(leads) == 1
+    assert full < 2 * rivals.FIRST_WORK / rivals.SMALL_ALLOWANCE
 
 
-def test_a_slow_proof_loses_its_share() -> None:
-    """The abstraction of this register raises one false alarm after another. The reduced search decides."""
+def test_a_slow_proof_loses_its_share(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The abstraction of this register raises one false alarm after another. Given time, the reduced search decides."""
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1)
     system, given, run = quorum_register(servers=3), [], rivals.ProofAttempt.run
 
     def noted(attempt: rivals.ProofAttempt, work: int) -> Report | None:
@@ -283,8 +330,9 @@ def test_a_slow_proof_loses_its_share() -> None:
     assert max(given) < search.WORK_OF_A_STATE * report.states
 
 
-def test_a_slow_proof_does_not_use_up_its_first_turn() -> None:
+def test_a_slow_proof_does_not_use_up_its_first_turn(monkeypatch: pytest.MonkeyPatch) -> None:
     """The abstraction of this register runs many steps that no run reaches, and falls behind the full search."""
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1)
     system, given, run = quorum_register(servers=3), [], rivals.Rivals.run
 
     def first_turn(both: rivals.Rivals, work: int, depth: int) -> bool:
@@ -330,11 +378,11 @@ def test_the_full_search_takes_the_lead_back(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", 0)
     monkeypatch.setattr(rivals, "SATURATED_WORK", 0)
     monkeypatch.setattr(rivals, "SMALL_SPACE", 0)
-    monkeypatch.setattr(rivals, "TRIAL_WORK", rivals.FIRST_WORK)
+    monkeypatch.setattr(rivals.FullSpaceSearch, "is_symmetric", True)
     lead, reports = rivals.FullSpaceSearch.lead, []
 
-    def noted(full: rivals.FullSpaceSearch, work: float) -> Report | None:
-        reports.append(lead(full, work))
+    def noted(full: rivals.FullSpaceSearch, goes_on: Callable[[], bool]) -> Report | None:
+        reports.append(lead(full, goes_on))
         return reports[-1]
 
     monkeypatch.setattr(rivals.FullSpaceSearch, "lead", noted)
