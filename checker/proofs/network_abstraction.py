@@ -57,6 +57,7 @@ PARTITIONING = 8  # messages that are kept exactly in a state, at most
 REPLAYED = 8  # alarms of one round, at most
 LEAST_SLICE = 10_000  # states of a slice that are searched at least
 WORK_PER_SLICED_STATE = 100  # look-ups of the proof that allow one more
+PERMUTATIONS_PER_LOOK_UP = 8  # trying so many for a new state counts as one look-up
 TOGETHER = 1 << 13  # states that are expanded before time and memory are checked
 
 
@@ -171,7 +172,13 @@ class NetworkAbstraction(Search):
     @property
     def work(self) -> int:
         """Return the work done so far, in look-ups. It does not depend on the time that anything took."""
-        return self._look_ups + int(self.space.counts[LOOK_UPS]) + WORK_OF_A_STEP * self.tables.distinct_steps
+        return self._look_ups + self._kernel_work + WORK_OF_A_STEP * self.tables.distinct_steps
+
+    @property
+    def _kernel_work(self) -> int:
+        """Return the work of the kernel since the last refinement. It tries every permutation for a new state."""
+        permutations = 1 if self.symmetry is None else len(self.symmetry.group)
+        return int(self.space.counts[LOOK_UPS]) + self.states * (permutations // PERMUTATIONS_PER_LOOK_UP)
 
     def advance(self, work: int) -> None:
         """Continue until *work* is done in all, or until there is an answer."""
@@ -356,7 +363,7 @@ class NetworkAbstraction(Search):
             self.why_open = "an alarm needs a search"
             return
         self.kept |= blamed
-        self._look_ups += int(self.space.counts[LOOK_UPS])
+        self._look_ups += self._kernel_work
         self._begin()
 
     def _images(self, message: int) -> Iterable[int]:

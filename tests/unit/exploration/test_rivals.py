@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
-from benchmarks.random_spaces import random_search
+from benchmarks.random_spaces import AlikeActors, random_search
 from checker.engine.layout import BROKEN
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
@@ -22,6 +22,7 @@ from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, Deliver, Event, EventKind, Send, Step
+from checker.proofs.network_abstraction import NetworkAbstraction
 from checker.raft.mutants import MUTANTS, Mutant
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
@@ -281,6 +282,21 @@ def test_a_proof_that_does_not_end_costs_little(seed: int, ticks: int) -> None:
 
     assert (report.verdict, report.decided_by) == ("pass", None)
     assert others < full / 12
+
+
+@pytest.mark.slow
+def test_a_proof_that_lags_behind_the_reduced_search_loses_its_share() -> None:
+    """The reduced space of these five actors has 52,369 states. Their abstraction has millions."""
+    system = AlikeActors(504, actors=(0, 1, 2, 3, 4), states=1_000, messages=4, ignored=0.0, rising=False)
+    sizes, run = [], NetworkAbstraction.advance
+
+    with patch.object(
+        NetworkAbstraction, "advance", lambda proof, work: (run(proof, work), sizes.append(proof.states))
+    ):
+        report = check(system, bounds=Bounds({"ticks": 2}))
+
+    assert report.verdict == "pass" and report.reduced_by
+    assert max(sizes) < 250_000
 
 
 def test_a_proof_that_ends_within_its_allowance_decides() -> None:
