@@ -87,6 +87,7 @@ class PropertyChecker:
 
     def __init__(self, tables: Tables, groups: Sequence[ViewGroup]) -> None:
         self.tables = tables
+        self.checked_rows = 0  # for which properties were called; `reset` keeps the count
         self.log: list[CheckedRows] | None = None  # if it is a list, all calls of properties are appended
         self._groups = groups
         self._out: Int64s = np.empty(4096, np.int64)
@@ -140,6 +141,7 @@ class PropertyChecker:
     def check_rows(self, number: int, rows: Int32s) -> list[PropertyResult]:
         """Return what the group with *number* says about each of *rows*, whether its views are new or not."""
         group, found = self._groups[number], list[PropertyResult]()
+        self.checked_rows += len(rows)
         for place, (views, history) in enumerate(self._views(number, rows)):
             self._check_state(group, place, views, history, found)
         if self.log is not None:

@@ -48,7 +48,7 @@ from checker.reductions.claims import Claims
 from checker.reductions.image_checks import ImageChecker
 from checker.reductions.layout import NOTHING, LocalStep, new_room
 from checker.reductions.normal import NormalForms, TakenAction
-from checker.reductions.search import WORK_OF_A_STEP
+from checker.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP
 from checker.reductions.steps import LocalSteps
 from checker.reductions.symmetry import NotSymmetric, ReducedState, Symmetry, reduced_state
 from checker.traces.replay import Execution
@@ -172,7 +172,8 @@ class NetworkAbstraction(Search):
     @property
     def work(self) -> int:
         """Return the work done so far, in look-ups. It does not depend on the time that anything took."""
-        return self._look_ups + self._kernel_work + WORK_OF_A_STEP * self.tables.distinct_steps
+        in_python = WORK_OF_A_STEP * self.tables.distinct_steps + WORK_OF_A_CHECK * self.property_checker.checked_rows
+        return self._look_ups + self._kernel_work + in_python
 
     @property
     def _kernel_work(self) -> int:

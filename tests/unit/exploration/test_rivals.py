@@ -299,6 +299,16 @@ def test_a_proof_that_lags_behind_the_reduced_search_loses_its_share() -> None:
     assert max(sizes) < 250_000
 
 
+def test_calls_of_properties_count_as_work() -> None:
+    """This invariant reads whole local states, so a proof calls it for 120 images of each abstract state."""
+    explore, calls = random_search(610, 3), itertools.count()
+
+    report = explore(properties=[lambda _states: next(calls) >= 0])
+
+    assert report.verdict == "pass"
+    assert next(calls) < 300_000  # two million if they are free
+
+
 def test_a_proof_that_ends_within_its_allowance_decides() -> None:
     assert random_search(25, 7)().decided_by == "network abstraction"
 
