@@ -15,8 +15,12 @@ The modules follow the story of a run:
 scenario file.
 """
 
-from scenarios.runner.files import differs_when_repeated, run_file, run_instance, run_loaded, run_paths
-from scenarios.runner.results import Failure, FileResult, InstanceResult, Verdict
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from scenarios.runner.files import differs_when_repeated, run_file, run_instance, run_loaded, run_paths
+    from scenarios.runner.results import Failure, FileResult, InstanceResult, Verdict
 
 __all__ = [
     "Failure",
@@ -29,3 +33,10 @@ __all__ = [
     "run_loaded",
     "run_paths",
 ]
+
+
+def __getattr__(name: str) -> object:
+    """Import the runner when it is first used. `raftframe check` needs only `cluster/setup` of this package."""
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module(f"{__name__}.{'results' if name[0].isupper() else 'files'}"), name)

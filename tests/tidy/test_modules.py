@@ -89,3 +89,14 @@ def test_the_pytest_plugin_loads_nothing() -> None:
 
     unwanted = set(loaded.stdout.split()) & {*HEAVY, *PACKAGES}
     assert not unwanted, f"import {PLUGIN} loads {', '.join(sorted(unwanted))}: import them where they are used"
+
+
+def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
+    """Importing it would be a tenth of a second run with `--reuse-steps`."""
+    program = "import sys, atexit, raftframe_entry as entry; atexit.register(lambda: print(*sys.modules)); entry.main()"
+    command = [sys.executable, "-c", program, "check", "--bound", "timeouts=1"]
+
+    loaded = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split()
+
+    assert "checker.explore" in loaded
+    assert "scenarios.runner.execution" not in loaded
