@@ -48,7 +48,7 @@ from checker.reductions.claims import Claims
 from checker.reductions.image_checks import ImageChecker
 from checker.reductions.layout import NOTHING, LocalStep, new_room
 from checker.reductions.normal import NormalForms, TakenAction
-from checker.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP
+from checker.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP, work_of_a_representative
 from checker.reductions.steps import LocalSteps
 from checker.reductions.symmetry import NotSymmetric, ReducedState, Symmetry, reduced_state
 from checker.traces.replay import Execution
@@ -57,7 +57,6 @@ PARTITIONING = 8  # messages that are kept exactly in a state, at most
 REPLAYED = 8  # alarms of one round, at most
 LEAST_SLICE = 10_000  # states of a slice that are searched at least
 WORK_PER_SLICED_STATE = 100  # look-ups of the proof that allow one more
-PERMUTATIONS_PER_LOOK_UP = 8  # trying so many for a new state counts as one look-up
 TOGETHER = 1 << 13  # states that are expanded before time and memory are checked
 
 
@@ -177,9 +176,8 @@ class NetworkAbstraction(Search):
 
     @property
     def _kernel_work(self) -> int:
-        """Return the work of the kernel since the last refinement. It tries every permutation for a new state."""
-        permutations = 1 if self.symmetry is None else len(self.symmetry.group)
-        return int(self.space.counts[LOOK_UPS]) + self.states * (permutations // PERMUTATIONS_PER_LOOK_UP)
+        """Return the work of the kernel since the last refinement."""
+        return int(self.space.counts[LOOK_UPS]) + self.states * work_of_a_representative(self.symmetry)
 
     def advance(self, work: int) -> None:
         """Continue until *work* is done in all, or until there is an answer."""

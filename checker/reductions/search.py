@@ -59,9 +59,15 @@ FIRST_CLAIM_CHECK = 10_000  # states; the claims are checked again whenever the 
 CLAIMED_BYTES = 3 << 9  # for each distinct step, beside its tables: what is kept to make claims, an estimate
 LIMITS_ON_SIZE = frozenset({"max_depth", "max_states"})  # after which there is time to check claims
 WORK_OF_A_STEP, WORK_OF_A_STATE = 500, 50  # in look-ups: about the time of running the code, and of expanding a state
-WORK_OF_A_CHECK = 25  # the same of calling the properties for one tuple of views
+WORK_OF_A_CHECK = 25  # in look-ups: about the time of calling the properties for one tuple of views
+PERMUTATIONS_PER_LOOK_UP = 8  # trying so many permutations on a state counts as one look-up
 IMAGES_PER_STEP = 12  # deriving so many images of a step takes about as long as running it; five actors have 120
 SMALL = 1_000  # states, or steps of the code: before that, no rival has a second turn
+
+
+def work_of_a_representative(symmetry: Symmetry | None) -> int:
+    """Return the work of trying every permutation on one state, in look-ups."""
+    return 0 if symmetry is None else len(symmetry.group) // PERMUTATIONS_PER_LOOK_UP
 
 
 class Rival(Protocol):
@@ -367,7 +373,8 @@ class ReducedSearch(Search):
         size = max(self.states, steps)
         if self.rival is not None and size >= self._next_turn:
             self._next_turn = max(2 * size, SMALL)
-            work = WORK_OF_A_STEP * steps + WORK_OF_A_STATE * (self._discarded_states + self.states)
+            per_state = WORK_OF_A_STATE + work_of_a_representative(self.symmetry)
+            work = WORK_OF_A_STEP * steps + per_state * (self._discarded_states + self.states)
             work += WORK_OF_A_CHECK * self.property_checker.checked_rows
             self.is_answered = self.rival.run(work, self._levels)
         return self.is_answered

@@ -382,7 +382,7 @@ def test_images_count_as_work_of_the_reduced_search(monkeypatch: pytest.MonkeyPa
     report = check(system, properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
 
     assert report.decided_by == "network abstraction"
-    assert max(sizes) < 6_000
+    assert max(sizes) < 4_000
 
 
 class Counters:
