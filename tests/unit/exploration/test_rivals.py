@@ -329,6 +329,23 @@ def test_a_limit_on_time_bounds_the_allowance() -> None:
     assert allowed[1] < allowed[0] / 2
 
 
+def test_the_trial_ends_if_both_others_are_slower(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The allowance is then a part of the work that the full search has done, not of its expected work."""
+    system, parts, run = quorum_register(servers=4), [], rivals.Rivals.run
+
+    def noted(both: rivals.Rivals, work: int, depth: int) -> bool:
+        parts.append(both._allowance() / both._full.work)
+        return run(both, work, depth)
+
+    monkeypatch.setattr(rivals, "TRIAL_WORK", rivals.FIRST_WORK)
+    monkeypatch.setattr(rivals.Rivals, "run", noted)
+
+    check(system, initial=system.start([one_value]), properties=[one_value], stop=lambda: len(parts) > 2)
+
+    assert parts[0] > 2 * rivals.SMALL_ALLOWANCE
+    assert parts[-1] == pytest.approx(rivals.SMALL_ALLOWANCE)
+
+
 def test_a_search_that_is_clearly_faster_takes_the_lead(monkeypatch: pytest.MonkeyPatch) -> None:
     """The full search of five servers leads by a wrong prediction, for no more than its first turns."""
     monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", math.inf)
