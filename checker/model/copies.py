@@ -147,9 +147,9 @@ class _NotPlainError(Exception):
 def rebuild(given: StepInput) -> StepInput | None:
     """Return the copies that pickle would make of an immutable state and event, or None if one is not *plain*.
 
-    Plain values are made of integers, texts, enums, tuples, and attrs classes with slots. Rebuilding them takes a third
-    of the time of pickling and unpickling. Texts and large integers are copied too, which exposes a step that compares
-    them with `is`.
+    Plain values are made of integers, texts, enums, tuples, and attrs classes with slots. Rebuilding them is faster
+    than pickling and unpickling. Texts and large integers are copied too, which exposes a step that compares them with
+    `is`.
     """
     try:
         return _rebuild(given[0], {}), _rebuild(given[1], {})
@@ -179,6 +179,10 @@ def _rebuild_slots(slots: list[Any], has_hash: bool, value: Any, copies: dict[in
     return copied
 
 
+def _keep(value: Any, _copies: dict[int, Any]) -> Any:
+    return value
+
+
 def _refuse(_value: Any, _copies: dict[int, Any]) -> Any:
     raise _NotPlainError
 
@@ -188,7 +192,7 @@ def _learn(kind: Any) -> Rebuild:
     found: Rebuild = _refuse
     if kind in _SINGLETONS or issubclass(kind, Enum):
         _SINGLETONS.add(kind)
-        found = lambda value, _copies: value  # noqa: E731
+        found = _keep
     elif _pickles_its_slots(kind):
         slots = [getattr(kind, field.name) for field in attrs.fields(kind)]
         has_hash = hasattr(kind, "_attrs_cached_hash")
@@ -212,6 +216,6 @@ _STATE: Final = ("__getstate__", "__setstate__")
 _SINGLETONS: Final[set[type]] = {NoneType, bool}  # enums join them
 _REBUILDERS: Final[dict[type, Rebuild]] = {
     tuple: _rebuild_tuple,
-    int: lambda number, _copies: number + 1 - 1,
+    int: lambda number, _copies: number + 1 - 1,  # an equal number, but a new object
     str: lambda text, _copies: (text + " ")[:-1],
 }

@@ -106,11 +106,12 @@ class Images(dict[int, list[int]]):
                 known[at] = self._rename(self._group[generator], row[first])
             row[permutation] = known[at]
         orbit = {value: permutation for permutation, value in enumerate(row)}
-        values, composed = np.array(row), np.array(row).take(self._then)
+        values = np.array(row)
+        composed = values.take(self._then)
         self.grid.cover(max(orbit) + 1, len(self._group))
         self.grid.values[values] = composed
-        is_group = not orbit.keys() & self.keys() and (self.grid.values[values] == composed).all()
-        if not is_group:
+        # Orbits never overlap, and a value that occurs twice in the row must get the same images both times.
+        if orbit.keys() & self.keys() or (self.grid.values[values] != composed).any():
             raise NotSymmetric("renaming twice is not what renaming once by both would be")
         self.update(zip(orbit, composed[list(orbit.values())].tolist(), strict=True))
         return self[number]

@@ -92,7 +92,7 @@ def test_the_pytest_plugin_loads_nothing() -> None:
 
 
 def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
-    """Importing it would be a tenth of a second run with `--reuse-steps`."""
+    """Imports are most of the time of a second run with `--reuse-steps`."""
     program = "import sys, atexit, raftframe_entry as entry; atexit.register(lambda: print(*sys.modules)); entry.main()"
     command = [sys.executable, "-c", program, "check", "--bound", "timeouts=1"]
 
