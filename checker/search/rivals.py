@@ -48,8 +48,9 @@ FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of 
 SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
 # The others may do these parts of the work that the full search is expected to need. A unit of their work takes about
-# three times as long as one of the full search, so the small part costs a tenth of its time.
-SMALL_ALLOWANCE, LARGE_ALLOWANCE = 1 / 30, 1 / 3
+# three times as long as one of the full search, and the estimate may be too high. So the small part costs up to a tenth
+# of its time. The large part applies while most work is running steps, which the estimate leaves out.
+SMALL_ALLOWANCE, LARGE_ALLOWANCE = 1 / 50, 1 / 15
 LEAD_FACTOR = 6  # one of the others is ahead if the full search needs so many times its work for the same depth
 DEPTH_FACTOR = 3  # it is no longer ahead at so many times the depth that the full search reached alone
 EARLY_FALL = 0.93  # the growth of the levels is expected to fall by this factor, while most work is running steps
@@ -151,7 +152,7 @@ class Rivals:
         plausible = [other for other in others if len(other) <= DEPTH_FACTOR * full.events_alone]
         is_one_ahead = any(_lags(full.work_by_depth, other, LEAD_FACTOR) for other in plausible)
         if is_one_ahead or (full.is_symmetric and full.is_redundant and not do_all_lag):
-            return LARGE_ALLOWANCE * full.expected_work
+            return full.allowance
         is_on_trial = full.is_redundant and not (do_all_lag and self._reduced_work > TRIAL_WORK)
         in_time = WORK_PER_SECOND * (self.problem.watch.limits.time_s or math.inf)
         return SMALL_ALLOWANCE * max(full.work, min(full.expected_work, in_time) if is_on_trial else 0)
@@ -286,7 +287,13 @@ class FullSpaceSearch:
             self.is_redundant = self._permutations * estimate_redundancy(search) >= least
         if not self.is_redundant:
             return self.work < LONGEST_ALONE
-        return not self.is_symmetric and SMALL_ALLOWANCE * self.expected_work < FIRST_WORK
+        return self.allowance < FIRST_WORK
+
+    @property
+    def allowance(self) -> float:
+        """Return the work that the other searches may do if they promise a gain."""
+        saves_steps = self.is_symmetric and self.runs_mostly_steps
+        return (LARGE_ALLOWANCE if saves_steps else SMALL_ALLOWANCE) * self.expected_work
 
     def _has_tiny_levels(self, search: FullSearch) -> bool:
         """Check whether the levels are too small to estimate anything from their sizes."""

@@ -281,12 +281,22 @@ def test_a_proof_that_does_not_end_costs_little(seed: int, ticks: int) -> None:
     report, full, others = work_of(random_search(seed, ticks))
 
     assert (report.verdict, report.decided_by) == ("pass", None)
-    assert others < full / 12
+    assert others < full / 20
+
+
+@pytest.mark.parametrize(("seed", "ticks"), [(306, 5), (254, 1), (114, 6), (278, 4)])
+def test_symmetry_that_does_not_help_costs_little(seed: int, ticks: int) -> None:
+    """These searches have run most of their steps when the others begin, so symmetry saves few."""
+    report, full, others = work_of(random_search(seed, ticks))
+
+    assert (report.verdict, report.decided_by, report.reduced_by) == ("pass", None, ())
+    assert others < full / 20
 
 
 @pytest.mark.slow
-def test_a_proof_that_lags_behind_the_reduced_search_loses_its_share() -> None:
+def test_a_proof_that_lags_behind_the_reduced_search_loses_its_share(monkeypatch: pytest.MonkeyPatch) -> None:
     """The reduced space of these five actors has 52,369 states. Their abstraction has millions."""
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1 / 3)
     system = AlikeActors(504, actors=(0, 1, 2, 3, 4), states=1_000, messages=4, ignored=0.0, rising=False)
     sizes, run = [], NetworkAbstraction.advance
 
@@ -421,7 +431,7 @@ def test_the_full_search_takes_the_lead_back(monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", 0)
     monkeypatch.setattr(rivals, "SATURATED_WORK", 0)
     monkeypatch.setattr(rivals, "SMALL_SPACE", 0)
-    monkeypatch.setattr(rivals.FullSpaceSearch, "is_symmetric", True)
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1 / 3)
     lead, reports = rivals.FullSpaceSearch.lead, []
 
     def noted(full: rivals.FullSpaceSearch, goes_on: Callable[[], bool]) -> Report | None:
