@@ -41,7 +41,6 @@ STATES_PER_STEP = 96  # expanding so many states of the full space takes about a
 STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
-SMALL_SPACE = 300_000  # if so few states seem to be left, the full search ends sooner than the others could
 SATURATED_GROWTH = 1.35  # of the local states in one level, below which the full search counts as saturated
 SATURATED_WORK = 5 * FIRST_WORK  # that a saturated full search does alone: the others would have few steps to save
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
@@ -276,10 +275,8 @@ class FullSpaceSearch:
         """Check whether the next level should be searched before any other search begins."""
         if self.work < FIRST_WORK:
             return True
-        expected = expected_states([*search.watch.level_sizes, search.store.frontier[2]])
-        ends_soon = expected is not None and expected - search.states <= max(SMALL_SPACE, search.states)
-        is_cheap = ends_soon or (self._is_saturated and self.work < SATURATED_WORK)
-        if (is_cheap and not self._has_tiny_levels(search)) or (self.runs_mostly_steps and self._permutations == 1):
+        is_cheap = self._is_saturated and self.work < SATURATED_WORK and not self._has_tiny_levels(search)
+        if is_cheap or (self.runs_mostly_steps and self._permutations == 1):
             return True
         if search.states >= self._next_estimate:
             self._next_estimate = search.states + search.states // 2

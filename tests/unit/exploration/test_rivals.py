@@ -430,7 +430,6 @@ def test_the_full_search_takes_the_lead_back(monkeypatch: pytest.MonkeyPatch) ->
     """The others begin by a wrong prediction. The full search decides, although it has the small share at first."""
     monkeypatch.setattr(rivals, "LEAST_REDUNDANCY_OF_QUEUES", 0)
     monkeypatch.setattr(rivals, "SATURATED_WORK", 0)
-    monkeypatch.setattr(rivals, "SMALL_SPACE", 0)
     monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1 / 3)
     lead, reports = rivals.FullSpaceSearch.lead, []
 
