@@ -190,7 +190,9 @@ def written(durable: DurableState, write: Write) -> DurableState:
         case AppendToLog():
             if write.first_index != durable.log.last_index + 1:
                 raise ValueError(f"entries at {write.first_index} do not follow the stored {durable.log.last_index}")
-            return fast_evolve(durable, log=durable.log.followed_by(write.entries))
+            return DurableState(
+                durable.term, durable.voted_for, durable.log.followed_by(write.entries), durable.snapshot
+            )
         case StoreSnapshot(snapshot):
             return fast_evolve(durable, snapshot=snapshot, log=log_behind(durable.log, snapshot))
         case CompactLog():

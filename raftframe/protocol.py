@@ -25,10 +25,12 @@ from raftframe.effects import Effect, SendMessage, Sync
 from raftframe.events import Event
 from raftframe.ids import ServerId
 from raftframe.marks import Mark
-from raftframe.server_state import DurableState, FollowerData, LeaderData, ServerState
+from raftframe.server_state import DurableState, LeaderData, ServerState, following
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.state_map import StandardStateMap
 from raftframe.values import copy_of
+
+_SYNC = Sync()
 
 
 @frozen(slots=False)  # faster to make
@@ -64,7 +66,7 @@ def recover(
         identity=identity,
         configuration=configuration,
         durable=states.follower.restore_durable_state(stored),
-        data=FollowerData(),
+        data=following(None),
         app_state=copy_of(states.app.initial_state()),  # it may give every server the same object
     )
     state = states.follower.restore_snapshot(state)
@@ -104,6 +106,7 @@ def step_in_place(state: ServerState, event: Event, states: StandardStateMap) ->
 def _effects(before: ServerState, pending: PendingStep, states: StandardStateMap) -> tuple[Effect, ...]:
     rules = states.rules(pending.state)
     writes = () if before.durable is pending.state.durable else rules.writes(before, pending.state)
-    sync = (Sync(),) if rules.must_sync(writes) else ()
-    sends = map(SendMessage, pending.sends)
-    return (*writes, *sync, *sends, *pending.applied, *pending.replies, *pending.timers)
+    effects: list[Effect] = [*writes, _SYNC] if rules.must_sync(writes) else [*writes]
+    for message in pending.sends:
+        effects.append(SendMessage(message))
+    return (*effects, *pending.applied, *pending.replies, *pending.timers)

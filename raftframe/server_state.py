@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from enum import StrEnum
+from functools import lru_cache
 from typing import Final, TypeAlias
 
 from attrs import field, frozen
@@ -69,6 +70,12 @@ class FollowerData:
 
     leader: ServerId | None = None
     incoming_snapshot: IncomingSnapshot | None = None
+
+
+@lru_cache(maxsize=256)
+def following(leader: ServerId | None) -> FollowerData:
+    """Return the data of a follower of *leader*. It is the same object each time, so most steps need no new state."""
+    return FollowerData(leader)
 
 
 @frozen
@@ -282,12 +289,9 @@ class ServerState:
     @property
     def leader(self) -> ServerId | None:
         """The leader of `term`, or None if it is not known."""
-        match self.data:
-            case FollowerData(leader=leader):
-                return leader
-            case LeaderData():
-                return self.identity
-        return None
+        if isinstance(self.data, FollowerData):
+            return self.data.leader
+        return self.identity if isinstance(self.data, LeaderData) else None
 
     @property
     def peers(self) -> tuple[ServerId, ...]:

@@ -14,8 +14,7 @@ import random
 import sysconfig
 import time
 import traceback
-from collections.abc import Callable, Hashable, Sequence
-from itertools import repeat
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -299,7 +298,7 @@ def _malformed(system: System, step: object, hash_of: Callable[[Hashable], objec
             return f"step sends {show(send)}; only the network says that a connection was lost"
         if send.target not in actors:
             return f"step sends {show(send)}; the target must be one of {', '.join(map(str, actors))}"
-    if step.marks != () and (isinstance(step.marks, str) or not all(map(isinstance, step.marks, repeat(str)))):
+    if step.marks != () and not _are_marks(step.marks):
         return f"step has the marks {show(step.marks)}; write a tuple of strings"
     try:
         hash_of(step.state)
@@ -313,6 +312,13 @@ def _malformed(system: System, step: object, hash_of: Callable[[Hashable], objec
     except (Exception, SystemExit) as error:
         return f"messages must have a repr, since schedules show them: it raised {describe_error(error)}"
     return None
+
+
+def _are_marks(marks: Iterable[object]) -> bool:
+    for mark in marks:  # `all` takes several times as long
+        if not isinstance(mark, str):
+            return False
+    return not isinstance(marks, str)
 
 
 def _compare(actor: ActorId, event: Event, steps: Steps, again: Steps) -> tuple[bool, str | None]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any, Final
 
 from attrs import define
@@ -12,6 +13,8 @@ from raftframe.ids import Term
 from raftframe.marks import Mark
 from raftframe.messages import Message
 from raftframe.server_state import ServerState
+
+_start = cache(StartTimer)  # most steps start a timer
 
 
 @define  # a step makes many, and a frozen class takes twice as long; `Final` guards the fields
@@ -54,7 +57,7 @@ class PendingStep:
     def start_timer(self, timer: Timer, *, longest: bool = False) -> PendingStep:
         """Restart *timer*, with the *longest* possible duration or a random one."""
         return PendingStep(
-            self.state, self.sends, self.applied, self.replies, (*self.timers, StartTimer(timer, longest)), self.marks
+            self.state, self.sends, self.applied, self.replies, (*self.timers, _start(timer, longest)), self.marks
         )
 
     def stop_timer(self, timer: Timer) -> PendingStep:
