@@ -48,7 +48,7 @@ from checker.reductions.claims import Claims
 from checker.reductions.image_checks import ImageChecker
 from checker.reductions.layout import NOTHING, LocalStep, new_room
 from checker.reductions.normal import NormalForms, TakenAction
-from checker.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STEP, work_of_a_representative
+from checker.reductions.search import WORK_OF_A_CHECK, WORK_OF_A_STATE, WORK_OF_A_STEP, work_of_a_representative
 from checker.reductions.steps import LocalSteps
 from checker.reductions.symmetry import NotSymmetric, ReducedState, Symmetry, reduced_state
 from checker.traces.replay import Execution
@@ -58,6 +58,7 @@ REPLAYED = 8  # alarms of one round, at most
 LEAST_SLICE = 10_000  # states of a slice that are searched at least
 WORK_PER_SLICED_STATE = 100  # look-ups of the proof that allow one more
 TOGETHER = 1 << 13  # states that are expanded before time and memory are checked
+FEWEST_TOGETHER = 1 << 11  # the same at the end of a turn, where a large round would exceed the allowance
 
 
 def why_not_abstract(space: StateSpace) -> str | None:
@@ -183,17 +184,17 @@ class NetworkAbstraction(Search):
         """Continue until *work* is done in all, or until there is an answer."""
         try:
             while not self.complete and self.why_open is None and self.work < work:
-                self._expand_some()
+                self._expand_some(min(TOGETHER, FEWEST_TOGETHER + (work - self.work) // WORK_OF_A_STATE))
         except NotSymmetric:  # then the reduced search must not rely on symmetry either
             raise
         except (CheckerError, MemoryError) as error:  # in a state that perhaps no run reaches
             self.why_open = str(error) or "memory"
 
-    def _expand_some(self) -> None:
-        """Expand a part of the queue, fill the tables, and check the properties on new states."""
+    def _expand_some(self, most: int) -> None:
+        """Expand up to *most* states of the queue, fill the tables, and check the properties on new states."""
         space, notes = self.space, self._notes
         notes.counts[:] = 0
-        many = min(self._left, TOGETHER - int(space.counts[LATE]))
+        many = min(self._left, max(0, most - int(space.counts[LATE])))
         self._left -= many
         kernel.expand(self.pairs.packed, space, new_room(self._width), many, notes)
         if self.watch.limits.states is not None and self.states > self.watch.limits.states:

@@ -48,12 +48,12 @@ SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expandin
 PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
 # The others may do these parts of the work that the full search is expected to need. A unit of their work takes about
 # three times as long as one of the full search, and the estimate may be too high. So the small part costs up to a tenth
-# of its time. The large part applies while most work is running steps, which the estimate leaves out.
+# of its time. The large part applies early in a symmetric space: the estimate leaves out the steps yet to run.
 SMALL_ALLOWANCE, LARGE_ALLOWANCE = 1 / 50, 1 / 15
 LEAD_FACTOR = 6  # one of the others is ahead if the full search needs so many times its work for the same depth
 DEPTH_FACTOR = 3  # it is no longer ahead at so many times the depth that the full search reached alone
-EARLY_FALL = 0.93  # the growth of the levels is expected to fall by this factor, while most work is running steps
-LATE_FALL = 0.89  # the same afterwards
+EARLY_FALL = 0.93  # the growth of the levels is expected to fall by this factor, early in a symmetric space
+LATE_FALL = 0.89  # the same otherwise
 WORK_PER_SECOND = 30_000 * WORK_OF_A_STEP  # of the full search; fixed, so that a report does not depend on the machine
 TRIAL_WORK = 20 * FIRST_WORK  # of the reduced search, before it counts as slow: claims make its first levels expensive
 LONGEST_ALONE = 200 * FIRST_WORK  # of the full search, before the others are tried although they promise nothing
@@ -284,13 +284,24 @@ class FullSpaceSearch:
             self.is_redundant = self._permutations * estimate_redundancy(search) >= least
         if not self.is_redundant:
             return self.work < LONGEST_ALONE
-        return self.allowance < FIRST_WORK
+        # Early steps cost the others most, because of their images. So they wait until a whole turn is allowed.
+        return self.allowance < FIRST_WORK * (PROOF_SHARE if self._is_early else 1)
 
     @property
     def allowance(self) -> float:
         """Return the work that the other searches may do if they promise a gain."""
-        saves_steps = self.is_symmetric and self.runs_mostly_steps
-        return (LARGE_ALLOWANCE if saves_steps else SMALL_ALLOWANCE) * self.expected_work
+        return (LARGE_ALLOWANCE if self._is_early else SMALL_ALLOWANCE) * self.expected_work
+
+    @property
+    def _is_early(self) -> bool:
+        """Check whether the space is symmetric, and each distinct step has fewer states than there are permutations.
+
+        Most steps are then yet to run, and symmetry would save them.
+        """
+        search = self._search
+        if search is None or not self.is_symmetric or not self.runs_mostly_steps:
+            return False
+        return search.states <= self._permutations * search.tables.distinct_steps
 
     def _has_tiny_levels(self, search: FullSearch) -> bool:
         """Check whether the levels are too small to estimate anything from their sizes."""
@@ -364,7 +375,7 @@ class FullSpaceSearch:
         if search is None or self._has_tiny_levels(search):
             return math.inf
         levels = [*search.watch.level_sizes, search.store.frontier[2]]
-        to_come = _states_to_come(levels, EARLY_FALL if self.runs_mostly_steps else LATE_FALL)
+        to_come = _states_to_come(levels, EARLY_FALL if self._is_early else LATE_FALL)
         return self.work + WORK_OF_A_STEP * to_come / self._states_per_step
 
     @property

@@ -103,6 +103,7 @@ def _search_random_system(seed: int, method: str, answers: Answers, **more: Any)
 
 
 def test_a_proof_of_raft_is_checked_without_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("checker.search.rivals.SMALL_ALLOWANCE", 1)  # else the full search decides this small space
     bounds = {"timeouts": 2, "commands": 1}
     search = partial(check, Space(bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
     plain, first = search(), search(reuse_steps=True)

@@ -128,7 +128,7 @@ def test_sweeps_contain_the_runs_of_as_many_events(
         proof, level = abstraction(rules, (), work=0), {rules.initial()}
         for events in range(1, 6):
             while proof.searched_events < events and not proof.complete and proof.why_open is None:
-                proof._expand_some()
+                proof._expand_some(together)
             if proof.why_open is not None or proof.kept or len(level) > 100:
                 break
             taken = (rules.apply(state, action) for state in level for action in rules.actions(state))

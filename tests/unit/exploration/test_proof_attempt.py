@@ -25,6 +25,7 @@ def explored(**options: Any) -> Report:
 @pytest.fixture(autouse=True)
 def _early_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(search, "SMALL", 50)
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1)  # else the full search decides this small space
 
 
 def test_the_report_says_how_it_was_proven() -> None:

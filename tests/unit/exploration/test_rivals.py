@@ -94,6 +94,7 @@ def test_a_probe_that_finds_nothing_changes_nothing(monkeypatch: pytest.MonkeyPa
         answers.append(advance(full, work))
         return answers[-1]
 
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1)  # else the full search decides this small space
     monkeypatch.setattr(rivals, "PROOF_SHARE", 0)
     monkeypatch.setattr(rivals.FullSpaceSearch, "advance", noted)
     reports = []
@@ -291,6 +292,31 @@ def test_symmetry_that_does_not_help_costs_little(seed: int, ticks: int) -> None
 
     assert (report.verdict, report.decided_by, report.reduced_by) == ("pass", None, ())
     assert others < full / 20
+
+
+@pytest.mark.parametrize(
+    ("seed", "ticks"), [(2054, 6), (1050, 2), (50, 4)], ids=["few permutations", "less than a turn", "saturated"]
+)
+def test_a_high_estimate_from_the_first_levels_costs_little(seed: int, ticks: int) -> None:
+    """The first levels of these symmetric systems grow as fast as those of a far larger space."""
+    report, full, others = work_of(random_search(seed, ticks))
+
+    assert report.verdict == "pass"
+    assert others < full / 20
+
+
+def test_a_proof_ends_its_turn_within_a_sweep() -> None:
+    """A whole round of this proof would take its turn to 1,531 steps of work, where 1,000 are allowed."""
+    beyond, advance = [], NetworkAbstraction.advance
+
+    def noted(proof: NetworkAbstraction, work: int) -> None:
+        advance(proof, work)
+        beyond.append(proof.work - work)
+
+    with patch.object(NetworkAbstraction, "advance", noted):
+        random_search(2033, 7)()
+
+    assert max(beyond) < rivals.FIRST_WORK
 
 
 @pytest.mark.slow

@@ -106,6 +106,7 @@ def test_a_proof_has_the_same_report_with_known_steps(monkeypatch: pytest.Monkey
     """It has the same counts, although the searches beside it tested some of the images under symmetry."""
     monkeypatch.setattr(search, "SMALL", 50)
     monkeypatch.setattr(rivals, "FIRST_WORK", 1_000 * WORK_OF_A_STEP)  # so that the full search runs steps before it
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1)  # else the full search decides this small space
     monkeypatch.delenv(SWITCH, raising=False)  # so that another process repeats the steps of the proof
     options: dict[str, Any] = {"properties": [election_safety], "bounds": Bounds({"timeouts": 2, "commands": 1})}
 
