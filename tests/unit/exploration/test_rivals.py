@@ -335,8 +335,9 @@ def test_a_proof_that_lags_behind_the_reduced_search_loses_its_share(monkeypatch
     assert max(sizes) < 250_000
 
 
-def test_calls_of_properties_count_as_work() -> None:
+def test_calls_of_properties_count_as_work(monkeypatch: pytest.MonkeyPatch) -> None:
     """This invariant reads whole local states, so a proof calls it for 120 images of each abstract state."""
+    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1 / 3)  # else no proof begins in this small space
     explore, calls = random_search(610, 3), itertools.count()
 
     report = explore(properties=[lambda _states: next(calls) >= 0])
