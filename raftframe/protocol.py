@@ -25,7 +25,7 @@ from raftframe.effects import Effect, SendMessage, Sync
 from raftframe.events import Event
 from raftframe.ids import ServerId
 from raftframe.marks import Mark
-from raftframe.server_state import DurableState, LeaderData, ServerState, following
+from raftframe.server_state import DurableState, LeaderData, ServerState, follower_data
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.state_map import StandardStateMap
 from raftframe.values import copy_of
@@ -66,7 +66,7 @@ def recover(
         identity=identity,
         configuration=configuration,
         durable=states.follower.restore_durable_state(stored),
-        data=following(None),
+        data=follower_data(None),
         app_state=copy_of(states.app.initial_state()),  # it may give every server the same object
     )
     state = states.follower.restore_snapshot(state)

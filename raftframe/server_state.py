@@ -73,7 +73,7 @@ class FollowerData:
 
 
 @lru_cache(maxsize=256)
-def following(leader: ServerId | None) -> FollowerData:
+def follower_data(leader: ServerId | None) -> FollowerData:
     """Return the data of a follower of *leader*. It is the same object each time, so most steps need no new state."""
     return FollowerData(leader)
 

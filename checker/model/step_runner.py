@@ -315,7 +315,7 @@ def _malformed(system: System, step: object, hash_of: Callable[[Hashable], objec
 
 
 def _are_marks(marks: Iterable[object]) -> bool:
-    for mark in marks:  # `all` takes several times as long
+    for mark in marks:  # this runs for every step, and `all` is slower
         if not isinstance(mark, str):
             return False
     return not isinstance(marks, str)

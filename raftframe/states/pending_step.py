@@ -14,7 +14,7 @@ from raftframe.marks import Mark
 from raftframe.messages import Message
 from raftframe.server_state import ServerState
 
-_start = cache(StartTimer)  # most steps start a timer
+_shared_start_timer = cache(StartTimer)  # most steps start a timer, and the effect is immutable
 
 
 @define  # a step makes many, and a frozen class takes twice as long; `Final` guards the fields
@@ -56,9 +56,8 @@ class PendingStep:
 
     def start_timer(self, timer: Timer, *, longest: bool = False) -> PendingStep:
         """Restart *timer*, with the *longest* possible duration or a random one."""
-        return PendingStep(
-            self.state, self.sends, self.applied, self.replies, (*self.timers, _start(timer, longest)), self.marks
-        )
+        timers = (*self.timers, _shared_start_timer(timer, longest))
+        return PendingStep(self.state, self.sends, self.applied, self.replies, timers, self.marks)
 
     def stop_timer(self, timer: Timer) -> PendingStep:
         """Stop *timer*."""

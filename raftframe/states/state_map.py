@@ -43,7 +43,7 @@ from raftframe.server_state import (
     Role,
     RoleData,
     ServerState,
-    following,
+    follower_data,
 )
 from raftframe.states.base_state import BaseState
 from raftframe.states.candidate import CandidateState
@@ -223,7 +223,7 @@ class StandardStateMap:
         elif state.leader is not None:
             step = self.follower.stop_lease_timer(step)
         vote = rules.vote_after_step_down(state, term)
-        return _become(step.store(term=term, voted_for=vote), cause, following(leader))
+        return _become(step.store(term=term, voted_for=vote), cause, follower_data(leader))
 
 
 def _become(step: PendingStep, cause: Cause, data: RoleData) -> PendingStep:

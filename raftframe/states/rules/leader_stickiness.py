@@ -17,7 +17,7 @@ from raftframe.effects import Timer
 from raftframe.ids import ServerId
 from raftframe.marks import Mark
 from raftframe.messages import Message, RequestVote
-from raftframe.server_state import ServerState, following
+from raftframe.server_state import ServerState, follower_data
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.base import Rules
 
@@ -35,7 +35,7 @@ class LeaderStickiness(Rules):
 
     def hear_from_leader(self, step: PendingStep, leader: ServerId) -> PendingStep:
         """Follow *leader*, and restart the timers that wait for its silence (§5.2)."""
-        step = step.change(data=following(leader)).start_timer(Timer.ELECTION)
+        step = step.change(data=follower_data(leader)).start_timer(Timer.ELECTION)
         return step.start_timer(Timer.LEASE) if self.states.options.check_quorum else step
 
     def stop_lease_timer(self, step: PendingStep) -> PendingStep:
