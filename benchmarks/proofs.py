@@ -2,6 +2,7 @@
 
     python -m benchmarks.proofs                                    every search of the table, in about three minutes
     python -m benchmarks.proofs --bound timeouts=2                 one search, with any options of `raftframe check`
+    python -m benchmarks.proofs --steps                            only the cost of a distinct step
 
 The process has started and loaded the kernels before the first search begins. Short searches are repeated, and the
 median is printed.
@@ -13,7 +14,9 @@ import gc
 import shlex
 import sys
 import time
-from statistics import median
+from collections.abc import Iterator
+from contextlib import contextmanager
+from statistics import mean, median
 from unittest.mock import patch
 
 from checker import Report
@@ -35,7 +38,7 @@ STEPS = (  # few states for each distinct step
     "--bound timeouts=2 --bound commands=1 --reduce none --limit states=60000",
     "--bound timeouts=3 --bound commands=2 --reduce none --limit states=2000000",
 )
-ROUNDS = 5
+ROUNDS = 9
 
 
 def search(options: str) -> tuple[float, Report]:
@@ -56,39 +59,48 @@ def measure(options: str) -> tuple[float, Report]:
     return median(times), report
 
 
-def microseconds_a_step(options: str, owner: type, method: str) -> float:
-    """Return the median time that a search with *options* spends in a *method*, for each of its distinct steps."""
-    original, spent_s = getattr(owner, method), list[float]()
+@contextmanager
+def timed(owner: type, method: str) -> Iterator[list[float]]:
+    """Yield a list that gets the microseconds of each call of a *method*."""
+    original, spent_us = getattr(owner, method), list[float]()
 
-    def timed(*given: object) -> object:
+    def call(*given: object) -> object:
         begin_s = time.perf_counter()  # the clock of processor time takes too long to read
         result = original(*given)
-        spent_s[-1] += time.perf_counter() - begin_s
+        spent_us.append((time.perf_counter() - begin_s) * 1e6)
         return result
 
-    with patch.object(owner, method, timed):
-        for _ in range(ROUNDS):
-            spent_s.append(0.0)
-            _seconds, report = search(options)
-    return median(spent_s) / report.distinct_steps * 1e6
+    with patch.object(owner, method, call):
+        yield spent_us
+
+
+def cost_of_a_step(options: str) -> tuple[int, float, float, float, float]:
+    """Search once, and return the columns of `print_steps`."""
+    with timed(RaftSystem, "step") as runs, timed(Tables, "_take_step") as steps:
+        seconds, report = search(options)
+    assert len(steps) == report.distinct_steps, "a step that another search has run would count as a cheap one"
+    return len(steps), mean(runs), mean(steps), mean(steps) / mean(runs), seconds / len(steps) * 1e6
 
 
 def print_steps() -> None:
-    """Print the microseconds of a distinct step in full searches.
+    """Print the microseconds of a distinct step in full searches, as medians.
 
     The whole step includes the checked code, the second runs, the numbering of the result, step rules and monitors.
+    The factor compares it with one run of the checked code in the same search, so it varies least with the machine.
     """
-    print("distinct steps  checked code  whole step  with the search")
+    print("distinct steps  checked code  whole step  factor  with the search")
     for options in STEPS:
-        seconds, report = measure(options)
-        code = microseconds_a_step(options, RaftSystem, "step")
-        step = microseconds_a_step(options, Tables, "_take_step")
-        print(f"{report.distinct_steps:14,} {code:13.0f} {step:11.0f} {seconds / report.distinct_steps * 1e6:16.0f}")
+        rounds = [cost_of_a_step(options) for _ in range(ROUNDS)]
+        steps, code, step, factor, with_search = map(median, zip(*rounds, strict=True))
+        print(f"{steps:14,} {code:13.0f} {step:11.0f} {factor:7.1f} {with_search:16.0f}")
 
 
 def main() -> None:
     """Print a line for each search, and the time of a distinct step."""
     search("--bound timeouts=2 --bound commands=1")  # loads the kernels
+    if sys.argv[1:] == ["--steps"]:
+        print_steps()
+        return
     for options in [shlex.join(sys.argv[1:])] if sys.argv[1:] else SEARCHES:
         seconds, report = measure(options)
         print(f"{seconds:6.2f} s  {options}: {report.verdict}, {report.states:,} states", flush=True)
