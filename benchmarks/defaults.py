@@ -33,7 +33,7 @@ from examples.transaction_commit import consistent, transaction_commit
 from raftframe import Options
 
 RUNS = 8  # at least
-CUT_RUNS = 3
+CUT_RUNS = 5
 ENOUGH_MS = 6_000  # short searches are repeated until all their runs together took as long
 
 Search = Callable[..., Report]
@@ -204,10 +204,18 @@ def cut_rows(wanted: str, limits: Limits) -> Iterator[tuple[str, ...]]:
     yield "system", "events, full", "default", *(() if limits.time_s else ("seconds, full", "default"))
     for name, search in TOO_LARGE.items():
         if wanted in name:
-            runs = [(*_cut(search, Full(), limits), *_cut(search, Reduced(), limits)) for _ in range(CUT_RUNS)]
+            runs = [_cut_pair(search, limits, full_first=number % 2 == 0) for number in range(CUT_RUNS)]
             full, full_s, default, default_s = map(statistics.median, zip(*runs, strict=True))
             events = ("all" if one == math.inf else str(one) for one in (full, default))
             yield name, *events, *(() if limits.time_s else (f"{full_s:.1f}", f"{default_s:.1f}"))
+
+
+def _cut_pair(search: Search, limits: Limits, *, full_first: bool) -> tuple[float, ...]:
+    """Return the results of `_cut` for the full search and for the default, whichever ran first."""
+    if full_first:
+        return *_cut(search, Full(), limits), *_cut(search, Reduced(), limits)
+    default = _cut(search, Reduced(), limits)
+    return *_cut(search, Full(), limits), *default
 
 
 def _cut(search: Search, strategy: Full | Reduced, limits: Limits) -> tuple[float, float]:
