@@ -20,6 +20,7 @@ from functools import partial
 from itertools import islice, product
 
 from benchmarks.random_spaces import random_searches
+from benchmarks.side_by_side import processor_ms
 from benchmarks.spaces import table
 from checker import Bounds, Full, Limits, Reduced, Report, check
 from checker.raft.properties import RAFT_PROPERTIES
@@ -32,9 +33,7 @@ from examples.single_copy_register import single_copy_register
 from examples.transaction_commit import consistent, transaction_commit
 from raftframe import Options
 
-RUNS = 8  # at least
 CUT_RUNS = 5
-ENOUGH_MS = 6_000  # short searches are repeated until all their runs together took as long
 
 Search = Callable[..., Report]
 
@@ -187,15 +186,10 @@ def rows(searches: Mapping[str, Search], wanted: str) -> Iterator[tuple[str, ...
         default = search
         reports = full(), default()  # compiles the loops
         assert reports[0].verdict == reports[1].verdict
-        pairs: list[tuple[float, float]] = []
-        while len(pairs) < RUNS or sum(map(sum, pairs)) < ENOUGH_MS:
-            first, second, third, fourth = map(_processor_ms, (full, default, default, full))  # no order is favoured
-            pairs += [(first, second), (fourth, third)]
-        full_ms, default_ms = (statistics.median(times) for times in zip(*pairs, strict=True))
-        ratio = statistics.median(pair[1] / pair[0] for pair in pairs)  # both runs of a pair meet the same load
+        full_ms, default_ms = processor_ms(full, default)
         sizes = reports[0].states, reports[0].distinct_steps, reports[1].distinct_steps
         method = reports[1].decided_by or ("reduced search" if reports[1].reduced_by else "full search")
-        times = f"{full_ms:.0f}", f"{default_ms:.0f}", f"{ratio:.2f}"
+        times = f"{full_ms:.0f}", f"{default_ms:.0f}", f"{default_ms / full_ms:.2f}"
         yield name, *(f"{size:,}" for size in sizes), *times, method
 
 
@@ -224,13 +218,6 @@ def _cut(search: Search, strategy: Full | Reduced, limits: Limits) -> tuple[floa
     begin_s = time.process_time()
     report = search(strategy=strategy, limits=limits)
     return math.inf if report.complete else report.searched_events or 0, time.process_time() - begin_s
-
-
-def _processor_ms(search: Search) -> float:
-    gc.collect()  # else a search pays for the garbage of the one before
-    begin_s = time.process_time()
-    search()
-    return 1_000 * (time.process_time() - begin_s)
 
 
 def main() -> None:

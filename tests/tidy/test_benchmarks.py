@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import sys
+import time
+from functools import partial
 from pathlib import Path
 
 import pytest
 
-from benchmarks import stateright, tlc
+from benchmarks import side_by_side, stateright, tlc
 from benchmarks.planted_bugs import from_the_beginning
 from benchmarks.running import ProcessResult, run
 from benchmarks.spaces import Counts, Measurement, TlaSpace, ToolUnavailable, known_counts
@@ -101,3 +103,23 @@ def test_a_run_is_measured_from_outside(tmp_path: Path) -> None:
     assert (ended.exit_code, ended.output.strip()) == (4, "done")
     assert ended.seconds > 0
     assert ended.peak_bytes > 64 << 20
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")
+def test_each_function_gets_its_own_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The processor time is a list of seconds, to which the functions append."""
+    spent_s: list[int] = []
+    monkeypatch.setattr(side_by_side, "ENOUGH_S", 0)
+    monkeypatch.setattr(side_by_side.gc, "collect", lambda: 0)
+    monkeypatch.setattr(time, "process_time", lambda: sum(spent_s))
+
+    times = side_by_side.processor_ms(partial(spent_s.append, 2), partial(spent_s.append, 3))
+
+    assert times == (2_000, 3_000)
+
+
+@pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")
+def test_a_function_that_raises_ends_the_comparison() -> None:
+    """The other process does not wait for it."""
+    with pytest.raises(EOFError):
+        side_by_side.processor_ms(int, partial(int, "no number"))
