@@ -14,7 +14,7 @@ from checker.model.system import ActorId, Deliver, Event, EventKind, Send, State
 
 FEWEST_STATES, MOST_STATES = 500_000, 5_000_000
 MOST_TICKS = 12
-FIRST_SEED = 3_000  # the rules of the default search were tuned on the seeds below
+FIRST_SEED = 4_000  # the rules of the default search were tuned on the seeds below
 
 
 @frozen

@@ -98,7 +98,7 @@ class NetworkAbstraction(Search):
     why_open: str | None = None
     symmetry: Symmetry | None = None
     kept: set[int] = Factory(set)  # the messages that are kept exactly
-    work_by_depth: list[int] = Factory(lambda: [0])  # when it first contained every run of so many events
+    work_by_depth: list[int] = Factory(lambda: [0])  # until it contained every run of so many events
     pairs: AskedPairs = field(init=False)
     _forms: NormalForms = field(init=False)
     _image_checker: ImageChecker = field(init=False)
@@ -173,7 +173,13 @@ class NetworkAbstraction(Search):
     def work(self) -> int:
         """Return the work done so far, in look-ups. It does not depend on the time that anything took."""
         in_python = WORK_OF_A_STEP * self.tables.distinct_steps + WORK_OF_A_CHECK * self.property_checker.checked_rows
-        return self._look_ups + self._kernel_work + in_python
+        return self._look_ups + self._kernel_work + in_python + self._renaming_work
+
+    @property
+    def _renaming_work(self) -> int:
+        """Return the work of renaming the actors in local states and monitor states. Each counts as a step."""
+        states = len(self.tables.states) + len(self.tables.monitor_states)
+        return 0 if self.symmetry is None else WORK_OF_A_STEP * states
 
     @property
     def _kernel_work(self) -> int:
@@ -219,7 +225,7 @@ class NetworkAbstraction(Search):
     def _end_sweep(self) -> None:
         self._sweeps += 1
         if self._sweeps > self.searched_events:
-            self.work_by_depth.append(self.work)
+            self.work_by_depth.append(self.work - self._renaming_work)  # the reduced search does not count it either
         self._left = int(self.space.counts[QUEUED])
         self.complete = not self._left
 

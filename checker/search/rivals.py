@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
+from itertools import pairwise
 
 from attrs import Factory, define, evolve, field
 
@@ -40,16 +41,18 @@ from checker.traces.replay import Execution, replay_rules
 STATES_PER_STEP = 96  # expanding so many states of the full space takes about as long as one step of the system's code
 STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
+WORK_OF_A_PERMUTATION = 10 * WORK_OF_A_STEP  # which the others test on the initial state and the first steps
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
 SATURATED_GROWTH = 1.35  # of the local states in one level, below which the full search counts as saturated
 SATURATED_WORK = 5 * FIRST_WORK  # that a saturated full search does alone: the others would have few steps to save
 FULL_SHARE = 2  # the work of the full search, in all, for each unit of work of the reduced search
 SMALL_SHARE = 0.5  # the same beside a proof, or if most of the work is expanding states; also that of a slow proof
-PROOF_SHARE = 8  # the work of a proof, in all, for each unit of work of the reduced search
+PROOF_SHARE = 12  # the work of a proof, in all, for each unit of work of the reduced search
 # The others may do these parts of the work that the full search is expected to need. A unit of their work takes about
 # three times as long as one of the full search, and the estimate may be too high. So the small part costs up to a tenth
 # of its time. The large part applies early in a symmetric space: the estimate leaves out the steps yet to run.
 SMALL_ALLOWANCE, LARGE_ALLOWANCE = 1 / 50, 1 / 15
+GROWTH_FACTOR = 1.5  # a proof whose sweeps still grow needs at least so many times its work to end
 LEAD_FACTOR = 6  # one of the others is ahead if the full search needs so many times its work for the same depth
 DEPTH_FACTOR = 3  # it is no longer ahead at so many times the depth that the full search reached alone
 EARLY_FALL = 0.93  # the growth of the levels is expected to fall by this factor, early in a symmetric space
@@ -125,7 +128,7 @@ class Rivals:
         """Continue the proof up to its share of *work*. End its turn as soon as it lags."""
         share = SMALL_SHARE
         while share <= PROOF_SHARE and attempt.is_open and self.report is None:
-            self._lead(self._reduced_work + share * work)
+            self._lead(self._reduced_work + share * work * (GROWTH_FACTOR if attempt.is_growing else 1))
             if self.report is None:
                 self.report = attempt.run(int(share * work))
             share += SMALL_SHARE
@@ -285,7 +288,8 @@ class FullSpaceSearch:
         if not self.is_redundant:
             return self.work < LONGEST_ALONE
         # Early steps cost the others most, because of their images. So they wait until a whole turn is allowed.
-        return self.allowance < FIRST_WORK * (PROOF_SHARE if self._is_early else 1)
+        first_turn = FIRST_WORK * (PROOF_SHARE if self._is_early else 1)
+        return self.allowance < first_turn + WORK_OF_A_PERMUTATION * (self._permutations - 1)
 
     @property
     def allowance(self) -> float:
@@ -440,6 +444,12 @@ class ProofAttempt:
     def work(self) -> int:
         """Return the work done so far."""
         return self.work_by_depth[-1] if self._proof is None else self._proof.work
+
+    @property
+    def is_growing(self) -> bool:
+        """Check whether the last sweep of the proof took the most work so far."""
+        sweeps = [after - before for before, after in pairwise(self.work_by_depth)]
+        return not sweeps or sweeps[-1] == max(sweeps)
 
     @property
     def is_open(self) -> bool:

@@ -37,6 +37,7 @@ from examples.quorum_register import quorum_register
 from examples.raft_core import RaftCore, Server, election_safety, raft_core
 from examples.register_clients import one_value
 from examples.transaction_commit import transaction_commit
+from examples.two_phase_commit import atomic, two_phase_commit
 from raftframe import Options
 
 BUG = next(mutant for mutant in MUTANTS if mutant.name == "switches_directly")
@@ -305,8 +306,61 @@ def test_a_high_estimate_from_the_first_levels_costs_little(seed: int, ticks: in
     assert others < full / 20
 
 
-def test_a_proof_ends_its_turn_within_a_sweep() -> None:
+def test_a_proof_whose_sweeps_grow_stops_early() -> None:
+    """The estimate of this full search is nearly three times too high. A whole allowance is a twentieth of its work."""
+    report, full, others = work_of(random_search(2033, 7))
+
+    assert (report.verdict, report.decided_by) == ("pass", None)
+    assert others < full / 30
+
+
+def test_a_proof_whose_sweeps_shrink_has_the_whole_allowance() -> None:
+    """This proof needs more than nine tenths of it."""
+    bounds = Bounds({"transactions": 1, "timeouts": 3, "refusals": 2, "crashes": 2})
+
+    report = check(two_phase_commit(6), properties=[atomic], bounds=bounds)
+
+    assert report.decided_by == "network abstraction"
+
+
+def test_renaming_counts_as_work_of_a_proof() -> None:
+    """This proof renames more local states than it runs steps."""
+    sizes, run = [], NetworkAbstraction.advance
+
+    def noted(proof: NetworkAbstraction, work: int) -> None:
+        run(proof, work)
+        sizes.append(proof.tables.distinct_steps + len(proof.tables.states))
+
+    with patch.object(NetworkAbstraction, "advance", noted):
+        _report, full, _others = work_of(random_search(2054, 6))
+
+    assert max(sizes) * search.WORK_OF_A_STEP < full / 40
+
+
+def test_many_permutations_need_a_larger_allowance(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Preparing the 24 permutations of these servers would take most of the allowance."""
+    monkeypatch.delattr(search.ReducedSearch, "run")
+    bounds = {"timeouts": 2}
+
+    report = check(Space(servers=4, bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
+
+    assert (report.verdict, report.decided_by) == ("pass", None)
+
+
+def test_the_smallest_proof_of_the_real_raft_ends_in_its_first_turn() -> None:
+    """A second turn would come after turns of both other searches, and double the time."""
+    bounds, turns, run = {"timeouts": 2, "commands": 1}, [], rivals.Rivals.run
+    system = Space(options=Options(), bounds=bounds).cluster()
+
+    with patch.object(rivals.Rivals, "run", lambda *given: turns.append(run(*given)) or turns[-1]):
+        report = check(system, properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
+
+    assert (report.decided_by, turns) == ("network abstraction", [True])
+
+
+def test_a_proof_ends_its_turn_within_a_sweep(monkeypatch: pytest.MonkeyPatch) -> None:
     """A whole round of this proof would take its turn to 1,531 steps of work, where 1,000 are allowed."""
+    monkeypatch.setattr(rivals, "GROWTH_FACTOR", 1)  # else it does not get this turn
     beyond, advance = [], NetworkAbstraction.advance
 
     def noted(proof: NetworkAbstraction, work: int) -> None:
