@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 import time
 from functools import partial
@@ -110,7 +111,7 @@ def test_each_function_gets_its_own_time(monkeypatch: pytest.MonkeyPatch) -> Non
     """The processor time is a list of seconds, to which the functions append."""
     spent_s: list[int] = []
     monkeypatch.setattr(side_by_side, "ENOUGH_S", 0)
-    monkeypatch.setattr(side_by_side.gc, "collect", lambda: 0)
+    monkeypatch.setattr(gc, "collect", lambda: 0)
     monkeypatch.setattr(time, "process_time", lambda: sum(spent_s))
 
     times = side_by_side.processor_ms(partial(spent_s.append, 2), partial(spent_s.append, 3))
