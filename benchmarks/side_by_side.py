@@ -51,6 +51,8 @@ def _repeat(function: Callable[[], object], start: Barrier, done: Event, other_d
             gc.collect()  # else a run pays for the garbage of the one before
             begin_s = time.process_time()
             function()
+            if done.is_set() and other_done.is_set():
+                break  # this run had the core and its caches to itself, which would favour the faster function
             times.append(time.process_time() - begin_s)
             if len(times) >= RUNS and time.monotonic() >= end_s:
                 done.set()

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import gc
+import multiprocessing
+import os
 import sys
 import time
 from functools import partial
@@ -124,3 +126,24 @@ def test_a_function_that_raises_ends_the_comparison() -> None:
     """The other process does not wait for it."""
     with pytest.raises(EOFError):
         side_by_side.processor_ms(int, partial(int, "no number"))
+
+
+def test_a_run_that_outlasts_the_other_process_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The other process ends during the fourth run, which is therefore faster."""
+    spent_s: list[int] = []
+    done, other_done = multiprocessing.Event(), multiprocessing.Event()
+    receiver, sender = multiprocessing.Pipe(duplex=False)
+
+    def function() -> None:
+        if done.is_set():
+            other_done.set()
+        spent_s.append(1 if done.is_set() else 2)
+
+    monkeypatch.setattr(side_by_side, "ENOUGH_S", 0)
+    monkeypatch.setattr(gc, "collect", lambda: 0)
+    monkeypatch.setattr(time, "process_time", lambda: sum(spent_s))
+    monkeypatch.delattr(os, "sched_setaffinity", raising=False)
+
+    side_by_side._repeat(function, multiprocessing.Barrier(1), done, other_done, sender)
+
+    assert (receiver.recv(), spent_s[-1]) == (2_000, 1)
