@@ -1,6 +1,6 @@
 """Measures `raftframe check` on the real Raft, in processor time, with default options and properties.
 
-    python -m benchmarks.proofs                                    every search of the table, in about three minutes
+    python -m benchmarks.proofs                                    every search of the table, in about five minutes
     python -m benchmarks.proofs --bound timeouts=2                 one search, with any options of `raftframe check`
     python -m benchmarks.proofs --steps                            only the cost of a distinct step
 

@@ -1,7 +1,7 @@
 """Compares the processor times of two functions, on a machine whose speed changes from second to second.
 
 Each function repeats in a process of its own, and both processes share one core. They alternate every few milliseconds,
-so both meet the same speed. Runs that follow each other do not.
+so a change of speed affects both alike.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def _repeat(function: Callable[[], object], start: Barrier, done: Event, other_d
     """Call *function* until both processes have enough runs, and send the mean time."""
     times: list[float] = []
     try:
-        function()  # it may start a helper process, which keeps the other cores
+        function()  # a helper process that it starts now is not bound to the shared core
         if hasattr(os, "sched_setaffinity"):  # macOS has none
             os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
         start.wait()

@@ -41,7 +41,7 @@ from checker.traces.replay import Execution, replay_rules
 STATES_PER_STEP = 96  # expanding so many states of the full space takes about as long as one step of the system's code
 STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
 FIRST_WORK = 500 * WORK_OF_A_STEP  # of the full search, before the others may begin
-WORK_OF_A_PERMUTATION = 10 * WORK_OF_A_STEP  # which the others test on the initial state and the first steps
+WORK_OF_A_PERMUTATION = 10 * WORK_OF_A_STEP  # the cost of preparing one permutation for the other searches
 WORK_AFTER_ALARM = 3 * FIRST_WORK  # of the full search, before a proof settles an alarm
 SATURATED_GROWTH = 1.35  # of the local states in one level, below which the full search counts as saturated
 SATURATED_WORK = 5 * FIRST_WORK  # that a saturated full search does alone: the others would have few steps to save
