@@ -20,6 +20,7 @@ class Contents(NamedTuple):
 
     parts: tuple[Any, ...]
     can_change: bool = True
+    has_attributes: bool = True  # False if the parts say all that matters, whatever its `__dict__` has
 
 
 _SUSPENDED: Final = {types.GeneratorType: "gi", types.CoroutineType: "cr", types.AsyncGeneratorType: "ag"}

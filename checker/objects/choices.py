@@ -75,7 +75,7 @@ class Choices:
         place = len(self.taken)
         if not given:
             raise UsageError("node.choose() got no options: return False if the event is impossible now")
-        if len(given) > MAX_OUTCOMES or place == MAX_CHOICES:
+        if len(given) > MAX_OUTCOMES or place >= MAX_CHOICES:
             raise too_many_choices()
         texts = _distinct([shorten(describe(option).text, MAX_TEXT) for option in given])
         order = sorted(range(len(given)), key=texts.__getitem__)
@@ -83,6 +83,19 @@ class Choices:
         self.taken += ((number, len(given)),)
         self.texts += (texts[order[number]],)
         return given[order[number]]
+
+    def decide(self, text: str) -> bool:
+        """Return False, and True in another outcome of the step, which alone has *text* as its choice."""
+        place = len(self.taken)
+        is_true = place < len(self._planned) and self._planned[place] == 1
+        if self.is_open:
+            self.taken += ((int(is_true), 2),)
+            self.texts += (text,) if is_true else ()
+        return is_true
+
+    def retract(self, place: int) -> None:
+        """Leave out the other outcome of the decision at *place* of `taken`: the step has shown that it is no use."""
+        self.taken = (*self.taken[:place], (0, 1), *self.taken[place + 1 :])
 
 
 def too_many_choices() -> UsageError:

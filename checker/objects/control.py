@@ -36,7 +36,6 @@ from typing import Any, ClassVar, Final
 from checker.errors import UsageError, did_you_mean
 from checker.objects.captured import captured_references
 from checker.objects.choices import explore_numbers
-from checker.objects.clock import Instant
 from checker.objects.files import MemoryFolder, map_file, open_file
 from checker.objects.guard import refuse_thread
 from checker.objects.key_parts import Marker
@@ -249,7 +248,7 @@ class Control:
         return pairs
 
     def _time(self, _clock: object = None) -> float:
-        return Instant(self.node.now)
+        return self.node.time()
 
     def _time_ns(self, _clock: object = None) -> int:
         return int(self.node.time() * 1_000_000_000)

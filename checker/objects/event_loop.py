@@ -29,6 +29,7 @@ from checker.objects.sockets import Sockets
 _CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
 _ASYNCIO: Final = str(Path(asyncio.__file__).parent)
+LOOP_TURN: Final = "loop_turn"
 MAX_CLOSES: Final = 100  # a coroutine that goes on waiting after so many calls of `close` is left alone
 
 
@@ -135,6 +136,10 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         self.node.now = max(self.node.now, float(timer.when()))
         self._ready.append(timer)
         return True
+
+    def proceed(self) -> bool:
+        """Continue what an earlier step has left unfinished. Return False if there is nothing."""
+        return bool(self._ready)
 
     def close_tasks(self) -> bool:
         """End all tasks, because the search continues elsewhere. Return whether there were any.

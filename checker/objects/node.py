@@ -10,6 +10,7 @@ from checker.model.system import Send
 from checker.objects.choices import Choices
 from checker.objects.clock import START, Instant
 from checker.objects.messages import pack
+from checker.objects.time_jumps import is_read_by_service
 
 T = TypeVar("T")
 
@@ -27,6 +28,9 @@ class Node:
         self.name = name
         self.numbers = itertools.count()  # of futures and tasks in this step
         self.choices = Choices()
+        self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
+        self.interleaves_all = False
+        self.has_read_clock = False
         self.reset()
         self.begin_step()
 
@@ -60,6 +64,8 @@ class Node:
 
     def time(self) -> float:
         """Return the time of this node's clock, in seconds."""
+        if not self.has_read_clock:
+            self.has_read_clock = is_read_by_service()
         return Instant(self.now)
 
     def sleep(self, seconds: float) -> None:

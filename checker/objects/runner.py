@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping
 from functools import partial
 from typing import Any, Final
 
-from attrs import define, field
+from attrs import define
 
 from checker.errors import UsageError
 from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, Send
@@ -18,16 +18,17 @@ from checker.objects.addresses import AddressBook
 from checker.objects.choices import NodeEvent, Taken, without_options
 from checker.objects.clock import Instant
 from checker.objects.control import Control
-from checker.objects.event_loop import VirtualLoop
+from checker.objects.event_loop import LOOP_TURN, VirtualLoop
 from checker.objects.guard import GUARD, StepInterrupted, as_error
 from checker.objects.messages import Deliveries
 from checker.objects.node import Node
 from checker.objects.paths import path_to
+from checker.objects.pictures import Pictures
 from checker.objects.restoring import turn_set
 from checker.objects.saved_contents import PRESENT, ObjectSnapshot, SavedContents
 from checker.objects.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.sockets import Datagram, Segment, Sockets
-from checker.objects.values import ATOMS
+from checker.objects.time_jumps import TIME_JUMP, jump
 
 RESTART: Final = "restart"
 START: Final = "start"  # a node sends what its object has sent while it was made
@@ -48,7 +49,7 @@ class History:
     snapshot: ObjectSnapshot
     before: History | None = None
     event: NodeEvent | None = None
-    simple: Mapping[str, Any] = field(factory=dict)  # attributes of the object, if it takes long to read them later
+    picture: Any = None  # the data of the object, if it takes long to read them later
 
     @property
     def events(self) -> tuple[NodeEvent, ...]:
@@ -71,11 +72,6 @@ class Reaction:
     choice: str
 
 
-def simple_attributes(thing: Any) -> dict[str, Any]:
-    """Return the attributes that are numbers, texts and the like."""
-    return {name: value for name, value in getattr(thing, "__dict__", {}).items() if type(value) in ATOMS}
-
-
 class ObjectRunner:
     """Runs the objects of one system, one at a time.
 
@@ -95,10 +91,14 @@ class ObjectRunner:
         on_disconnect: Callable[[Any, Any], Any] | None = None,
         explore_random: bool = False,
         timers_in_order: bool = True,
+        interleaves_all: bool = False,
     ) -> None:
         self._on_disconnect, self._timers_in_order = on_disconnect, timers_in_order
         self._make, self._on_message, self._events, self._numbered = make, on_message, events, numbered
         self._nodes = {actor: Node(actor) for actor in actors}
+        for node in self._nodes.values():
+            node.interleaves_all = interleaves_all
+        self.pictures = Pictures()
         self._order = {actor: place for place, actor in enumerate(self._nodes)}
         self._snapshotter = Snapshotter(ignore)
         self._unordered = Snapshotter(ignore, orders_dicts=False)
@@ -123,6 +123,16 @@ class ObjectRunner:
     def has_drawn_fixed_numbers(self) -> bool:
         """Check whether an object has drawn random numbers that were not explored."""
         return self._control.has_drawn_fixed_numbers
+
+    @property
+    def has_read_clock(self) -> bool:
+        """Check whether the code of an object has read the clock."""
+        return any(node.has_read_clock for node in self._nodes.values())
+
+    @property
+    def gaps(self) -> list[str]:
+        """Return what the steps so far have left out."""
+        return sorted({gap for node in self._nodes.values() for gap in node.gaps})
 
     @property
     def is_outdated(self) -> bool:
@@ -160,8 +170,8 @@ class ObjectRunner:
             finally:
                 self.taken = node.choices.taken
             snapshot = self._snapshot(node, before.snapshot)
-            simple = {} if snapshot.can_put_back else simple_attributes(node.memory["object"])
-            return History(before.actor, snapshot, before, event, simple), self._reaction(node)
+            picture = self.pictures.after_step(node.memory["object"], snapshot)
+            return History(before.actor, snapshot, before, event, picture), self._reaction(node)
 
         self.taken = ()
         result: tuple[History, Reaction] | None = self._continue(before, act, turned)
@@ -324,7 +334,11 @@ class ObjectRunner:
             return partial(self._events[event.kind], thing, *self._arguments(event))
         if event.kind == START:
             return lambda: bool(node.sends)
+        if event.kind == TIME_JUMP:
+            return partial(jump, node)
         loop: VirtualLoop = node.memory["loop"]
+        if event.kind == LOOP_TURN:
+            return loop.proceed
         return partial(loop.fire, self._timers_in_order)
 
     def _deliver(self, thing: Any, sender: ActorId, message: Any) -> Any:

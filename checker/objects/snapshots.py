@@ -265,15 +265,15 @@ class Snapshotter:
             return lambda value: self._out.extend((VALUE, kind, value))
         if getattr(kind, "IS_ENVIRONMENT", False):
             return lambda _thing: self._out.append(kind)
+        read = reader_of(kind)
+        if read is not None:
+            return functools.partial(self._read_only, read)
         if kind.__module__.partition(".")[0] in _NOT_HERS and not kind.__module__.startswith("checker.objects."):
             return self._identity
         return self._handler_for_object(thing, kind)
 
     def _handler_for_object(self, thing: Any, kind: type) -> Handler:
         """Choose the method for a class that may be the user's own."""
-        read = reader_of(kind)
-        if read is not None:
-            return functools.partial(self._read_only, read)
         if issubclass(kind, random.Random):
             return self._random
         for value in (int, str, bytes, float, tuple, frozenset):
@@ -652,13 +652,13 @@ class Snapshotter:
         """Visit what *read* returns of an object, and its attributes if its class has them."""
         if self._is_known(thing):
             return
-        parts, can_change = read(thing)
+        parts, can_change, has_attributes = read(thing)
         if can_change:
             self._can_put_back = False
         self._out += (type(thing), len(parts))
         self._each(parts)
         self._walk.can_repeat = False
-        if hasattr(thing, "__dict__"):
+        if has_attributes and hasattr(thing, "__dict__"):
             self._attributes(thing)
 
     def _reduced(self, thing: Any) -> None:

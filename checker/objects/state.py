@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from typing import Any, Protocol, TypeAlias
 
 from attrs import frozen
@@ -13,7 +13,7 @@ from checker.model.system import ActorId
 from checker.objects.attributes import UNKNOWN, attribute_in, class_in
 from checker.objects.choices import NodeEvent, Taken
 from checker.objects.paths import contents
-from checker.objects.runner import History, Reaction, simple_attributes
+from checker.objects.runner import History, Reaction
 from checker.objects.views import view
 
 
@@ -48,7 +48,6 @@ class Record:
         "number",
         "options",
         "outcomes",
-        "simple",
         "system",
     )
 
@@ -60,7 +59,6 @@ class Record:
         self.conflicts: dict[NodeEvent, str] = {}
         self.fingerprint = b""
         self.alike: set[Record] = set()  # states that differ in the order of dicts only
-        self.simple: Mapping[str, Any] = history.simple  # attributes that were read with another one
         self.kind: type | None = None  # of the object
 
     def add(self, history: History) -> bool:
@@ -126,10 +124,9 @@ class NodeState:
             return value
 
         def look(thing: Any) -> Any:
-            record.simple = simple_attributes(thing)
             return view(read, thing, getattr(thing, name))
 
-        value = record.simple[name] if name in record.simple else record.system.read(self, look)
+        value = record.system.read(self, look)
         self.__dict__[name] = value
         return value
 

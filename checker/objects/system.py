@@ -29,12 +29,14 @@ from checker.model.system import (
 )
 from checker.objects.choices import NodeEvent, next_choice, too_many_choices, without_options
 from checker.objects.differences import explain_difference
+from checker.objects.event_loop import LOOP_TURN
 from checker.objects.guard import BlockingCallError
 from checker.objects.messages import unpack
 from checker.objects.node import Node
 from checker.objects.runner import RESTART, START, TIMER, History, ObjectRunner
 from checker.objects.state import NodeState, Outcome, RaisedError, Record, Result, record_of
 from checker.objects.superfluous import find_superfluous
+from checker.objects.time_jumps import CLOCK_GAP, TIME_JUMP, TIME_JUMPS
 
 MAX_REPEATED: Final = 1_000
 _RESTART: Final = Local(RESTART)
@@ -57,6 +59,11 @@ class ObjectSystem:
 
     *timers* says in which order the pending timers of one node fire, such as those of `asyncio.sleep`: "in order" of
     their deadlines, or in "any order". They spend no budget, unless *timer_budget* names one.
+
+    *interleave* says where other events can come between the callbacks of an event loop: at the "awaits" of the
+    service's own code, or between "all" turns of the loop, and before all data of all connections.
+
+    The event `time_jump` spends the budget `time_jumps`: it advances the clock of a node.
 
     With *explore_random*, random numbers are chosen as by `node.choose`: all of them are tried. Otherwise they are the
     same in every step.
@@ -82,6 +89,7 @@ class ObjectSystem:
         timer_budget: str | None = None,
         on_disconnect: Callable[[Any, Any], Any] | None = None,
         explore_random: bool = False,
+        interleave: str = "awaits",
     ) -> None:
         self.actors: tuple[ActorId, ...] = as_tuple("names", names)
         if not isinstance(events, Mapping):
@@ -89,7 +97,7 @@ class ObjectSystem:
         self._make, self._on_message, self._events = make, on_message or _refuse_message, dict(events)
         own = _event_kinds(self._events, as_tuple("unbounded", unbounded))
         restart = [] if RESTART in self._events else [EventKind(RESTART, "restarts")]
-        self._kinds: tuple[EventKind, ...] = (*own, *restart)
+        self._kinds: tuple[EventKind, ...] = (*own, *restart, EventKind(TIME_JUMP, TIME_JUMPS))
         functions = [make, *([] if on_message is None else [on_message]), *self._events.values()]
         modules = [name for name in map(_module_of, functions) if name in sys.modules and name != "builtins"]
         self._packages = modules if control is None else list(as_tuple("control", control))
@@ -98,6 +106,9 @@ class ObjectSystem:
         if timers not in ("in order", "any order"):
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
         self._timers_in_order, self._timer_budget = timers == "in order", timer_budget
+        if interleave not in ("awaits", "all"):
+            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits' or 'all'")
+        self._interleaves_all, self._allows_time_jumps = interleave == "all", False
         self._forget()
         self.callers = _modules_below(sys._getframe(1))  # one of them gives this object its name
 
@@ -126,6 +137,7 @@ class ObjectSystem:
                 self._on_disconnect,
                 self._explore_random,
                 self._timers_in_order,
+                self._interleaves_all,
             )
         return self._started_runner
 
@@ -138,11 +150,12 @@ class ObjectSystem:
             with suppress(Exception):  # the search calls `initial` too, and reports it
                 self.initial(actor)
         start = [EventKind(START)] if self.runner.sends_at_start else []
-        timer = [EventKind(TIMER, self._timer_budget)] if self.runner.uses_asyncio else []
+        timer = [EventKind(TIMER, self._timer_budget), EventKind(LOOP_TURN)] if self.runner.uses_asyncio else []
         return (*self._kinds, *start, *timer)
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError if nodes listen for streams, and *network* would lose or reorder parts of them."""
+        self._allows_time_jumps = bounds.of(TIME_JUMPS) > 0
         faults = [name for name in ("drops", "duplicates") if bounds.of(name)]
         if self.runner.listens_at_start and (network not in ("fifo", "tcp") or faults):
             what = f"the budget {faults[0]!r}" if faults else f"the network {network!r}"
@@ -211,13 +224,16 @@ class ObjectSystem:
         return tuple(self._states[actor].values())
 
     def not_explored(self) -> str | None:
-        """Return a sentence if random numbers were drawn, and were the same in every step."""
-        if not self.runner.has_drawn_fixed_numbers:
-            return None
-        return (
-            "random numbers were the same in every step, so not all that they can decide was tried: "
-            "ObjectSystem(..., explore_random=True) tries it"
-        )
+        """Return what the steps so far have left out, one line for each gap."""
+        gaps = self.runner.gaps
+        if self.runner.has_drawn_fixed_numbers:
+            gaps.append(
+                "random numbers were the same in every step, so not all that they can decide was tried: "
+                "ObjectSystem(..., explore_random=True) tries it"
+            )
+        if self.runner.has_read_clock and not self._allows_time_jumps:
+            gaps.append(CLOCK_GAP)
+        return "\n".join(gaps) or None
 
     def hidden_difference(self, state: NodeState) -> Hashable:
         """Return the ignored attributes in both histories of *state*, or None if they are the same."""
