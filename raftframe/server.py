@@ -60,7 +60,7 @@ from raftframe.api.monitor import StateChangeMonitorAPI, SupportsBatchedSteps
 from raftframe.api.storage import LogStoreAPI
 from raftframe.api.timers import TimerAPI
 from raftframe.batches import BATCH, CompletedStep, coalesce_effects, take_command_batch
-from raftframe.comms.parts import StateError, cutting_for
+from raftframe.comms.parts import StateError, cutting_for, with_current_parts
 from raftframe.completions import ApplyCompleted
 from raftframe.configuration import Configuration
 from raftframe.effects import (
@@ -426,9 +426,8 @@ class Server:
             self._begun.set()
 
     def _begin(self) -> None:
-        self._state = self._latest = protocol.recover(
-            self.identity, self._state.configuration, self._store.load(), self._states
-        )
+        durable = with_current_parts(self._store.load(), self._states.chunker)
+        self._state = self._latest = protocol.recover(self.identity, self._state.configuration, durable, self._states)
         if self._event_log is not None:
             self._event_log.start(self._state)
         self._number_timers([StartTimer(Timer.ELECTION)])

@@ -6,15 +6,22 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from raftframe.api import SupportsChunkedState
 from raftframe.api.comms import CommsAPI
 from raftframe.comms.wire import Codec, WireError
+from raftframe.server_state import DurableState
 
 
 class StateError(Exception):
     """The codec cannot encode the application's state, so no snapshot can be taken. The message gives the reason."""
+
+
+class UnsplitState(bytes):
+    """The only part of a migrated snapshot, if it consists of bytes. They are the application's own, and must not be
+    decoded like those of `EncodedParts`.
+    """
 
 
 @frozen
@@ -45,6 +52,16 @@ class EncodedParts:
         if len(parts) == 1 and not isinstance(parts[0], bytes):
             return parts[0]
         return self.codec.decode_value(b"".join(parts))
+
+
+def with_current_parts(durable: DurableState, chunker: SupportsChunkedState | None) -> DurableState:
+    """Return *durable*, with an `UnsplitState` replaced by the parts that *chunker* joins and followers expect."""
+    snapshot = durable.snapshot
+    if snapshot is None or not isinstance(snapshot.parts[0], UnsplitState):
+        return durable
+    part = bytes(snapshot.parts[0])
+    parts = chunker.parts_of(part) if isinstance(chunker, EncodedParts) else (part,)
+    return evolve(durable, snapshot=evolve(snapshot, parts=parts))
 
 
 def cutting_for(comms: CommsAPI) -> Callable[[int], SupportsChunkedState] | None:

@@ -33,16 +33,16 @@ transaction that was never finished.
 
 from __future__ import annotations
 
-import hashlib
 import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
 from attrs import evolve
 
 from raftframe.api.storage import StorageError
+from raftframe.comms.parts import UnsplitState
 from raftframe.comms.wire import Codec, WireError
 from raftframe.effects import AppendToLog, CompactLog, StoreSnapshot, TruncateLog, Write, WriteTermAndVote
 from raftframe.entries import Entry
@@ -50,7 +50,8 @@ from raftframe.ids import ServerId
 from raftframe.log import Log
 from raftframe.server_state import DurableState, Snapshot
 from raftframe.storage import sqlite_file
-from raftframe.storage.sqlite_file import Head, SqliteProblem, StoreIdentity
+from raftframe.storage.migration import migrate
+from raftframe.storage.sqlite_file import Head, OlderFormatError, SqliteProblem, StoreIdentity, digest_of_entry
 
 _BATCH: Final = 500  # rows to fetch at a time
 
@@ -66,8 +67,9 @@ class SqliteLogStore:
     exist. If it does not, the server has lost its log, or its disk is not mounted. With an empty log it could vote
     twice in a term, and others would count entries as stored that it no longer has.
 
-    While the store is open, no other process can open it. Raise StorageError if the file cannot be opened, belongs to
-    another server, or has damage that is visible before `load`.
+    A file of an earlier release is migrated (`migration`). While the store is open, no other process can open it.
+    Raise StorageError if the file cannot be opened, belongs to another server, or has damage that is visible before
+    `load`.
     """
 
     def __init__(
@@ -78,7 +80,14 @@ class SqliteLogStore:
         self._codec = codec or Codec()
         self._writing = False
         self._broken: str | None = None
-        self._connection, self._witness = sqlite_file.open_store(self.path, self._owner, create=create)
+        try:
+            opened = sqlite_file.open_store(self.path, self._owner, create=create)
+        except OlderFormatError:
+            opened = None
+        if opened is None:
+            migrate(self.path, self._owner)
+            opened = sqlite_file.open_store(self.path, self._owner, create=False)
+        self._connection, self._witness = opened
         self._head: Head | None = None
         self._covered = 0  # the last index of the snapshot that is written
         self._has_removed = False  # entries, since the last sync
@@ -159,7 +168,7 @@ class SqliteLogStore:
         tail, rows = head.tail, []
         for index, entry in enumerate(write.entries, start=write.first_index):
             body = self._codec.encode_entry(entry)
-            tail = _digest(tail, index, body)
+            tail = digest_of_entry(tail, index, body)
             rows.append((index, body, tail))
         self._connection.executemany("INSERT INTO entries (idx, body, digest) VALUES (?, ?, ?)", rows)
         return evolve(head, last_index=head.last_index + len(rows), tail=tail)
@@ -204,13 +213,19 @@ class SqliteLogStore:
         bodies = [body for (body,) in rows]
         sound = all(isinstance(body, bytes) for body in bodies)
         digest = sqlite_file.digest_of_snapshot(self._owner, bodies) if sound and bodies else b""
+        if sound and digest != head.snapshot == sqlite_file.digest_of_snapshot(self._owner, bodies, unsplit=True):
+            snapshot = self._decoded_snapshot(bodies)
+            return evolve(snapshot, parts=(UnsplitState(cast(bytes, snapshot.parts[0])),))
         if not sound or digest != head.snapshot:
             raise self._error(
                 f"the snapshot fails its checksum: it is lost, and with it the effect of the entries 1 to "
                 f"{head.base_index}; the later entries, term and vote are intact"
             )
+        return self._decoded_snapshot(bodies) if bodies else None
+
+    def _decoded_snapshot(self, bodies: list[bytes]) -> Snapshot:
         try:
-            return self._codec.decode_snapshot(bodies) if bodies else None
+            return self._codec.decode_snapshot(bodies)
         except WireError as error:
             raise self._error(
                 f"the snapshot is intact, but this codec cannot decode it: {error}. Nothing is lost; open it with the "
@@ -236,7 +251,7 @@ class SqliteLogStore:
                     raise self._error(f"it has entries after {head.last_index}, which was synced as the last one")
                 if found != index:
                     raise self._lost(index, head, "is missing")
-                if not isinstance(body, bytes) or digest != (tail := _digest(tail, index, body)):
+                if not isinstance(body, bytes) or digest != (tail := digest_of_entry(tail, index, body)):
                     raise self._lost(index, head, "fails its checksum")
                 yield self._decoded(index, body)
         if index < head.last_index:
@@ -287,8 +302,3 @@ class SqliteLogStore:
             f"{self.path}: {doing} failed ({problem}). Writes since the last sync may be lost; everything before it is "
             f"safe. This store writes nothing more: open it again to see its content"
         )
-
-
-def _digest(before: bytes, index: int, body: bytes) -> bytes:
-    """Return the digest of the entry at *index*. *before* is the digest of the previous entry."""
-    return hashlib.blake2b(before + index.to_bytes(8, "big") + body, digest_size=sqlite_file.DIGEST_BYTES).digest()

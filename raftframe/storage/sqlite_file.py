@@ -6,7 +6,7 @@ import contextlib
 import hashlib
 import os
 import sqlite3
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from pathlib import Path
 from typing import Final
@@ -21,6 +21,7 @@ from raftframe.storage.wal import problem_with_wal
 
 APPLICATION_ID: Final = 0x52465231  # "RFR1"
 FORMAT: Final = 3
+OLDEST_FORMAT: Final = 2  # `migration` converts it
 DIGEST_BYTES: Final = 16
 MIN_UNUSED_PAGES: Final = 1024  # 4 MiB
 WAL_BYTES: Final = 8 << 20  # size to which the write-ahead log shrinks after a large snapshot
@@ -30,12 +31,14 @@ REPLACE_IT: Final = (
     "new one under another name"
 )
 
-_TABLES: Final = """
-CREATE TABLE store (one INTEGER PRIMARY KEY CHECK (one = 1), cluster TEXT, identity TEXT, is_open INTEGER);
+HEAD_TABLE: Final = """
 CREATE TABLE head (one INTEGER PRIMARY KEY CHECK (one = 1),
                    term INTEGER, voted_for TEXT, last_index INTEGER, tail BLOB,
                    base_index INTEGER, base_term INTEGER, base BLOB, snapshot BLOB, syncs INTEGER,
-                   seal BLOB);
+                   seal BLOB)"""
+_TABLES: Final = f"""
+CREATE TABLE store (one INTEGER PRIMARY KEY CHECK (one = 1), cluster TEXT, identity TEXT, is_open INTEGER);
+{HEAD_TABLE};
 CREATE TABLE entries (idx INTEGER PRIMARY KEY, body BLOB, digest BLOB);
 CREATE TABLE snapshot (number INTEGER PRIMARY KEY, body BLOB);
 """
@@ -55,17 +58,22 @@ _ERRORS: Final = {
 }
 
 
+class OlderFormatError(StorageError):
+    """The file belongs to its owner, but must be migrated before it opens."""
+
+
 @define(slots=False, frozen=True)
 class StoreIdentity:
-    """The owner of a store: a cluster and a server."""
+    """The owner of a store: a cluster and a server. The digests of a file also depend on its *format*."""
 
     cluster: str
     identity: ServerId
+    format: int = FORMAT
 
     @cached_property
     def seed(self) -> bytes:
         """Return the value that stands for the digest before the first entry. It is different for each owner."""
-        return _digest(["raftframe log", FORMAT, self.cluster, self.identity])
+        return digest_of(["raftframe log", self.format, self.cluster, self.identity])
 
 
 @frozen
@@ -90,7 +98,7 @@ class Head:
 
     def seal(self, owner: StoreIdentity) -> bytes:
         """Return the digest that detects a changed head."""
-        return _digest([owner.seed, *self.values])
+        return digest_of([owner.seed, *self.values])
 
     @property
     def values(self) -> tuple[object, ...]:
@@ -104,9 +112,16 @@ def new_head(owner: StoreIdentity) -> Head:
     return Head(0, None, 0, owner.seed, 0, 0, owner.seed)
 
 
-def digest_of_snapshot(owner: StoreIdentity, bodies: Iterable[bytes]) -> bytes:
-    """Return the digest of a snapshot whose rows are *bodies*."""
-    return _digest([owner.seed, "snapshot", *(_digest([body]) for body in bodies)])
+def digest_of_snapshot(owner: StoreIdentity, bodies: Iterable[bytes], *, unsplit: bool = False) -> bytes:
+    """Return the digest of a snapshot whose rows are *bodies*. *unsplit* marks a `comms.parts.UnsplitState`."""
+    return digest_of(
+        [owner.seed, "unsplit snapshot" if unsplit else "snapshot", *(digest_of([body]) for body in bodies)]
+    )
+
+
+def digest_of_entry(before: bytes, index: int, body: bytes) -> bytes:
+    """Return the digest of the entry at *index*. *before* is the digest of the previous entry."""
+    return hashlib.blake2b(before + index.to_bytes(8, "big") + body, digest_size=DIGEST_BYTES).digest()
 
 
 # Python raises UnicodeDecodeError if SQLite quotes damaged text in its error message.
@@ -119,43 +134,54 @@ def open_store(path: Path, owner: StoreIdentity, *, create: bool) -> tuple[sqlit
     Raise StorageError.
     """
     witness = SyncWitness(path, owner.seed)
-    try:
+    with explained(path):
         _check_files(path, owner, create=create)
         _examine(path, owner)
         connection = sqlite3.connect(path, timeout=0.0, isolation_level=None, check_same_thread=False)
         try:
-            _claim(connection, path)
+            claim(connection, path)
             witness.open()
         except BaseException:  # the file may be marked as open; without its write-ahead log that would mean damage
             release(connection, path, witness)
             raise
+    return connection, witness
+
+
+@contextlib.contextmanager
+def explained(path: Path) -> Iterator[None]:
+    """Turn the errors of opening *path* into a StorageError."""
+    try:
+        yield
     except SqliteProblem as error:
         raise StorageError(f"{path}: {describe_error(error)}. Nothing was changed") from error
     except OSError as error:
         raise StorageError(f"{path}: {error.strerror}. Nothing was changed") from error
-    return connection, witness
+
+
+def read_only(path: Path) -> contextlib.closing[sqlite3.Connection]:
+    """Return a connection that changes no file. Raise sqlite3.Error.
+
+    When the last writable connection closes, SQLite merges and deletes the write-ahead log. After a refusal that log
+    must still exist, because the right server may open it, or somebody may rescue its data. If there is no write-ahead
+    log, `immutable` keeps SQLite from creating an empty one.
+    """
+    uri = f"{path.absolute().as_uri()}?{'mode=ro' if wal_of(path).exists() else 'immutable=1'}"
+    return contextlib.closing(sqlite3.connect(uri, uri=True, timeout=0.0, isolation_level=None))
 
 
 def _examine(path: Path, owner: StoreIdentity) -> None:
-    """Check that *path* belongs to *owner* and has all synced data. Raise StorageError, sqlite3.Error and OSError.
-
-    When the last writable connection closes, SQLite merges and deletes the write-ahead log. After a refusal that log
-    must still exist, because the right server may open it, or somebody may rescue its data. This connection is
-    therefore read-only. If there is no write-ahead log, `immutable` keeps SQLite from creating an empty one.
-    """
+    """Check that *path* belongs to *owner* and has all synced data. Raise StorageError, sqlite3.Error and OSError."""
     wal = wal_of(path)
     had_wal = wal.exists()
     problem = problem_with_wal(wal) if had_wal else None
     if problem is not None:
         raise StorageError(f"{wal}: {problem}, and {path} alone has an older state. {REPLACE_IT}")
-    mode = "mode=ro" if had_wal else "immutable=1"
-    connection = sqlite3.connect(f"{path.absolute().as_uri()}?{mode}", uri=True, timeout=0.0, isolation_level=None)
-    try:
-        _check_kind(connection, path)
+    with read_only(path) as connection:
+        version = format_of(connection, path)
         _check_owner(connection, path, owner, had_wal=had_wal)
+        if version != FORMAT:
+            raise OlderFormatError(f"{path} has format {version}; this version uses {FORMAT}. Nothing was changed")
         _check_syncs(connection, path, owner)
-    finally:
-        connection.close()
 
 
 def release(connection: sqlite3.Connection, path: Path, witness: SyncWitness) -> None:
@@ -273,11 +299,11 @@ def _create(path: Path, owner: StoreIdentity) -> None:
         write_head(connection, owner, new_head(owner))
     finally:
         connection.close()
-    _fsync(new)
+    fsync(new)
     SyncWitness(path, owner.seed).create()
     os.link(new, path)  # unlike a rename, this never replaces a file
     new.unlink()
-    _fsync(path.parent)
+    fsync(path.parent)
 
 
 def _unfinished(path: Path) -> Path:
@@ -290,7 +316,7 @@ def _unfinished(path: Path) -> Path:
     return new
 
 
-def _claim(connection: sqlite3.Connection, path: Path) -> None:
+def claim(connection: sqlite3.Connection, path: Path) -> None:
     """Lock the file for this process and mark it as open. Raise StorageError and sqlite3.Error."""
     mode = connection.execute("PRAGMA journal_mode").fetchone()[0]
     if mode != "wal":
@@ -341,20 +367,22 @@ def _check_syncs(connection: sqlite3.Connection, path: Path, owner: StoreIdentit
         )
 
 
-def _check_kind(connection: sqlite3.Connection, path: Path) -> None:
-    """Check that the file belongs to raftframe and has the current format. Raise StorageError."""
+def format_of(connection: sqlite3.Connection, path: Path) -> int:
+    """Return the format of the file. Raise StorageError if it is not raftframe's, or this version cannot read it."""
     kind = connection.execute("PRAGMA application_id").fetchone()[0]
     if kind != APPLICATION_ID:
         raise StorageError(f"{path} is a database of another program. Nothing was changed")
-    version = connection.execute("PRAGMA user_version").fetchone()[0]
-    if version != FORMAT:
+    version: int = connection.execute("PRAGMA user_version").fetchone()[0]
+    if not OLDEST_FORMAT <= version <= FORMAT:
         later = "a later" if version > FORMAT else "an earlier"
         raise StorageError(
             f"{path} has format {version}, of {later} raftframe; this version uses {FORMAT}. Nothing was changed"
         )
+    return version
 
 
-def _fsync(path: Path) -> None:
+def fsync(path: Path) -> None:
+    """Wait until the file or directory *path* is on the disk. Raise OSError."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -362,5 +390,6 @@ def _fsync(path: Path) -> None:
         os.close(descriptor)
 
 
-def _digest(values: list[object]) -> bytes:
+def digest_of(values: list[object]) -> bytes:
+    """Return the digest of plain *values*."""
     return hashlib.blake2b(msgpack.packb(values), digest_size=DIGEST_BYTES).digest()

@@ -13,6 +13,7 @@ from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+SAMPLES = ROOT / "tests" / "releases" / "files"
 PACKAGES = ("raftframe", "checker", "scenarios", "bank_app")
 IGNORED_WITHOUT_GIT = {".git", ".venv", "__pycache__", "build", "dist", "reports", "counterexamples"}
 
@@ -30,8 +31,8 @@ def files() -> tuple[Path, ...]:
 
 
 def python_files() -> tuple[Path, ...]:
-    """Every Python file, tests and examples too."""
-    return tuple(path for path in files() if path.suffix == ".py")
+    """Every Python file, tests and examples too, but not the samples of users' programs."""
+    return tuple(path for path in files() if path.suffix == ".py" and not path.is_relative_to(SAMPLES))
 
 
 def text_files() -> Iterator[tuple[Path, str]]:

@@ -1,0 +1,5 @@
+"""The version of raftframe. A test compares it with the one in pyproject.toml."""
+
+from typing import Final
+
+RELEASE: Final = "0.3.0"

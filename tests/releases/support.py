@@ -1,0 +1,41 @@
+"""The releases, their samples, and their code."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[2]
+FILES = Path(__file__).with_name("files")
+RELEASES = {"0.1.0": "d73e53f", "0.2.0": "faa20dc"}
+BIN = Path(sys.executable).parent
+
+each_release = pytest.mark.parametrize("release", RELEASES)
+
+
+def sample(release, name, folder):
+    """Put the stored sample *name* into *folder*, and return what is known about its content."""
+    stored = FILES / "stored" / RELEASES[release]
+    folder.mkdir(exist_ok=True)
+    if name.endswith(".tar.xz"):
+        with tarfile.open(stored / name) as archive:
+            archive.extractall(folder, filter="data")
+    else:
+        shutil.copy(stored / name, folder)
+    return json.loads((stored / "expected.json").read_text()).get(name.partition(".")[0])
+
+
+def source_of(release, folder, *paths):
+    """Write *paths* of *release* into *folder*, and return an environment in which Python imports them."""
+    command = ["git", "archive", RELEASES[release], *paths]
+    archive = subprocess.run(command, cwd=ROOT, capture_output=True) if shutil.which("git") else None
+    if archive is None or archive.returncode:
+        pytest.skip(f"the code of {release} comes from the history of the repository, which this copy lacks")
+    folder.mkdir(exist_ok=True)
+    subprocess.run(["tar", "x"], input=archive.stdout, cwd=folder, check=True)
+    return os.environ | {"PYTHONPATH": str(folder)}
