@@ -7,7 +7,8 @@
        6      8   cluster: the first bytes of SHA-256 of its name
       14      8   incarnation of the sender
       22      8   incarnation of the receiver that the sender knows; 0 if it knows none
-      30      8   sequence number, from 1, never reused within one incarnation
+      30      1   protocol of the sender, 3; protocols 1 and 2 both send 0
+      31      7   sequence number, from 1, never reused within one incarnation
       38      2   index of this fragment within its message, from 0
       40      2   number of fragments of the message, from 1
       42      1   length of the sender's name, n
@@ -19,6 +20,10 @@
       -16    16   HMAC-SHA256 of everything before it, its first 16 bytes
 
 All numbers are big-endian. `peers` explains handshakes and incarnations, `pacing` explains acknowledgements.
+
+The *format version* names this layout, and the *protocol* names the meaning of payloads. Servers of protocols 1 and 2
+read the protocol as the first byte of the sequence number. It does not disturb them, because it never changes within an
+incarnation.
 
 The checks run from cheap to expensive. Magic, version, cluster and CRC only classify a bad datagram for the counters:
 noise, another program, another cluster. The HMAC alone decides whether a frame is accepted. It is compared in constant
@@ -45,6 +50,8 @@ from raftframe.ids import ServerId
 
 MAGIC: Final = b"RFRM"
 VERSION: Final = 1
+PROTOCOL: Final = 3
+SEQUENCE_MASK: Final = (1 << 56) - 1
 LONGEST_NAME_BYTES: Final = 64
 LARGEST_DATAGRAM_BYTES: Final = 65_507  # UDP over IPv4
 MAX_FRAGMENTS: Final = 0xFFFF
@@ -98,6 +105,7 @@ class Frame:
     payload: bytes
     fragment: int = 0
     fragments: int = 1
+    protocol: int = PROTOCOL
 
 
 class FrameFormat:
@@ -125,7 +133,7 @@ class FrameFormat:
             self._cluster,
             frame.incarnation,
             frame.receiver_incarnation,
-            frame.sequence,
+            frame.protocol << 56 | frame.sequence,
             frame.fragment,
             frame.fragments,
             len(sender),
@@ -165,6 +173,7 @@ def _frame(datagram: bytes) -> Frame | DropReason:
     _, _, kind, _, incarnation, receiver_incarnation, sequence, fragment, fragments, sender_bytes, receiver_bytes = (
         header
     )
+    protocol, sequence = sequence >> 56, sequence & SEQUENCE_MASK
     begin = _HEADER.size + sender_bytes
     end = begin + receiver_bytes
     if end > len(datagram) - CHECKS_BYTES or not (sequence > fragment < fragments) or not incarnation:
@@ -175,4 +184,6 @@ def _frame(datagram: bytes) -> Frame | DropReason:
     except ValueError:
         return DropReason.MALFORMED
     payload = datagram[end:-CHECKS_BYTES]
-    return Frame(kind, sender, receiver, incarnation, receiver_incarnation, sequence, payload, fragment, fragments)
+    return Frame(
+        kind, sender, receiver, incarnation, receiver_incarnation, sequence, payload, fragment, fragments, protocol
+    )

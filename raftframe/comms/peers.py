@@ -33,6 +33,11 @@ causes little traffic, and cannot keep servers from completing their handshake.
 If the clock went back while a server was down, its new incarnation number is too small, and its peers ignore it. A
 handshake tells the server which incarnation the peer knows. The server then continues with a larger number.
 
+Servers of protocol 1 are refused, because they and later servers would take each other's snapshots for something else:
+one sends the state, the other its encoding. Protocols 1 and 2 do not name themselves, but only 2 sends
+acknowledgements. A peer that names no protocol therefore gets a *probe*, which requests one. No message goes to that
+peer or is accepted from it until it has answered. A peer with a later protocol knows this one, and decides by itself.
+
 A message that does not fit into one datagram is split into fragments with consecutive sequence numbers, so the number
 of the first fragment identifies the message. `pacing` limits how many fragments are in flight. Incomplete messages are
 kept for a few seconds. For each peer they are limited in number, and in size to twice the largest message. Only
@@ -41,6 +46,8 @@ authenticated data is ever kept.
 
 from __future__ import annotations
 
+import logging
+import math
 import struct
 import threading
 import time
@@ -49,22 +56,35 @@ from typing import Final
 
 from attrs import define, evolve, field, frozen
 
-from raftframe.comms.frames import MAX_FRAGMENTS, DropReason, Frame, FrameFormat, FrameKind, overhead_bytes
+from raftframe.comms.frames import (
+    MAX_FRAGMENTS,
+    PROTOCOL,
+    SEQUENCE_MASK,
+    DropReason,
+    Frame,
+    FrameFormat,
+    FrameKind,
+    overhead_bytes,
+)
 from raftframe.comms.pacing import Pacer
 from raftframe.comms.wire import Codec, WireError
 from raftframe.ids import ServerId
 from raftframe.messages import Message
+from raftframe.release import RELEASE
 
 WINDOW: Final = 1 << 14  # sequence numbers
 HANDSHAKES_AT_ONCE: Final = 8
 HANDSHAKES_PER_S: Final = 20.0
 MAX_PARTIAL_MESSAGES: Final = 4  # of one peer
 REASSEMBLY_TIMEOUT_S: Final = 2.0
+PROBE_TIMEOUT_S: Final = 1.0
 
 _HANDSHAKE = struct.Struct(">Q")  # the incarnation of the receiver that the sender knows
 _ACK = struct.Struct(">QH")  # the sequence number of a fragment, and how many fragments before it are missing
+_PROBE = b"\xc0"  # msgpack's nil, which is no message
 _WINDOW_MASK = (1 << WINDOW) - 1
 _MAX_INCARNATION = 1 << 62
+_log = logging.getLogger(__name__)
 
 
 @define
@@ -162,6 +182,8 @@ class Peer:
     window: ReplayWindow = field(factory=ReplayWindow)
     handshakes: float = HANDSHAKES_AT_ONCE  # a token bucket: how many may be sent now
     counted_at_s: float = 0.0
+    is_compatible: bool = False  # whether this incarnation has shown a protocol of 2 or later
+    refusal_due_s: float = math.inf  # when to log that it has not
 
     def may_handshake(self, now_s: float) -> bool:
         """Return whether the rate limit permits another handshake, and count it."""
@@ -178,8 +200,8 @@ class ReceiveResult:
     """The effect of one datagram.
 
     `message` is a complete message; `drop` says why the datagram was dropped; at most one of them is set. `reply` is a
-    handshake or an acknowledgement, and `fragments` are the parts of large messages that an acknowledgement released.
-    Both are to be sent to `reply_to`.
+    handshake or an acknowledgement, and `fragments` follow it: the parts of large messages that an acknowledgement
+    released, or a probe. Both are to be sent to `reply_to`.
     """
 
     message: Message | None = None
@@ -269,6 +291,9 @@ class AuthenticatedPeers:
         if not peer.incarnation:
             permitted = peer.may_handshake(self._clock_s())
             return SendResult((self._handshake(peer, 0),) if permitted else (), DropReason.NO_HANDSHAKE)
+        if not peer.is_compatible:
+            probe = self._probe(peer)
+            return SendResult(() if probe is None else (probe,), DropReason.OTHER_VERSION)
         try:
             payload = self._codec.encode_message(message)
         except WireError:
@@ -295,9 +320,13 @@ class AuthenticatedPeers:
         if frame.receiver_incarnation != self._incarnation or frame.incarnation < peer.incarnation:
             return self._on_outdated(peer, frame)
         if frame.incarnation > peer.incarnation:
-            self._reset_peer(peer, frame.incarnation)
+            self._reset_peer(peer, frame)
         if not peer.window.accept(frame.sequence):
             return ReceiveResult(drop=DropReason.REPLAYED)
+        if not peer.is_compatible:
+            if frame.kind in (FrameKind.HANDSHAKE, FrameKind.MESSAGE):
+                return self._on_unknown_protocol(peer, frame)
+            peer.is_compatible = True
         match frame.kind:
             case FrameKind.HANDSHAKE:
                 return self._on_handshake(peer, frame)
@@ -318,12 +347,32 @@ class AuthenticatedPeers:
             return ReceiveResult(drop=drop)
         return ReceiveResult(None, drop, peer.name, self._handshake(peer, frame.incarnation))
 
-    def _reset_peer(self, peer: Peer, incarnation: int) -> None:
+    def _on_unknown_protocol(self, peer: Peer, frame: Frame) -> ReceiveResult:
+        """Handle a handshake, drop a message, and probe *peer*, whose protocol is 1 or 2."""
+        if self._clock_s() >= peer.refusal_due_s:
+            peer.refusal_due_s = math.inf
+            _log.warning(
+                "%s refuses %s: it answers like raftframe 0.1.0 (protocol 1), and this server is raftframe %s "
+                "(protocol %d). Upgrade %s",
+                *(self._identity, peer.name, RELEASE, PROTOCOL, peer.name),
+            )
+        if frame.kind is FrameKind.MESSAGE:
+            return ReceiveResult(None, DropReason.OTHER_VERSION, peer.name, self._probe(peer))
+        result, probe = self._on_handshake(peer, frame), self._probe(peer)
+        return evolve(result, reply_to=peer.name, fragments=() if probe is None else (probe,))
+
+    def _probe(self, peer: Peer) -> bytes | None:
+        """Return a datagram that protocol 2 acknowledges and protocol 1 drops; None if too many were sent."""
+        is_permitted = peer.may_handshake(self._clock_s())
+        return self._seal(peer, FrameKind.MESSAGE_REQUESTING_ACK, _PROBE) if is_permitted else None
+
+    def _reset_peer(self, peer: Peer, frame: Frame) -> None:
+        peer.is_compatible, peer.refusal_due_s = frame.protocol > 0, self._clock_s() + PROBE_TIMEOUT_S
         peer.window = ReplayWindow()
         peer.reassembly.reset()
         with self._pacing:
             peer.pacer.reset()
-        peer.incarnation = incarnation
+        peer.incarnation = frame.incarnation
 
     def _on_handshake(self, peer: Peer, frame: Frame) -> ReceiveResult:
         """Read from a fresh handshake which incarnation of this server *peer* knows, and reply if it is wrong."""
@@ -364,7 +413,7 @@ class AuthenticatedPeers:
             return ReceiveResult(drop=DropReason.MALFORMED)
         sequence, missing = _ACK.unpack(frame.payload)
         with self._pacing:
-            peer.pacer.on_ack(sequence, missing, self._clock_s())
+            peer.pacer.on_ack(sequence & SEQUENCE_MASK, missing, self._clock_s())
         return ReceiveResult(reply_to=peer.name, fragments=self._due_fragments(peer))
 
     def _handshake(self, peer: Peer, receiver_incarnation: int) -> bytes:

@@ -307,7 +307,7 @@ def test_the_bytes_of_a_frame_are_pinned() -> None:
 
     assert sealed[:14].hex() == "5246524d0102" + FRAMES._cluster.hex()
     assert sealed[14:-20].hex() == (
-        "000000000000000a000000000000001400000000000001f4000000010202" + b"s1s2payload".hex()
+        "000000000000000a000000000000001403000000000001f4000000010202" + b"s1s2payload".hex()
     )
 
 

@@ -1,0 +1,114 @@
+"""Servers of this version beside servers of each release, as processes on loopback."""
+
+import itertools
+import json
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from raftframe.comms.keys import ClusterKey
+from raftframe.comms.udp import loopback_addresses
+from raftframe.release import RELEASE
+
+from .support import each_release, source_of
+
+NAMES = ("s1", "s2", "s3")
+
+
+class MixedCluster:
+    def __init__(self, folder):
+        self.folder, self.addresses, self.running = folder, loopback_addresses(NAMES), {}
+        self.serials = itertools.count(1)
+        ClusterKey.random().write(folder / "key")
+
+    def start(self, name, release=None):
+        environment = release and source_of(release, self.folder / release, "raftframe")
+        script = Path(__file__).with_name("register_server.py")
+        command = [sys.executable, script, name, json.dumps(self.addresses), self.folder]
+        pipe = subprocess.PIPE
+        self.running[name] = subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, text=True)
+
+    def stop(self, name):
+        self.running.pop(name).communicate(timeout=30)
+
+    def status(self, name, operations=()):
+        """Submit *operations* to *name*, and return its role, applied index and state."""
+        process = self.running[name]
+        print(json.dumps([(next(self.serials), one) for one in operations]), file=process.stdin, flush=True)
+        role, applied, state = json.loads(process.stdout.readline())
+        return role, applied, bytes.fromhex(state)
+
+    def write(self, value):
+        """Write *value*, and enough other entries behind it that only a snapshot has it."""
+
+        def is_written():
+            leaders = [name for name in self.running if self.status(name)[0] == "leader"]
+            return leaders and self.status(leaders[0], [value, *[""] * 15])[2] == b"\xa3" + value.encode()
+
+        wait_for(is_written)
+
+    def wait_for_value(self, value):
+        wait_for(lambda: {self.status(name)[2] for name in self.running} == {b"\xa3" + value.encode()})
+
+
+def wait_for(condition):
+    end = time.monotonic() + 40
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.03)
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    cluster = MixedCluster(tmp_path)
+    yield cluster
+    for process in cluster.running.values():
+        process.kill()
+        process.communicate()
+
+
+@each_release
+def test_a_rolling_upgrade_keeps_the_state(cluster, release):
+    for name in NAMES:
+        cluster.start(name, release)
+    cluster.write("ann")
+    cluster.wait_for_value("ann")
+
+    for name in NAMES:
+        cluster.stop(name)
+        cluster.start(name)
+        assert cluster.status(name)[2] in (b"\xa3ann", b"\xa0")  # from its snapshot, or before it has applied any
+        cluster.write("ann")
+    cluster.wait_for_value("ann")
+
+    cluster.write("bob")
+    cluster.wait_for_value("bob")
+
+
+@pytest.mark.parametrize(("majority", "latecomer"), [("0.2.0", None), (None, "0.2.0")])
+def test_snapshots_travel_between_this_version_and_0_2(cluster, majority, latecomer):
+    for name in ("s1", "s2"):
+        cluster.start(name, majority)
+    cluster.write("ann")
+
+    cluster.start("s3", latecomer)
+
+    cluster.wait_for_value("ann")
+
+
+@pytest.mark.parametrize(("majority", "latecomer"), [("0.1.0", None), (None, "0.1.0")])
+def test_a_server_of_0_1_is_refused_with_both_versions(cluster, majority, latecomer):
+    for name in ("s1", "s2"):
+        cluster.start(name, majority)
+    cluster.write("ann")
+
+    cluster.start("s3", latecomer)
+
+    def logged():
+        return "".join(path.read_text() for path in cluster.folder.glob("*.log"))
+
+    wait_for(lambda: f"raftframe 0.1.0 (protocol 1), and this server is raftframe {RELEASE}" in logged())
+    assert cluster.status("s3")[1:] == (0, b"\xa0")
