@@ -19,6 +19,8 @@ To change a rule for one role, subclass its state class. To change it for every 
             return True
 
     states = StandardStateMap(app, mixin=Generous)
+
+A method that overrides nothing gets a warning if its name is close to a rule's (`misspelled_rules`).
 """
 
 from __future__ import annotations
@@ -49,6 +51,7 @@ from raftframe.states.base_state import BaseState
 from raftframe.states.candidate import CandidateState
 from raftframe.states.follower import FollowerState
 from raftframe.states.leader import LeaderState
+from raftframe.states.misspelled_rules import warn_of_misspelled_rules
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.pre_candidate import PreCandidateState
 
@@ -105,6 +108,8 @@ class StandardStateMap:
     leader_state: type[LeaderState] = LeaderState
 
     def __init__(self, app: AppAPI, options: Options | None = None, *, mixin: type | None = None) -> None:
+        classes = (self.follower_state, self.pre_candidate_state, self.candidate_state, self.leader_state)
+        warn_of_misspelled_rules(type(self), classes, mixin)
         self.app = app
         self.options = options if options is not None else Options()
         self.max_applied_per_step: int | None = None  # the most entries in one step; None: all

@@ -70,6 +70,7 @@ def pure_modules() -> dict[str, object]:
     for name in modules():
         if name.startswith("raftframe.states."):
             found.update(below(name))
+    del found["raftframe.states.misspelled_rules"]  # it warns when a state map is built, and no step calls it
     return dict(sorted(found.items()))
 
 

@@ -40,8 +40,8 @@ class StateMap(Protocol):
 
 
 class Rules:
-    """Rules of one topic. Never data: what a server knows is in its `ServerState`, which comes in with the turn and
-    leaves, changed, with the turn that is returned.
+    """Rules of one topic. Never data: what a server knows is in its `ServerState`, which comes in with the step and
+    leaves, changed, with the step that is returned.
 
     `states` is the map that these rules belong to.
     """
