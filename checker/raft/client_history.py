@@ -22,6 +22,7 @@ from checker.history import (
 )
 from checker.model.properties import Monitor
 from checker.model.system import ActorId, Event, Local, State, Step
+from checker.raft.lease_timers import with_good_clocks
 from checker.raft.system import RaftSystem
 from raftframe import effects as fx
 from raftframe.api import AppAPI
@@ -29,13 +30,17 @@ from raftframe.checked_app import ApplicationError
 
 
 def linearizable(system: RaftSystem) -> Monitor:
-    """Return a monitor that checks whether the clients of *system* see a single copy of its application."""
+    """Return a monitor that checks whether the clients of *system* see a single copy of its application.
+
+    With `lease_reads`, it checks the runs whose timers fire in an order that good clocks allow.
+    """
 
     def observe(_actor: ActorId, _before: State, event: Event, step: Step) -> tuple[HistoryEvent, ...] | None:
         return tuple(_client_events(system, event, step)) or None
 
     can_retry = any(request.serial is not None for request in system.requests.values())
-    return _monitor(system.states.app, "results" if can_retry else "nothing").as_property(observe)
+    monitor = _monitor(system.states.app, "results" if can_retry else "nothing").as_property(observe)
+    return with_good_clocks(monitor, system) if system.states.options.lease_reads else monitor
 
 
 def orders_after(app: AppAPI, events: Iterable[HistoryEvent]) -> PossibleOrders:

@@ -192,7 +192,7 @@ class KeepsItsLeaseInATransfer(LeaderState):
     bounds={"commands": 2},
     options=_LEASES,
     requests=_ASKED,
-    prelude=(*_ALL_FOLLOW, _HEARD, *_OTHER_LEADER, "heartbeat s1"),
+    prelude=(*_ALL_FOLLOW, _HEARD, "heartbeat s1", *_OTHER_LEADER),
 )
 class RenewsItsLeaseByLateAnswers(LeaderState):
     """A late answer to an earlier heartbeat makes a lease that is long over."""
