@@ -16,12 +16,12 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
-from multiprocessing.context import ForkServerContext, SpawnContext
 from types import ModuleType
 from typing import Any, Final, Literal, TypeAlias, TypeVar, TypeVarTuple, cast
 
 from raftframe.clusters import agent
 from raftframe.clusters.agent import NEWS, READY, Agent, AgentCall, AgentReport, ServerSpec
+from raftframe.clusters.hash_seeds import start_forked, start_spawned
 from raftframe.server import ServerError
 from raftframe.server_status import ServerStatus
 
@@ -37,17 +37,6 @@ StartMethod: TypeAlias = Literal["spawn", "forkserver"]
 """`spawn` starts a new interpreter. `forkserver` copies a process that has already imported everything, which takes a
 tenth of the time. Such a copy does not have the main module, so its functions and classes cannot be used there.
 """
-
-_PRELOADED: Final = ["raftframe.clusters.agent", "raftframe.clusters.controlled"]
-
-
-def _context(method: StartMethod) -> SpawnContext | ForkServerContext:
-    """Return the multiprocessing context for *method*."""
-    if method == "spawn":
-        return multiprocessing.get_context(method)
-    context = multiprocessing.get_context(method)
-    context.set_forkserver_preload(_PRELOADED)
-    return context
 
 
 def _start_without_main(start: Callable[[], None]) -> None:
@@ -83,10 +72,12 @@ class Remote:
         self._calls = 0
         self._ready: Future[ServerStatus] = Future()
         self._waiting: dict[int, Future[Any]] = {READY: self._ready}
-        context, name = _context(method), spec.identity
+        context, name = multiprocessing.get_context(method), spec.identity
         self._connection, theirs = context.Pipe()
         self._process = context.Process(target=agent.main, args=(spec, theirs), name=f"raftframe {name}", daemon=True)
-        start = self._process.start if method == "spawn" else partial(_start_without_main, self._process.start)
+        start = partial(start_spawned, name, self._process.start)
+        if method == "forkserver":
+            start = partial(start_forked, name, partial(_start_without_main, self._process.start))
         try:
             starter.submit(start).result(START_TIMEOUT_S)
         except BaseException:
