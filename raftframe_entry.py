@@ -7,6 +7,7 @@ file, and only if the project has no package of the same name: the project's own
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Generator, Iterable, Iterator
 from importlib.machinery import PathFinder
@@ -20,7 +21,10 @@ HOME = Path(__file__).resolve().parent
 """The folder that our packages are in."""
 SHARED_NAMES = ("scenarios", "checker")
 """Our packages whose names are common words."""
-OFF = "scenario files were skipped"
+SCENARIO_HEADER = rb"(?m)^(\xef\xbb\xbf)?[ \t]*(scenario|servers)[ \t]*:"
+"""Tells our scenario files from those of other programs, as `scenarios/language/project.py` does."""
+EMPTY_PASS = "raftframe: this pass says little"
+"""The beginning of each `checker.EmptyPassWarning`."""
 
 
 def main() -> None:
@@ -64,8 +68,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Draw the runs that break a property in failed tests."""
+    """Draw the runs that break a property in failed tests, and show the warnings of checks that pass."""
     import pytest  # not needed by the command
+
+    # A general filter `error` must not turn a warning about a pass into a failure. One that names the class may.
+    if not any("EmptyPassWarning" in line for line in config.getini("filterwarnings")):
+        config.addinivalue_line("filterwarnings", f"always:{EMPTY_PASS.replace(':', '.')}:UserWarning")
 
     class FailedTests:
         @pytest.hookimpl(hookwrapper=True)
@@ -99,34 +107,39 @@ def _describe_failure(report: pytest.TestReport, error: BaseException, config: p
 
 
 def pytest_collect_file(file_path: Path, parent: pytest.Collector) -> pytest.Collector | None:
-    """Collect a scenario file. Skip it if a package of the project hides one of ours."""
+    """Collect a scenario file. It fails if a package of the project hides one of ours."""
     if file_path.suffix != ".scenario":
         return None
     root = parent.config.rootpath
     above = [folder for folder in file_path.parents if folder.is_relative_to(root)]
     hiding = find_hiding_package([*above, root, parent.config.invocation_params.dir])
     if hiding is not None:
-        return _skipped(file_path, parent, hiding)
+        return _failing(file_path, parent, hiding) if re.search(SCENARIO_HEADER, file_path.read_bytes()) else None
     from scenarios.pytest_plugin import ScenarioFile
 
     return ScenarioFile.from_parent(parent, path=file_path)
 
 
-def _skipped(file_path: Path, parent: pytest.Collector, hiding: Path) -> pytest.Collector:
-    """Return a collector that skips the file, because the package *hiding* hides one of ours."""
+def _failing(file_path: Path, parent: pytest.Collector, hiding: Path) -> pytest.Collector:
+    """Return a collector with one test, which fails because the package *hiding* hides one of ours.
+
+    An error of collection would keep the project's own tests from running.
+    """
     import pytest  # not needed by the command
 
-    class SkippedScenarioFile(pytest.File):
+    class HiddenScenario(pytest.Item):
+        def runtest(self) -> None:
+            pytest.fail(
+                f"raftframe: this scenario cannot run under pytest: {hiding} has the same name as a package of "
+                "raftframe; rename that package, or use `raftframe run PATH` and `pytest -p no:raftframe`",
+                pytrace=False,
+            )
+
+        def reportinfo(self) -> tuple[Path, int, str]:
+            return self.path, 0, self.name
+
+    class HiddenScenarioFile(pytest.File):
         def collect(self) -> Iterator[pytest.Item]:
-            pytest.skip(f"{OFF}: {hiding} has the same name as a package of raftframe", allow_module_level=True)
+            yield HiddenScenario.from_parent(self, name=file_path.stem)
 
-    return SkippedScenarioFile.from_parent(parent, path=file_path)
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """If scenarios were skipped because of a package's name, print a line that says how to run them."""
-    skipped = (str(report.longrepr[2]) for report in terminalreporter.stats.get("skipped", ()) if report.longrepr)
-    reason = next((reason for reason in skipped if OFF in reason), None)
-    if reason is not None:
-        text = reason.removeprefix("Skipped: ")
-        terminalreporter.write_line(f"raftframe: {text}; use `raftframe run PATH`, or rename that package")
+    return HiddenScenarioFile.from_parent(parent, path=file_path)

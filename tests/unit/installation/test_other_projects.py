@@ -69,14 +69,15 @@ def test_packages_with_our_names_are_the_projects_own(python: Python, project: P
     assert "1 passed" in done.stdout and "raftframe" not in done.stdout
 
 
-def test_scenarios_are_left_out_where_a_package_is_in_the_way(python: Python, project: Path) -> None:
+def test_scenarios_fail_where_a_package_is_in_the_way(python: Python, project: Path) -> None:
     """One line says so, and what to do; the project's tests run, also those that are collected later."""
     (project / "a.scenario").write_text(SCENARIO, encoding="utf-8")
+    (project / "of_a_game.scenario").write_text("level 1\n", encoding="utf-8")
 
     done = python("-m", "pytest", "-q", folder=project)
 
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert "1 passed, 1 skipped" in done.stdout
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "1 failed, 1 passed" in done.stdout
     (line,) = [line for line in done.stdout.splitlines() if line.startswith("raftframe: ")]
     assert "scenarios/__init__.py" in line and "raftframe run" in line
 
