@@ -43,6 +43,12 @@ from typing import Literal, TypeAlias, TypeGuard, get_args
 from attrs import evolve, field, frozen
 
 from checker.errors import UsageError, did_you_mean, expect
+from checker.model.channels import Bag as Bag  # checkpoints name these classes by this module
+from checker.model.channels import Content as Content
+from checker.model.channels import EverSent as EverSent
+from checker.model.channels import Fifo as Fifo
+from checker.model.channels import empty_content as empty_content
+from checker.model.channels import place_of
 from checker.model.description import show
 from checker.model.properties import Invariant, Monitor, StepRule, as_reason
 from checker.model.step_runner import (
@@ -82,113 +88,6 @@ FAULTS: Mapping[str, tuple[str, ...]] = {  # the budgets of each network
     "ever-sent": (),
     "tcp": (DISCONNECTS,),
 }
-
-
-# --- contents of channels ---------------------------------------------------------------------------------------------
-
-
-class Bag:
-    """An unordered channel: the number of copies of each message in flight. Equality ignores the order of sending."""
-
-    __slots__ = ("_counts", "_hash")
-
-    def __init__(self, counts: Mapping[Message, int] | None = None) -> None:
-        self._counts: dict[Message, int] = dict(counts or {})
-        self._hash = hash(frozenset(self._counts.items()))
-
-    def choices(self) -> tuple[Message, ...]:
-        """Return the distinct messages that can arrive next, in order of sending."""
-        return tuple(self._counts)
-
-    def messages(self) -> tuple[Message, ...]:
-        """Return every message in flight, copies repeated."""
-        return tuple(message for message, count in self._counts.items() for _ in range(count))
-
-    def add(self, message: Message) -> Bag:
-        """Return the content after *message* was sent."""
-        return Bag({**self._counts, message: self._counts.get(message, 0) + 1})
-
-    def take(self, message: Message) -> Bag:
-        """Return the content after one copy of *message* left."""
-        counts = dict(self._counts)
-        counts[message] -= 1
-        if not counts[message]:
-            del counts[message]
-        return Bag(counts)
-
-    def duplicate(self, message: Message) -> Bag:
-        """Return the content after *message*, which is in it, was duplicated."""
-        return self.add(message)
-
-    def __bool__(self) -> bool:
-        return bool(self._counts)
-
-    def __eq__(self, other: object) -> bool:
-        return isinstance(other, Bag) and self._counts == other._counts
-
-    def __hash__(self) -> int:
-        return self._hash
-
-    def __repr__(self) -> str:
-        return f"Bag({self._counts!r})"
-
-
-@frozen
-class Fifo:
-    """A queue, oldest message first."""
-
-    queue: tuple[Message, ...] = ()
-
-    def choices(self) -> tuple[Message, ...]:
-        """Return the head, if there is one."""
-        return self.queue[:1]
-
-    def messages(self) -> tuple[Message, ...]:
-        """Return every message in flight, oldest first."""
-        return self.queue
-
-    def add(self, message: Message) -> Fifo:
-        """Return the content after *message* was sent."""
-        return Fifo((*self.queue, message))
-
-    def take(self, message: Message) -> Fifo:
-        """Return the content after the head, *message*, left."""
-        assert self.queue[0] == message
-        return Fifo(self.queue[1:])
-
-    def duplicate(self, message: Message) -> Fifo:
-        """Return the content after the head, *message*, was duplicated."""
-        return Fifo((message, *self.queue))
-
-    def __bool__(self) -> bool:
-        return bool(self.queue)
-
-
-class EverSent(Bag):
-    """The set of all messages ever sent. No message leaves it."""
-
-    __slots__ = ()
-
-    def add(self, message: Message) -> EverSent:
-        """Return the content after *message* was sent, perhaps not for the first time."""
-        return self if message in self._counts else EverSent({**self._counts, message: 1})
-
-    def take(self, message: Message) -> EverSent:
-        """Return the same content: a delivered message can arrive again."""
-        return self
-
-    def duplicate(self, message: Message) -> EverSent:
-        """Return the same content: it has no copies."""
-        return self
-
-
-Content: TypeAlias = Bag | Fifo | EverSent
-
-
-def empty_content(network: str) -> Content:
-    """Return the content of a channel of *network* before anything was sent."""
-    contents: dict[str, Content] = {"unordered": Bag(), "fifo": Fifo(), "ever-sent": EverSent(), "tcp": Fifo()}
-    return contents[network]
 
 
 # --- actions ----------------------------------------------------------------------------------------------------------
@@ -404,7 +303,10 @@ class StateSpace:
     def apply(self, state: GlobalState, action: Action) -> Transition | None:
         """Return the transition of *action* in *state*, or None if the action is impossible there."""
         event = evolve(action, choice="") if isinstance(action, LocalEvent | Delivery) else action
-        transitions = self._perform(state, event) if event in self.actions(state) else ()
+        equal = [one for one in self.actions(state) if one == event]  # their messages may differ as 1 and 1.0 do
+        if not equal:
+            return None
+        transitions = self._perform(state, equal[0] if len(equal) == 1 else equal[place_of(event, equal)])
         return next((transition for transition in transitions if transition.action == action), None)
 
     def _perform(self, state: GlobalState, action: Action) -> Sequence[Transition]:

@@ -8,6 +8,7 @@ from typing import Protocol, runtime_checkable
 
 from attrs import evolve
 
+from checker.model.channels import ExactMessage
 from checker.model.description import Description, describe_as_message, differences
 from checker.model.state_space import (
     Delivery,
@@ -125,7 +126,7 @@ class _MessagesInFlight:
     def __init__(self, system: System) -> None:
         self._system = system
         self._last = 0
-        self._numbers: dict[tuple[ActorId, ActorId, Message], list[int]] = {}
+        self._numbers: dict[tuple[ActorId, ActorId, ExactMessage], list[int]] = {}
 
     def begin(self, state: GlobalState) -> tuple[SentMessage, ...]:
         """Number the messages that are in flight already."""
@@ -138,20 +139,20 @@ class _MessagesInFlight:
     def send(self, source: ActorId, target: ActorId, message: Message) -> SentMessage:
         """Number one more message."""
         self._last += 1
-        self._numbers.setdefault((source, target, message), []).append(self._last)
+        self._numbers.setdefault((source, target, ExactMessage(message)), []).append(self._last)
         return SentMessage(self._last, str(source), str(target), describe_message(self._system, message))
 
     def number_of(self, event: Delivery | Drop | Duplication) -> int:
         """Return the number of the message of *event*, which stays in flight."""
-        return self._numbers[event.source, event.target, event.message][0]
+        return self._numbers[event.source, event.target, ExactMessage(event.message)][0]
 
     def take(self, event: Delivery | Drop) -> int:
         """Remove the message of *event*, and return its number."""
-        return self._numbers[event.source, event.target, event.message].pop(0)
+        return self._numbers[event.source, event.target, ExactMessage(event.message)].pop(0)
 
     def lose_last(self, source: ActorId, target: ActorId, message: Message) -> int:
         """Remove the message that was sent last, and return its number."""
-        return self._numbers[source, target, message].pop()
+        return self._numbers[source, target, ExactMessage(message)].pop()
 
     def lose(self, *ends: ActorId) -> tuple[int, ...]:
         """Remove every message between two actors, in both directions, and return their numbers."""

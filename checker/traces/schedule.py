@@ -16,6 +16,7 @@ from typing import Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.channels import place_of
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -52,10 +53,10 @@ def action_line(system: System, state: GlobalState, action: Action) -> str:
         return f"{_local_line(action.kind, action.actor)}{choice_text(action.choice)}"
     if isinstance(action, Disconnect):
         return disconnect_text(action.source, action.target)
-    line = _message_line(system, action, action.message)
     contents = dict(state.channels)[action.source, action.target].choices()
+    line = _message_line(system, action, contents[place_of(action.message, contents)])
     same = [message for message in contents if _message_line(system, action, message) == line]
-    number = same.index(action.message) + 1
+    number = place_of(action.message, same) + 1
     choice = action.choice if isinstance(action, Delivery) else ""
     return f"{line}{f' #{number}' if number > 1 else ''}{choice_text(choice)}"
 
