@@ -251,7 +251,9 @@ class FullSearch(Search):
         rows, fingerprints, _count = self.store.frontier
         chunks, look = self._chunks, self.tables.lookup
         size = min(MAX_STATES, max(MIN_STATES, -(-len(todo) // CHUNKS)))
-        chunks.expand(look, rows, fingerprints, todo, size, self.keep_loops, self.workers, self.store.links.write)
+        # Fairness needs to know that an outcome which changes nothing can be chosen.
+        keeps_loops = self.keep_loops or (self.tables.has_choices and isinstance(self.store, GraphStore))
+        chunks.expand(look, rows, fingerprints, todo, size, keeps_loops, self.workers, self.store.links.write)
         for chunk in chunks.with_any(N_ALARMS):
             self._check_alarms(chunk)
         if chunks.has_overflow:

@@ -11,10 +11,9 @@ from typing import TypeAlias
 
 from attrs import evolve, frozen
 
-from checker.model.description import type_of_message
 from checker.model.properties import Predicate
 from checker.model.state_space import Action, Delivery, GlobalState, LocalEvent, StateSpace
-from checker.model.system import ActorId, Bounds, Disconnected, Message
+from checker.model.system import ActorId, Bounds, Message
 from checker.model.temporal import (
     AlwaysEventually,
     Eventually,
@@ -63,7 +62,7 @@ class EndlessRun:
         if len(actions) < len(schedule.lines):
             return None
         loop = len(actions) if schedule.loop is None else schedule.loop
-        return cls(given, space, Fairness(system, fairness), replay_rules(space, Properties(), actions), loop)
+        return cls(given, space, Fairness(system, fairness, network), replay_rules(space, Properties(), actions), loop)
 
     @property
     def repeated(self) -> tuple[GlobalState, ...]:
@@ -75,8 +74,8 @@ class EndlessRun:
         if self.repeated[0] != self.repeated[-1]:
             return False
         possible = [dict(self._fair_events(state)) for state in self.repeated]
-        steps = zip(self.repeated, self.run.transitions[self.loop :], strict=False)
-        taken = {_event_of(transition.action) for state, transition in steps if transition.state != state}
+        steps = zip(possible, self.run.transitions[self.loop :], strict=False)
+        taken = {event for events, transition in steps if (event := _event_of(transition.action)) in events}
         missed = {event: strength for events in possible for event, strength in events.items() if event not in taken}
         return not any(
             strength == "strong" or all(event in events for events in possible) for event, strength in missed.items()
@@ -96,8 +95,7 @@ class EndlessRun:
                 return not all(self._where(given.condition, self.repeated))
             case WhenQuiet():
                 end = self.run.states[-1]
-                must_happen = [event for event, _strength in self._fair_events(end) if event[1:] not in _kinds(given)]
-                return not must_happen and not any(self._where(given.condition, (end,)))
+                return self._is_quiet(end, given.ignore) and not any(self._where(given.condition, (end,)))
             case LeadsTo():
                 effects = [*self._where(given.effect, self.run.states)]
                 last = max((place for place, holds in enumerate(effects) if holds), default=-1)
@@ -126,14 +124,21 @@ class EndlessRun:
             if event is not None and strength != "none" and transition.state != state:
                 yield event, strength
 
+    def _is_quiet(self, state: GlobalState, ignore: tuple[str, ...]) -> bool:
+        """Check whether no message can arrive in *state*, and no local event must happen but those of *ignore*."""
+        for action in (transition.action for transition in self.space.transitions(state) if transition.state != state):
+            if isinstance(action, Delivery) and self.fairness.is_under_way(action.message):
+                return False
+            if isinstance(action, LocalEvent) and action.kind not in ignore and self._strength(action) != "none":
+                return False
+        return True
+
     def _strength(self, action: Action) -> Strength:
         match action:
             case LocalEvent(kind=kind):
                 return self.fairness.of_kind(kind)
-            case Delivery(message=Disconnected()):
-                return self.fairness.of_delivery("disconnected")
             case Delivery(message=message):
-                return self.fairness.of_delivery(f"deliver {type_of_message(message)}")
+                return self.fairness.of_message(message)
         return "none"
 
 
@@ -145,7 +150,3 @@ def _event_of(action: Action) -> FairEvent | None:
         case Delivery(source, target, message):
             return source, target, message
     return None
-
-
-def _kinds(given: WhenQuiet) -> set[tuple[str]]:
-    return {(name,) for name in given.ignore}

@@ -9,7 +9,7 @@ only because the constraint has stopped it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 import numpy as np
 from attrs import frozen
@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 
 from checker.engine.graph import Graph
 from checker.engine.layout import IMPOSSIBLE, Int32s, Int64s
-from checker.engine.tables.tables import Tables, event_name
+from checker.engine.tables.tables import Tables
 from checker.liveness import kernel
 from checker.liveness.fair_graph import FREE, OUTSIDE, STRONG, WEAK, FairGraph, Mask
 from checker.model.identity import MUTABLE
@@ -67,11 +67,15 @@ class GraphEvents:
         """Return the fairness of each event."""
         tables = self.tables
         local = [fairness.of_kind(kind.name) for _actor in tables.actors for kind in tables.kinds]
-        names = (
-            event_name(tables.columns[ends[1]][column])
-            for ends, column in zip(tables.message_ends, tables.message_column, strict=True)
-        )
-        return np.array([FREE, *(STRENGTHS[one] for one in (*local, *map(fairness.of_delivery, names)))], np.uint8)
+        arrivals = [fairness.of_message(message) for _slot, message in tables.messages]
+        return np.array([FREE, *(STRENGTHS[one] for one in (*local, *arrivals))], np.uint8)
+
+    def pending(self, fairness: Fairness, ignore: Collection[str]) -> Mask:
+        """Return a mask of the events that keep a state from being quiet. Local kinds in *ignore* do not."""
+        tables = self.tables
+        local = [kind.name not in ignore and fairness.of_kind(kind.name) != "none" for kind in tables.kinds]
+        arrivals = [fairness.is_under_way(message) for _slot, message in tables.messages]
+        return np.array([False, *local * len(tables.actors), *arrivals], np.bool_)
 
 
 def fair_graph(graph: Graph, fairness: Fairness) -> tuple[FairGraph, Int64s]:

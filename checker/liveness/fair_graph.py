@@ -33,7 +33,10 @@ OUTSIDE = -1  # the target of an edge that leads to a state whose successors are
 
 @frozen(eq=False)
 class FairGraph:
-    """The edges that change the state, in order of sources. `first[s]` is the first edge of state s."""
+    """The edges of the events that can change their state, in order of sources. `first[s]` is the first edge of s.
+
+    An edge leads back to its own state only if its event has another outcome there, which does not.
+    """
 
     first: Int64s
     target: Int32s
@@ -44,10 +47,14 @@ class FairGraph:
 
     @classmethod
     def of(cls, states: int, source: Int64s, target: Int64s, event: Int32s, strength: NDArray[np.uint8]) -> FairGraph:
-        """Return the graph of these edges, without those that lead back to their own state."""
-        source, target = np.ascontiguousarray(source, np.int64), np.ascontiguousarray(target, np.int64)
-        first, order = np.empty(states + 1, np.int64), np.empty(len(source), np.int64)
-        order = order[: kernel.sort_edges(source, target, first, order)]
+        """Return the graph of these edges, without those of events that cannot change their state."""
+        source = source.astype(np.int64)
+        is_kept = source != target
+        pairs = source * len(strength) + event
+        is_kept[~is_kept] = np.isin(pairs[~is_kept], pairs[is_kept])
+        order = np.flatnonzero(is_kept)
+        order = order[np.argsort(source[order], kind="stable")]
+        first = np.concatenate([[0], np.cumsum(np.bincount(source[order], minlength=states))])
         return cls(first, target[order].astype(np.int32), event[order], strength, order)
 
     @property
@@ -75,7 +82,7 @@ class FairGraph:
         found = np.full(self.states, -1, np.int32)
         while (inside & again).any():
             label, count = self._components(inside)
-            kernel.mark_ends(self.first, self.event, self.strength, label, again.view(np.uint8), found)
+            kernel.mark_ends(self.first, self.target, self.event, self.strength, label, again.view(np.uint8), found)
             if not count:
                 break
             members, start = np.empty(int((label >= 0).sum()), np.int32), np.empty(count + 1, np.int64)
@@ -90,7 +97,9 @@ class FairGraph:
         return found
 
     def has_loop(self) -> bool:
-        """Check whether any state leads back to itself through others."""
+        """Check whether any state leads back to itself."""
+        if kernel.has_own_loop(self.first, self.target):
+            return True
         if not self._has_loop:
             self._components(np.ones(self.states, np.bool_), one=True)
         return self._has_loop[0]

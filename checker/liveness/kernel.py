@@ -38,30 +38,6 @@ def has_own_loop(first: Int64s, target: Int32s) -> bool:
     return False
 
 
-@compiled
-def sort_edges(source: Int64s, target: Int64s, first: Int64s, order: Int64s) -> Number:
-    """Write the edges that change the state into *order*, sorted by source, and the place of each state's first edge
-    into *first*. Equal sources keep their order. Return the number of these edges.
-    """
-    states = first.shape[0] - 1
-    for state in range(states + 1):
-        first[state] = 0
-    for edge in range(source.shape[0]):
-        if source[edge] != target[edge]:
-            first[source[edge] + 1] += 1
-    for state in range(states):
-        first[state + 1] += first[state]
-    for edge in range(source.shape[0]):
-        if source[edge] != target[edge]:
-            order[first[source[edge]]] = edge
-            first[source[edge]] += 1
-    # Each entry has moved to the end of its state's edges, which is where those of the next state begin.
-    for state in range(states, 0, -1):
-        first[state] = first[state - 1]
-    first[0] = 0
-    return first[states]
-
-
 @inlined
 def _fetch_targets(first: Int64s, target: Int32s, label: Int32s, state: Number) -> None:
     """Ask for what the search will read about the targets of *state*. It would wait for each of them otherwise."""
@@ -169,18 +145,31 @@ def sort_members(label: Int32s, members: Int32s, start: Int64s) -> None:
         if label[state] >= 0:
             members[start[label[state]]] = state
             start[label[state]] += 1
-    for component in range(count, 0, -1):  # as in `sort_edges`
+    # Each entry has moved to the end of its component, which is where the next one begins.
+    for component in range(count, 0, -1):
         start[component] = start[component - 1]
     start[0] = 0
 
 
+@inlined
+def _can_stay(target: Int32s, event: Int32s, state: Number, what: Number, begin: Number, end: Number) -> bool:
+    """Check whether the event *what* has an edge in range(begin, end) that leads back to *state*."""
+    while begin < end and (event[begin] != what or target[begin] != state):
+        begin += 1
+    return bool(begin < end)
+
+
 @compiled
-def mark_ends(first: Int64s, event: Int32s, strength: UInt8s, label: Int32s, again: UInt8s, component: Int32s) -> None:
-    """Set component[s] to s for each state of *again* that is ALONE and in which no event must happen."""
+def mark_ends(
+    first: Int64s, target: Int32s, event: Int32s, strength: UInt8s, label: Int32s, again: UInt8s, component: Int32s
+) -> None:
+    """Set component[s] to s for each state of *again* that is ALONE and that no event forces a run to leave."""
     for state in range(label.shape[0]):
         if label[state] == ALONE and again[state] != 0:
             edge, end = first[state], first[state + 1]
-            while edge < end and strength[event[edge]] == FREE:
+            while edge < end and (
+                strength[event[edge]] == FREE or _can_stay(target, event, state, event[edge], first[state], end)
+            ):
                 edge += 1
             if edge == end:
                 component[state] = state
@@ -197,7 +186,7 @@ def _mark_taken(
     component: Number,
     taken: Int64s,
 ) -> None:
-    """Set taken[event] to *component* for each event with fairness that leads from *state* to another state of the
+    """Set taken[event] to *component* for each event with fairness that leads from *state* to a state of the
     component.
     """
     for edge in range(first[state], first[state + 1]):
@@ -274,6 +263,5 @@ __all__ = [
     "follow_edges",
     "has_own_loop",
     "mark_ends",
-    "sort_edges",
     "sort_members",
 ]

@@ -6,11 +6,13 @@ A run that never ends may leave out an event for ever. *Fairness* excludes such 
 * `strong`: an event that is possible again and again happens at last;
 * `none`: the event may stay away for ever.
 
-An event counts as possible only if it changes the state. Without other instructions, these rules hold:
+An event counts as possible only if one of its outcomes changes the state. Fairness is about events, not about their
+outcomes: an attempt that may fail without a trace can fail every time. Without other instructions, these rules hold:
 
 | event | fairness | so |
 | --- | --- | --- |
 | the delivery of a message | strong | a message that is sent again and again arrives |
+| the same on the network `ever-sent` | none | any message may be lost |
 | a local event without a budget | weak | an actor that can act does |
 | a local event with a budget, such as a crash | none | it may happen or not |
 | a loss, a duplication, a lost connection | none | the network may be reliable |
@@ -26,12 +28,14 @@ from typing import Any, Literal, TypeAlias, get_args
 from attrs import Attribute, Factory, field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.description import type_of_message
 from checker.model.properties import AnyPredicate, AnyProperty, Predicate, as_predicate, as_tuple
-from checker.model.system import System
+from checker.model.system import Disconnected, Message, System
 
 Strength: TypeAlias = Literal["none", "weak", "strong"]
 STRENGTHS: tuple[str, ...] = get_args(Strength)
 DELIVER = "deliver"
+DISCONNECTED = "disconnected"
 
 
 def _validate_name(_property: object, _field: Attribute[str], name: str) -> None:
@@ -83,9 +87,10 @@ class LeadsTo:
 
 @frozen
 class WhenQuiet:
-    """*condition* holds in every quiet state: no message is in flight, and no event must still happen.
+    """*condition* holds in every quiet state: no message can arrive, and no local event must still happen.
 
-    An event must happen if it has weak or strong fairness, unless *ignore* names it, as a heartbeat.
+    An event must happen if it has weak or strong fairness, unless *ignore* names it, as a heartbeat. On the network
+    `ever-sent`, a message without fairness may have been lost, so it does not keep a state from being quiet.
     """
 
     condition: Predicate = field(converter=as_predicate)
@@ -129,16 +134,19 @@ def split_properties(
 class Fairness:
     """The fairness of every event of a system. *chosen* has exceptions from the table of this module, by name: a local
     kind, `deliver` for all messages, or `deliver Vote` for those of one type.
+
+    The type of a message is its class, or its first word in a trace.
     """
 
     system: System
     chosen: Mapping[str, Strength] = field(factory=dict)
+    network: str = "unordered"
 
     def __attrs_post_init__(self) -> None:
-        kinds = [kind.name for kind in self.system.local_kinds]
+        known = [kind.name for kind in self.system.local_kinds] + [DISCONNECTED] * (self.network == "tcp")
         for name, strength in self.chosen.items():
-            if name not in kinds and name.split(" ")[0] != DELIVER:
-                raise UsageError(f"fairness names the event {name!r}; {did_you_mean(name, [*kinds, DELIVER])}")
+            if name not in known and name.split(" ")[0] != DELIVER:
+                raise UsageError(f"fairness names the event {name!r}; {did_you_mean(name, [*known, DELIVER])}")
             if strength not in STRENGTHS:
                 raise UsageError(f"the fairness of {name} is {strength!r}; write one of {', '.join(STRENGTHS)}")
 
@@ -147,9 +155,34 @@ class Fairness:
         free = any(kind.name == name and kind.budget is None for kind in self.system.local_kinds)
         return self.chosen.get(name, "weak" if free else "none")
 
-    def of_delivery(self, name: str) -> Strength:
-        """Return the fairness of the deliveries that are counted under *name*, such as `deliver Vote`."""
-        return self.chosen.get(name, self.chosen.get(DELIVER, "strong"))
+    def of_message(self, message: Message) -> Strength:
+        """Return the fairness of the deliveries of *message*."""
+        names = self._names_of(message) if self.chosen.keys() - {DELIVER} else ()
+        default: Strength = "none" if self.network == "ever-sent" else "strong"
+        return next((self.chosen[name] for name in (*names, DELIVER) if name in self.chosen), default)
+
+    def is_under_way(self, message: Message) -> bool:
+        """Check whether *message* keeps a state from being quiet, if it can arrive there."""
+        return self.network != "ever-sent" or self.of_message(message) != "none"
+
+    def problem_with_names(self, sent: Iterable[Message]) -> str | None:
+        """Return a sentence about the first name of a type that none of the messages *sent* has, or None."""
+        kinds = {kind.name for kind in self.system.local_kinds}
+        named = [name for name in self.chosen if name.startswith(f"{DELIVER} ") and name not in kinds]
+        known = sorted({name for message in sent for name in self._names_of(message)}) if named else []
+        for name in named:
+            if name not in known:
+                return f"fairness names {name!r}, and no such message is sent; {did_you_mean(name, known)}"
+        return None
+
+    def _names_of(self, message: Message) -> tuple[str, ...]:
+        from checker.traces.lines import kind_of  # `import checker` does not need traces
+        from checker.traces.recording import describe_message
+
+        if isinstance(message, Disconnected):
+            return (DISCONNECTED,)
+        types = kind_of(describe_message(self.system, message)), type_of_message(message)
+        return tuple(f"{DELIVER} {name}" for name in types if name)
 
 
 __all__ = [

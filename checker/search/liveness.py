@@ -15,13 +15,14 @@ from attrs import evolve, frozen
 from checker.engine.graph import Graph
 from checker.errors import UsageError
 from checker.liveness.conditions import states_where
-from checker.liveness.events import fair_graph
+from checker.liveness.events import GraphEvents, fair_graph
 from checker.liveness.fair_graph import FREE, FairGraph, Mask
 from checker.liveness.lasso import Lasso, find_lasso, find_path
 from checker.model.properties import Predicate
 from checker.model.state_space import GlobalState, LocalEvent, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.temporal import (
+    DELIVER,
     AlwaysEventually,
     Eventually,
     EventuallyAlways,
@@ -55,8 +56,14 @@ def check_liveness(report: Report, space: StateSpace, problem: LivenessProblem, 
     """Return *report* with the violations of the temporal properties, and what their verdict does not cover."""
     graph = report.graph
     assert graph is not None, "the strategy keeps it"
-    fair, cut = fair_graph(graph, Fairness(space.system, problem.chosen))
-    searched = _LivenessSearch(space, graph, fair)
+    fairness = Fairness(space.system, problem.chosen, space.network)
+    misnamed = fairness.problem_with_names(message for _slot, message in graph.tables.messages)
+    if misnamed is not None and report.complete:
+        raise UsageError(misnamed)
+    if misnamed is not None:  # the message may lie beyond the limit
+        report = evolve(report, not_covered=(*report.not_covered, misnamed))
+    fair, cut = fair_graph(graph, fairness)
+    searched = _LivenessSearch(space, graph, fair, fairness)
     found: list[Counterexample] = []
     for one in problem.properties:
         failure = searched.check(one)
@@ -67,7 +74,11 @@ def check_liveness(report: Report, space: StateSpace, problem: LivenessProblem, 
             break
     if found:
         return evolve(report, verdict="fail", violations=(*report.violations, *found))
-    return evolve(report, not_covered=(*report.not_covered, *_not_covered(report, fair, len(cut), problem)))
+    return evolve(
+        report,
+        not_covered=(*report.not_covered, *_not_covered(report, fair, len(cut), problem)),
+        vacuous=(*report.vacuous, *filter(None, map(searched.why_vacuous, problem.properties))),
+    )
 
 
 def _not_covered(report: Report, graph: FairGraph, cut: int, problem: LivenessProblem) -> tuple[str, ...]:
@@ -110,6 +121,7 @@ class _LivenessSearch:
     space: StateSpace
     graph: Graph
     fair: FairGraph
+    fairness: Fairness
 
     def check(self, given: TemporalProperty) -> Counterexample | None:
         """Return a short run that violates *given*, or None if there is none."""
@@ -121,17 +133,22 @@ class _LivenessSearch:
             lasso = find_lasso(self.fair, *violation_masks(given, partial(states_where, self.graph), known))
         return None if lasso is None else self._counterexample(given, lasso)
 
+    def why_vacuous(self, given: TemporalProperty) -> str | None:
+        """Return why *given* was never at risk, or None if it was."""
+        if isinstance(given, LeadsTo) and not states_where(self.graph, given.cause).any():
+            return f"{given.name} was never at risk: its cause, {given.cause.name}, never holds"
+        if isinstance(given, WhenQuiet) and not self._quiet(given.ignore).any():
+            return f"{given.name} was never checked: no state is quiet; name events that always go on in ignore=[...]"
+        return None
+
     def _quiet(self, ignore: tuple[str, ...]) -> Mask:
         """Return the expanded states in which no event must still happen, except for the kinds that *ignore* names."""
         kinds = [kind.name for kind in self.space.system.local_kinds]
         for name in ignore:
             if name not in kinds:
                 raise UsageError(f"ignore names {name!r}, which is no local event; there are {', '.join(kinds)}")
-        strength = self.fair.strength.copy()
-        for actor in range(len(self.space.system.actors)):
-            for name in ignore:
-                strength[1 + actor * len(kinds) + kinds.index(name)] = FREE
-        pending = np.concatenate([[0], np.cumsum(strength[self.fair.event] != FREE)])[self.fair.first]
+        is_pending = GraphEvents(self.graph).pending(self.fairness, ignore)
+        pending = np.concatenate([[0], np.cumsum(is_pending[self.fair.event])])[self.fair.first]
         quiet: Mask = (np.arange(self.graph.states) < self.graph.expanded) & (pending[1:] == pending[:-1])
         return quiet
 
@@ -143,6 +160,8 @@ class _LivenessSearch:
         try:
             run = replay_rules(self.space, Properties(silent=silent), actions, stop_at_first=False)
             reason = _reason(given, self._optional_events(lasso), self._spent_events(run.states[-1]))
+            if self.space.network == "ever-sent" and run.states[-1].channels and DELIVER not in self.fairness.chosen:
+                reason += "; on the network ever-sent a message may never arrive, unless `deliver` has fairness"
         except ReplayError as error:
             run, name, reason = error.run, DETERMINISTIC_STEP, f"the run that breaks {given.name} diverges: {error}"
         if name == given.name and run.states[-1] != run.states[begin]:

@@ -125,6 +125,7 @@ class Report:
     steps_compared: int = 0  # distinct steps that a process with another hash seed has taken again
     not_compared: str | None = None  # why none were, if none were
     not_covered: tuple[str, ...] = ()  # runs that a verdict says nothing about, and events that lack a budget
+    vacuous: tuple[str, ...] = ()  # why a property was never at risk, one sentence each
     not_explored: str | None = None  # what the system left out, such as random numbers, and how to try it
     deadlocks: int  # expanded states without a successor
     pruned: int  # states that were not expanded because of `prune`
@@ -155,6 +156,7 @@ class Report:
         if self.never_enabled and self.verdict != "fail":
             lines.append(f"warning: never possible, although allowed: {', '.join(self.never_enabled)}")
         lines += [f"warning: {gap}" for gap in self.not_covered]
+        lines += [f"warning: {why}" for why in self.vacuous]
         if self.not_explored and self.verdict != "fail":
             lines.append(f"warning: {self.not_explored}")
         if self.unmet_sometimes:

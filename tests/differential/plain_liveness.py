@@ -33,7 +33,8 @@ class PlainGraph:
 
     def is_fair(self, states: set[int], taken: Iterable[PlainEdge]) -> bool:
         """Check whether a run is fair that visits these states and edges for ever."""
-        events = {event for source, target, event in taken if source != target}
+        changing = {(source, event) for source, target, event in self.edges if source != target}
+        events = {event for source, _target, event in taken if (source, event) in changing}
         return not any(event not in events and self._must_happen(event, states) for event in range(len(self.strengths)))
 
     def _must_happen(self, event: int, states: set[int]) -> bool:

@@ -88,9 +88,11 @@ def _plain_edges(space: StateSpace, states: Iterable[GlobalState]) -> Iterator[t
     free = evolve(space, state_constraint=None, step_rules=(), monitors=())
     for state in states:
         possible = set()
-        for transition in space.transitions(state):
+        transitions = [*space.transitions(state)]
+        changing = {_name(space, transition.action) for transition in transitions if transition.state != state}
+        for transition in transitions:
             possible.add(_name(space, transition.action))
-            if transition.state != state:
+            if _name(space, transition.action) in changing:
                 yield state, transition.state, _name(space, transition.action)
         bare = evolve(state, monitors=())
         for name in {_name(space, transition.action) for transition in free.transitions(bare)} - possible:

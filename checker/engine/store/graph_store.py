@@ -20,7 +20,7 @@ FEW_EDGES = 1 << 16  # fewer wait for the next level: a search may have thousand
 
 
 class GraphStore(HashStore):
-    """A `HashStore` that forgets nothing. Transitions that lead back to their own state are left out."""
+    """A `HashStore` that forgets nothing. Transitions that lead back to their own state may be left out."""
 
     keeps_edges = True
 

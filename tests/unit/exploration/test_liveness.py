@@ -247,3 +247,91 @@ def test_a_schedule_fails_until_no_run_violates_the_property() -> None:
     with pytest.raises(AssertionError, match=r"(?s)The run of this test is mended, but not this one.*crash"):
         check_schedule(Caller(), lines, properties=[given], bounds={"crashes": 1})
     check_schedule(Caller(), lines, properties=[given])
+
+
+@frozen
+class Retry:
+    """An attempt may fail every time, and leaves no trace then. With *ticks*, another event goes on beside it."""
+
+    ticks: bool
+    actors = ("a",)
+    local_kinds = (EventKind("try"), EventKind("tick"))
+
+    def initial(self, actor: str) -> tuple[bool, int]:
+        return False, 0
+
+    def step(self, actor: str, state: tuple[bool, int], event: Event) -> Any:
+        done, clock = state
+        if event == Local("tick"):
+            return Step((done, 1 - clock)) if self.ticks else None
+        return None if done else (Step(state, choice="fails"), Step((True, clock), choice="works"))
+
+
+@pytest.mark.parametrize("ticks", [False, True])
+@pytest.mark.parametrize("strength", ["weak", "strong"])
+def test_an_outcome_that_changes_nothing_can_be_chosen_for_ever(ticks: bool, strength: Any) -> None:
+    done, fairness = Eventually(lambda states: states["a"][0]), {"try": strength}
+
+    trace = check(Retry(ticks), properties=[done], fairness=fairness).violations[0].trace
+
+    assert "try a (fails)" in trace.schedule[trace.loop :]
+    schedule = evolve(Schedule.parse(Retry(ticks), "\n".join(trace.schedule)), loop=trace.loop)
+    assert EndlessRun.replay(done, schedule, fairness=fairness).is_violation()
+
+
+@frozen
+class Copy:
+    """`a` writes, and sends *message* once, which makes `b` follow."""
+
+    message: object = "copy"
+    actors = ("a", "b")
+    local_kinds = (EventKind("write"),)
+
+    def initial(self, actor: str) -> int:
+        return 0
+
+    def step(self, actor: str, state: int, event: Event) -> Step | None:
+        if isinstance(event, Deliver):
+            return Step(1)
+        return Step(1, (Send("b", self.message),)) if actor == "a" and not state else None
+
+
+ARRIVES = Eventually(lambda states: states["b"] == 1)
+AGREE = WhenQuiet(lambda states: states["a"] == states["b"])
+
+
+@pytest.mark.parametrize("given", [ARRIVES, AGREE])
+def test_a_message_may_never_arrive_on_ever_sent_unless_it_has_fairness(given: Any) -> None:
+    lost = check(Copy(), properties=[given], network="ever-sent")
+    fair = check(Copy(), properties=[given], network="ever-sent", fairness={"deliver": "weak"})
+
+    assert (lost.verdict, fair.verdict) == ("fail", "pass")
+    assert "may never arrive" in lost.violations[0].reason
+
+
+def test_a_message_in_flight_keeps_a_state_from_being_quiet_under_any_fairness() -> None:
+    assert check(Copy(), properties=[AGREE], fairness={"deliver": "none"}).verdict == "pass"
+
+
+@pytest.mark.parametrize(("message", "name"), [("copy", "copy"), (("copy", 1), "copy"), ("copy", "str")])
+def test_fairness_names_a_message_by_its_class_or_as_traces_do(message: object, name: str) -> None:
+    assert check(Copy(message), properties=[ARRIVES], fairness={f"deliver {name}": "none"}).verdict == "fail"
+
+
+def test_fairness_for_a_message_that_is_never_sent_is_refused() -> None:
+    with pytest.raises(UsageError, match="no such message is sent; did you mean 'deliver copy'"):
+        check(Copy(), properties=[ARRIVES], fairness={"deliver Copy": "none"})
+
+
+def is_never(_states: Mapping[str, Any]) -> bool:
+    return False
+
+
+@pytest.mark.parametrize(
+    ("given", "warning"), [(WhenQuiet(is_never), "no state is quiet"), (LeadsTo(is_never, is_never), "never holds")]
+)
+def test_a_temporal_property_that_is_never_at_risk_gets_a_warning(given: Any, warning: str) -> None:
+    report = check(Retry(ticks=True), properties=[given])
+
+    assert report.verdict == "pass"
+    assert [warning in line for line in report.vacuous] == [True]
