@@ -13,7 +13,7 @@ If an ack reports missing fragments, or does not arrive, the window shrinks by h
 completely it grows by one. A window of one fragment is the minimum, which any buffer can take.
 
 Lost fragments are not sent again. Only the protocol knows whether a message is still wanted, and it sends a new one if
-so. Messages that fit into one datagram are not paced.
+so. A message that fits into one datagram is paced only if it must not overtake a large one (`backlog`).
 """
 
 from __future__ import annotations
@@ -63,6 +63,11 @@ class Pacer:
     @window.default
     def _widest(self) -> int:
         return max(2, WINDOW_BYTES // self.chunk_bytes)
+
+    @property
+    def unsent_messages(self) -> int:
+        """The number of messages whose last fragment is not released."""
+        return len(self._waiting) + (self._at < len(self._message))
 
     def reserve_sequence_numbers(self, count: int) -> int:
         """Reserve *count* consecutive sequence numbers and return the first."""

@@ -56,6 +56,7 @@ from typing import Final
 
 from attrs import define, evolve, field, frozen
 
+from raftframe.comms.backlog import Backlog
 from raftframe.comms.frames import (
     MAX_FRAGMENTS,
     PROTOCOL,
@@ -178,6 +179,7 @@ class Peer:
     name: ServerId
     pacer: Pacer
     reassembly: Reassembly
+    backlog: Backlog = field(factory=Backlog)
     incarnation: int = 0
     window: ReplayWindow = field(factory=ReplayWindow)
     handshakes: float = HANDSHAKES_AT_ONCE  # a token bucket: how many may be sent now
@@ -294,6 +296,13 @@ class AuthenticatedPeers:
         if not peer.is_compatible:
             probe = self._probe(peer)
             return SendResult(() if probe is None else (probe,), DropReason.OTHER_VERSION)
+        with self._pacing:
+            peer.backlog.keep_latest(peer.pacer.unsent_messages)
+        substitute = peer.backlog.substitute(message)
+        return SendResult(self._due_fragments(peer)) if substitute is None else self._encode(peer, substitute)
+
+    def _encode(self, peer: Peer, message: Message) -> SendResult:
+        """Return the datagrams of *message* that may leave now, with the waiting fragments that are due."""
         try:
             payload = self._codec.encode_message(message)
         except WireError:
@@ -301,10 +310,12 @@ class AuthenticatedPeers:
         chunk_bytes = peer.pacer.chunk_bytes
         if len(payload) > min(self._message_bytes, MAX_FRAGMENTS * chunk_bytes):
             return SendResult(drop=DropReason.TOO_LARGE)
-        if len(payload) <= chunk_bytes:
+        if len(payload) <= chunk_bytes and not peer.backlog.must_wait(message):
             return SendResult((self._seal(peer, FrameKind.MESSAGE, payload), *self._due_fragments(peer)))
         with self._pacing:
             taken = peer.pacer.add(payload)
+        if taken:
+            peer.backlog.add(message)
         return SendResult(self._due_fragments(peer), None if taken else DropReason.CONGESTED)
 
     def incoming(self, datagram: bytes) -> ReceiveResult:

@@ -109,6 +109,7 @@ class UDPComms:
         self._thread: threading.Thread | None = None
         self._running = False
         self._stopping = threading.Lock()
+        self._sending = threading.Lock()  # datagrams leave in the order in which `peers` releases them
         self._sent = self._received = self._sent_datagrams = self._received_datagrams = 0
         self._unsent, self._dropped = dict.fromkeys(DropReason, 0), dict.fromkeys(DropReason, 0)
 
@@ -136,13 +137,14 @@ class UDPComms:
         if not self._running:
             self._unsent[DropReason.STOPPED] += 1
             return
-        sending = self._peers.outgoing(message)
-        drop = sending.drop
-        for datagram in sending.datagrams:
-            failed = self._transmit(message.target, datagram)
-            drop = drop or failed
-            if failed:
-                break  # the message is lost with its first lost fragment
+        with self._sending:
+            sending = self._peers.outgoing(message)
+            drop = sending.drop
+            for datagram in sending.datagrams:
+                failed = self._transmit(message.target, datagram)
+                drop = drop or failed
+                if failed:
+                    break  # the message is lost with its first lost fragment
         if drop is None:
             self._sent += 1
         else:
@@ -220,14 +222,15 @@ class UDPComms:
 
     def _take(self, datagram: bytes, receive: Callable[[Message], None]) -> None:
         self._received_datagrams += 1
-        arrival = self._peers.incoming(datagram)
+        with self._sending:
+            arrival = self._peers.incoming(datagram)
+            if arrival.reply_to is not None and arrival.reply is not None:
+                self._transmit(arrival.reply_to, arrival.reply)
+            for fragment in arrival.fragments:
+                if arrival.reply_to is None or self._transmit(arrival.reply_to, fragment):
+                    break
         if arrival.drop is not None:
             self._dropped[arrival.drop] += 1
-        if arrival.reply_to is not None and arrival.reply is not None:
-            self._transmit(arrival.reply_to, arrival.reply)
-        for datagram in arrival.fragments:
-            if arrival.reply_to is None or self._transmit(arrival.reply_to, datagram):
-                break
         if arrival.message is not None:
             self._received += 1
             try:
