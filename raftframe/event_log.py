@@ -48,6 +48,9 @@ from raftframe.server_state import (
 from raftframe.sessions import Session, Sessions
 from raftframe.sizes import OmittedValue, value_bytes
 
+REVISION: Final = 2
+"""The revision of the rules. It rises when a rule changes, because a log is repeated with the rules that wrote it."""
+
 _CLASSES: Final[Mapping[str, type]] = {
     kind.__name__: kind
     for kind in (

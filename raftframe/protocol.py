@@ -21,12 +21,13 @@ from __future__ import annotations
 from attrs import evolve, frozen
 
 from raftframe.configuration import Configuration
-from raftframe.effects import Effect, SendMessage, Sync
+from raftframe.effects import Effect, SendMessage, StartTimer, Sync, Timer
 from raftframe.events import Event
 from raftframe.ids import ServerId
 from raftframe.marks import Mark
-from raftframe.server_state import DurableState, LeaderData, ServerState, follower_data
+from raftframe.server_state import DurableState, FollowerData, LeaderData, ServerState, follower_data
 from raftframe.states.pending_step import PendingStep
+from raftframe.states.rules.leader_stickiness import may_back_lease
 from raftframe.states.state_map import StandardStateMap
 from raftframe.values import copy_of
 
@@ -55,7 +56,7 @@ def recover(
     identity: ServerId, configuration: Configuration, stored: DurableState, states: StandardStateMap
 ) -> ServerState:
     """Return a server that restarts from *stored*: a follower whose commit index and application start again (figure
-    2). The driver must start its election timer.
+    2). The driver must start its `first_timers`.
 
     *configuration* is the one with which the cluster started; later ones in the stored log take precedence. Raises
     ValueError if *identity* is not in *configuration*, unless the option `membership` is on.
@@ -66,13 +67,21 @@ def recover(
         identity=identity,
         configuration=configuration,
         durable=states.follower.restore_durable_state(stored),
-        data=follower_data(None),
+        data=FollowerData(may_back_lease=True) if states.follower.waits_after_restart(stored) else follower_data(None),
         app_state=copy_of(states.app.initial_state()),  # it may give every server the same object
     )
     state = states.follower.restore_snapshot(state)
     if states.options.async_storage:
         state = states.follower.mark_all_stable(state)
     return states.follower.restore_configuration(state)
+
+
+def first_timers(state: ServerState) -> tuple[StartTimer, ...]:
+    """Return the timers that a driver starts for *state*, which `start` or `recover` has made. A driver that starts
+    only the election timer is safe too: its servers wait longer before they vote.
+    """
+    election = StartTimer(Timer.ELECTION)
+    return (election, StartTimer(Timer.LEASE)) if may_back_lease(state) else (election,)
 
 
 def step(state: ServerState, event: Event, states: StandardStateMap) -> StepResult:

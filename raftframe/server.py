@@ -430,8 +430,10 @@ class Server:
         self._state = self._latest = protocol.recover(self.identity, self._state.configuration, durable, self._states)
         if self._event_log is not None:
             self._event_log.start(self._state)
-        self._number_timers([StartTimer(Timer.ELECTION)])
-        self._start_timer(StartTimer(Timer.ELECTION))
+        timers = protocol.first_timers(self._state)
+        self._number_timers(timers)
+        for timer in timers:
+            self._start_timer(timer)
         self._comms.start(self._receive)
         self._begun.set()
 

@@ -13,6 +13,7 @@ from raftframe.entries import Command
 from raftframe.fast_evolve import fast_evolve
 from raftframe.ids import ClientId, Index, ServerId, Term
 from raftframe.log import Log
+from raftframe.old_pickles import fills_missing_fields
 from raftframe.sessions import NO_SESSIONS, Sessions
 from raftframe.values import key_of
 
@@ -64,12 +65,18 @@ class IncomingSnapshot:
     parts: tuple[object, ...] = field(eq=key_of)
 
 
+@fills_missing_fields
 @frozen
 class FollowerData:
-    """A follower's own data: the leader of its term, if known, and the snapshot that it is receiving."""
+    """A follower's own data: the leader of its term, if known, and the snapshot that it is receiving.
+
+    may_back_lease: the server has restarted, and a leader may still hold a lease by an answer that the server has
+        forgotten (option `lease_reads`).
+    """
 
     leader: ServerId | None = None
     incoming_snapshot: IncomingSnapshot | None = None
+    may_back_lease: bool = False
 
 
 @lru_cache(maxsize=256)
@@ -102,6 +109,7 @@ class FollowerProgress(StrEnum):
     SNAPSHOT = "snapshot"
 
 
+@fills_missing_fields
 @frozen
 class Progress:
     """A leader's knowledge of one follower's log. Always 0 <= match_index < next_index.
@@ -110,6 +118,9 @@ class Progress:
         last indexes of the messages with entries that have none. Without flow control they never change.
     snapshot, parts: the last index of the snapshot that the follower is receiving, and the number of parts that it has;
         0 and 0 if none.
+    sent, repeated, due: the last entry that was sent once, that was sent twice, and that was sent by the time of the
+        latest heartbeat. Each is 0 once that entry is acknowledged (see `rules.repetition`).
+    first_round: the lowest round that a response must carry, while a server that was added again catches up; else 0.
     """
 
     server: ServerId
@@ -120,6 +131,10 @@ class Progress:
     in_flight: tuple[Index, ...] = ()
     snapshot: Index = 0
     parts: int = 0
+    sent: Index = 0
+    repeated: Index = 0
+    due: Index = 0
+    first_round: int = 0
 
 
 @frozen
@@ -163,6 +178,7 @@ class PendingReconfiguration:
     serial: int
 
 
+@fills_missing_fields
 @frozen
 class LeaderData:
     """A leader's own data. `progress` has every other server, in the order of the configuration.
@@ -173,6 +189,7 @@ class LeaderData:
     last_round: the number of the latest round. A leader never uses a number twice.
     lease: the lease for reads without a round.
     pending_reconfiguration: the request for the configuration change that is under way, or None.
+    former_members: the servers that this leader has removed, sorted. Their responses may still be in flight.
     """
 
     progress: tuple[Progress, ...]
@@ -182,6 +199,7 @@ class LeaderData:
     last_round: int = 0
     lease: Lease = NO_LEASE
     pending_reconfiguration: PendingReconfiguration | None = None
+    former_members: tuple[ServerId, ...] = ()
 
     def of(self, server: ServerId) -> Progress:
         """Return the progress of *server*. Raises KeyError if it is not a follower of this leader."""

@@ -11,6 +11,7 @@ from raftframe.server_state import FollowerData, Role, ServerState
 from raftframe.states.base_state import BaseState
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.flow import last_index_up_to_term
+from raftframe.states.rules.leader_stickiness import may_back_lease
 from raftframe.states.rules.linearizable_reads import FollowerReads
 from raftframe.states.rules.snapshots import SnapshotInstallation
 
@@ -54,9 +55,13 @@ class FollowerState(FollowerReads, SnapshotInstallation, BaseState):
 
     def on_lease_timeout(self, step: PendingStep) -> PendingStep:
         """Forget the leader, which has been silent for the shortest election timeout (dissertation §4.2.3)."""
-        return (
-            super().on_lease_timeout(step) if step.state.leader is None else self.forget_leader(step, Mark.LEASE_ENDED)
-        )
+        if step.state.leader is None and not may_back_lease(step.state):
+            return super().on_lease_timeout(step)
+        return self.forget_leader(step, Mark.LEASE_ENDED)
+
+    def on_election_timeout(self, step: PendingStep) -> PendingStep:
+        """End the wait after a restart, which is never longer than an election timeout, and go on as any server."""
+        return super().on_election_timeout(step.change(data=FollowerData()) if may_back_lease(step.state) else step)
 
     def on_forget_leader(self, step: PendingStep) -> PendingStep:
         """Forget the leader because an operator says so. Term and election timer stay, and the next message makes the

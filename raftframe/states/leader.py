@@ -27,6 +27,7 @@ from raftframe.states.rules.commit import leader_data
 from raftframe.states.rules.flow import FlowControl
 from raftframe.states.rules.leases import LeaseReads
 from raftframe.states.rules.reconfiguration import Reconfiguration
+from raftframe.states.rules.repetition import without_copies
 
 SNAPSHOT_DELAY_FACTOR: Final = 10  # times as many entries until the next snapshot
 
@@ -104,14 +105,23 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
         """Update the follower's progress, and send what it needs next (§5.3)."""
         if self.acknowledges_unsent_entries(step.state, message):
             return step.mark(Mark.DROPPED_MALFORMED)
+        if self.is_of_former_member(step.state, message):
+            return step.mark(Mark.IGNORED_RESPONSE)
         step = self.record_response(step, message.source)
         step = self.acknowledge_rounds(step, message) if message.read_round else step
         progress = leader_data(step.state).of(message.source)
         if message.success:
             return self.on_success(step, progress, message)
+        if self.reports_lost_copies(progress, message):
+            return self.send_again(step, progress)
         if not self.is_fresh_rejection(progress, message):
             return step.mark(Mark.IGNORED_RESPONSE)
         return self.send_entries(self.back_up(step, progress, message), message.source)
+
+    def send_again(self, step: PendingStep, progress: Progress) -> PendingStep:
+        """Send the follower all entries that it has not acknowledged, because it lacks some that were sent twice."""
+        progress = fast_evolve(without_copies(progress), held_back=False)
+        return self.send_entries(self.with_progress(step, progress), progress.server)
 
     def on_install_snapshot(self, step: PendingStep, message: InstallSnapshot) -> PendingStep:
         """Drop the message: a term has only one leader (election safety)."""
@@ -135,6 +145,8 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
         """
         if self.acknowledges_unsent_snapshot(step.state, message):
             return step.mark(Mark.DROPPED_MALFORMED)
+        if self.is_of_former_member(step.state, message):
+            return step.mark(Mark.IGNORED_RESPONSE)
         step = self.record_response(step, message.source)
         step = self.acknowledge_rounds(step, message) if message.read_round else step
         progress = leader_data(step.state).of(message.source)
@@ -162,6 +174,7 @@ class LeaderState(FlowControl, LeaseReads, CheckQuorum, Reconfiguration, BaseSta
     def on_success(self, step: PendingStep, progress: Progress, message: Acknowledgement) -> PendingStep:
         """Count the entries that a follower has stored, commit them if a majority has them, and send the rest."""
         known = self.progress_after_storing(step.state, progress, self.match_index_after(progress, message))
+        known = self.progress_after_rejoining(step.state, without_copies(known, known.match_index))
         step = self.with_progress(step, known)
         if progress.snapshot and not known.snapshot:
             step = step.mark(Mark.RESUMED_ENTRIES)

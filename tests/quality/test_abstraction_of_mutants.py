@@ -29,7 +29,7 @@ def test_the_slice_before_an_alarm_has_the_bug() -> None:
     """A late message breaks the property. The path to the alarm delivers it twice, so a replay alone finds nothing."""
     proof = _attempt(from_the_beginning(find_mutant("backs_up_without_floor")), with_symmetry=True)
 
-    assert [violation.name for violation in proof.discoveries.violations] == ["no_handler_error"]
+    assert [violation.name for violation in proof.discoveries.violations] == ["progress_in_order"]
 
 
 def _attempt(mutant: Mutant, *, with_symmetry: bool = False) -> NetworkAbstraction:

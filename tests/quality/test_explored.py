@@ -378,7 +378,7 @@ COMPACTIONS: Final = (
         app=RecordingInParts,
         prelude=(*S1_HAS_COMMITTED, IT_COMMITS_AGAIN),
         bounds={"snapshots": 1, "heartbeats": 1},
-        states=150_600,
+        states=233_781,
         marks={*ON_SNAPSHOTS, "took_part", "asked_for_part"},
     ),
     compacting(

@@ -95,7 +95,10 @@ KILLED_BY: Final = {
     "keeps_its_lease_in_a_transfer": ("reads/lease_of_a_leader_that_hands_over", "linearizable"),
     "renews_its_lease_by_late_answers": ("reads/late_answers_renew_no_lease", "linearizable"),
     "leases_without_a_quorum": ("reads/late_answers_renew_no_lease", "linearizable"),
+    "forgets_its_leader_on_a_late_response": ("reads/late_refusal_ends_no_lease", "linearizable"),
+    "votes_right_after_a_restart": ("reads/restart_ends_no_lease", "linearizable"),
     # changes of members
+    "believes_a_former_member": ("membership/added_again_under_its_name", "eventually"),
     "changes_without_barrier": ("membership/m20_single_server_change_bug", "expect"),
     "switches_directly": ("membership/m16_direct_switch_is_unsafe", "expect"),
     "commits_by_the_new_half": ("membership/m16_direct_switch_is_unsafe", "commit_on_majority"),
@@ -135,6 +138,7 @@ KILLED_BY: Final = {
     "stands_before_it_is_stored": ("async_storage/acks_and_votes_wait_for_storage", "expect"),
     "acknowledges_before_it_is_stored": ("async_storage/acks_and_votes_wait_for_storage", "commit_on_majority"),
     "leads_before_it_is_stored": ("async_storage/alone_with_a_vote", "log_matching"),
+    "counts_its_vote_before_it_is_stored": ("async_storage/lone_voter_and_a_demoted_one", "election_safety"),
     "counts_itself_before_it_is_stored": ("async_storage/acks_and_votes_wait_for_storage", "commit_on_majority"),
     "applies_before_it_is_stored": ("async_storage/lagging_storage_behind_commit", "expect"),
     "keeps_what_is_overwritten": ("async_storage/overwritten_entries_are_not_stored", "expect"),

@@ -101,4 +101,4 @@ def test_a_search_on_a_refuted_claim_is_given_up_early() -> None:
 
     report = search(mutant, "dead", "covered", max_states=50_000)
 
-    assert (report.verdict, report.states) == ("fail", 7_170)
+    assert (report.verdict, report.states) == ("fail", 7_210)

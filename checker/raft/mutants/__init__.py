@@ -12,6 +12,7 @@ from checker.raft.mutants import (
     commit,
     elections,
     flow,
+    leases,
     liveness,
     membership,
     reads,
@@ -23,7 +24,19 @@ from checker.raft.mutants.base import PLANTED, Mutant
 
 __all__ = ["MUTANTS", "Mutant", "find_mutant"]
 
-_TOPICS = (elections, liveness, replication, commit, flow, reads, sessions, membership, async_storage, snapshots)
+_TOPICS = (
+    elections,
+    liveness,
+    replication,
+    commit,
+    flow,
+    reads,
+    leases,
+    sessions,
+    membership,
+    async_storage,
+    snapshots,
+)
 
 MUTANTS = tuple(mutant for topic in _TOPICS for mutant in PLANTED if mutant.rules.__module__ == topic.__name__)
 """Every planted bug, by topic."""

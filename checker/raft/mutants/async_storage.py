@@ -4,14 +4,17 @@ from __future__ import annotations
 
 from typing import Final
 
-from checker.raft.mutants.base import Mutant
+from attrs import evolve
+
+from checker.raft.mutants.base import Mutant, change_order
 from checker.raft.properties import RAFT_PROPERTIES, applied_is_stored, stable_is_true
 from raftframe import Options, ServerState
 from raftframe.completions import StorageCompleted
 from raftframe.ids import Index
+from raftframe.membership import Change
 from raftframe.messages import AppendEntriesResponse, Message, RequestVote, RequestVoteResponse
 from raftframe.server_state import Stable
-from raftframe.states import BaseState, LeaderState
+from raftframe.states import BaseState, CandidateState, LeaderState
 from raftframe.states.rules.async_storage import MAY_PRECEDE_SYNC
 
 _OPTIONS: Final = Options(noop=False, announce_commit=False, async_storage=True)
@@ -85,10 +88,33 @@ class AcknowledgesBeforeItIsStored(BaseState):
     options=_OPTIONS,
 )
 class LeadsBeforeItIsStored(BaseState):
-    """A leader sends entries before its term is stored."""
+    """A lone voter leads, and sends entries, before its term is stored."""
+
+    def waits_for_own_vote(self, state: ServerState) -> bool:
+        return False
 
     def may_precede_sync(self, state: ServerState, message: Message) -> bool:
         return isinstance(message, MAY_PRECEDE_SYNC)
+
+
+@Mutant(
+    breaks="election_safety",
+    steps=8,
+    bounds={"timeouts": 2, "stores": 2, "crashes": 1, "restarts": 1},
+    servers=2,
+    options=evolve(_OPTIONS, membership=True),
+    orders=(change_order(Change(learners=("s2",)), "demote"),),
+    prelude=(
+        *_S1_LEADS,
+        "command s1; store s1; receipt s1; AppendEntries s1 s2 1; store s2; AppendEntriesResponse s2 s1",
+        "demote s1; store s1; AppendEntries s1 s2 1; store s2; crash s1; restart s1",
+    ),
+)
+class CountsItsVoteBeforeItIsStored(CandidateState):
+    """A lone voter leads before its vote is stored, crashes, and elects a learner in the same term."""
+
+    def waits_for_own_vote(self, state: ServerState) -> bool:
+        return False
 
 
 @Mutant(

@@ -10,9 +10,11 @@ from attrs import evolve, field, frozen
 
 from checker.model.properties import Predicate
 from checker.raft.spaces import Space
-from checker.raft.system import RaftSystem
-from raftframe import Options, StandardStateMap
+from checker.raft.system import OperatorEvent, RaftSystem
+from raftframe import Options, Role, StandardStateMap
 from raftframe.api import AppAPI
+from raftframe.events import Reconfigure
+from raftframe.membership import Change
 from raftframe.states import BaseState
 
 Rules = TypeVar("Rules", bound=type[BaseState])
@@ -73,3 +75,9 @@ class Mutant(Space):
     def system(self, *, mutated: bool = True) -> RaftSystem:
         """Return the cluster to search, with or without the bug."""
         return self.cluster(self.states(self.app()) if mutated else None)
+
+
+def change_order(change: Change, kind: str = "change") -> OperatorEvent:
+    """Return an operator's request for *change*, as an event called *kind*."""
+    event = Reconfigure("operator", 1, change)
+    return OperatorEvent(kind, event, "changes", frozenset({Role.LEADER}), f"reconfigure {change} to {{actor}}")

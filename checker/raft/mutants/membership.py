@@ -8,11 +8,10 @@ from attrs import evolve
 
 from checker.model.properties import Invariant, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
-from checker.raft.mutants.base import S1_LEADS, S2_LEADS, Mutant
+from checker.raft.mutants.base import S1_LEADS, S2_LEADS, Mutant, change_order
 from checker.raft.mutants.liveness import s1_gives_up, s2_takes_over, somebody_leads
 from checker.raft.properties import RAFT_PROPERTIES, server_of
-from checker.raft.system import OperatorEvent
-from raftframe import Configuration, Log, Options, Role, ServerState, quorum
+from raftframe import Configuration, Log, Options, ServerState, quorum
 from raftframe.events import Reconfigure
 from raftframe.ids import Index, ServerId
 from raftframe.membership import (
@@ -22,7 +21,7 @@ from raftframe.membership import (
     configuration_after_joint,
     latest_configuration,
 )
-from raftframe.messages import Message, PreVote, RequestVote
+from raftframe.messages import Acknowledgement, Message, PreVote, RequestVote
 from raftframe.server_state import LeaderData
 from raftframe.states import BaseState, LeaderState
 from raftframe.states.pending_step import PendingStep
@@ -73,16 +72,23 @@ def _campaigns_as_a_voter(actor: ActorId, before: State, event: Event, step: Ste
     return f"{actor} requests votes, but has none" if asks and not is_voter else None
 
 
+def _newcomer_has_its_addition(actor: ActorId, before: State, event: Event, step: Step) -> str | None:
+    """Without a limit on batches, each message to a new member carries the entry that has added it."""
+    server = server_of(step.state).state
+    if server is None or not isinstance(server.data, LeaderData):
+        return None
+    _, earlier = latest_configuration(server.log, server.configuration_index - 1) or (0, server.bootstrap)
+    for progress in server.data.progress:
+        if progress.server not in earlier and 0 < progress.match_index < server.configuration_index:
+            return f"{actor} counts what {progress.server} had stored before it was removed"
+    return None
+
+
+newcomers_begin_empty = StepRule("newcomers_begin_empty", _newcomer_has_its_addition)
 configuration_is_of_the_log = Invariant("configuration_is_of_the_log", _is_of_the_log, _configuration)
 removed_depose_nobody = StepRule("removed_depose_nobody", _not_deposed_by_a_stranger)
 newcomers_depose_nobody = StepRule("newcomers_depose_nobody", _keeps_leadership)
 only_voters_campaign = StepRule("only_voters_campaign", _campaigns_as_a_voter)
-
-
-def _order(change: Change, kind: str = "change") -> OperatorEvent:
-    """Return an operator's request for *change*, as an event called *kind*."""
-    event = Reconfigure("operator", 1, change)
-    return OperatorEvent(kind, event, "changes", frozenset({Role.LEADER}), f"reconfigure {change} to {{actor}}")
 
 
 _OPTIONS = Options(noop=False, announce_commit=False, membership=True)
@@ -104,7 +110,7 @@ _SWAP = Change(voters=("s4", "s5"), removed=("s2", "s3"))
     bounds={"timeouts": 2},
     options=_OPTIONS,
     servers=4,
-    orders=(_order(Change(removed=("s4",)), "shrink"), _order(Change(removed=("s3",)), "narrow")),
+    orders=(change_order(Change(removed=("s4",)), "shrink"), change_order(Change(removed=("s3",)), "narrow")),
     prelude=(
         S1_LEADS,
         "RequestVote s1 s3; RequestVoteResponse s3 s1",
@@ -127,7 +133,7 @@ class ChangesWithoutBarrier(LeaderState):
     bounds={"timeouts": 1},
     options=_OPTIONS,
     joining=("s4", "s5"),
-    orders=(_order(Change(voters=("s4", "s5")), "grow"),),
+    orders=(change_order(Change(voters=("s4", "s5")), "grow"),),
     prelude=(
         S1_LEADS,
         "command s1; AppendEntries s1 s2 1; AppendEntriesResponse s2 s1",
@@ -149,7 +155,7 @@ class SwitchesDirectly(LeaderState):
     bounds={"timeouts": 1, "changes": 1, "commands": 1},
     options=_OPTIONS,
     joining=("s4",),
-    orders=(_order(Change(voters=("s4",), removed=("s2",))),),
+    orders=(change_order(Change(voters=("s4",), removed=("s2",))),),
 )
 class CommitsByTheNewHalf(LeaderState):
     """In a joint configuration a majority of the new voters alone commits."""
@@ -185,7 +191,7 @@ class CountsLearners(LeaderState):
     bounds={"timeouts": 1},
     options=_OPTIONS,
     joining=("s4", "s5"),
-    orders=(_order(_SWAP, "swap"),),
+    orders=(change_order(_SWAP, "swap"),),
     prelude=(
         *_S1_HAS_COMMITTED,
         "swap s1; AppendEntries s1 s4; AppendEntries s1 s5",
@@ -206,7 +212,7 @@ class CountsTheUnion(BaseState):
     bounds={"timeouts": 2},
     options=_OPTIONS,
     joining=("s4", "s5"),
-    orders=(_order(Change(voters=("s4",)), "grow"), _order(Change(voters=("s5",)), "widen")),
+    orders=(change_order(Change(voters=("s4",)), "grow"), change_order(Change(voters=("s5",)), "widen")),
     prelude=(
         *_S1_HAS_COMMITTED,
         f"grow s1; {_TO_S2_AND_S3}",
@@ -245,7 +251,7 @@ class UsesWhatIsApplied(BaseState):
     options=_OPTIONS,
     servers=1,
     joining=("s2", "s3"),
-    orders=(_order(Change(voters=("s2", "s3")), "grow"),),
+    orders=(change_order(Change(voters=("s2", "s3")), "grow"),),
     prelude=(
         *_ALONE_HAS_COMMITTED,
         "grow s1; AppendEntries s1 s2; AppendEntriesResponse s2 s1",
@@ -266,7 +272,7 @@ class ForgetsTheConfigurationOnRestart(BaseState):
     bounds={"timeouts": 1, "commands": 1},
     options=evolve(_OPTIONS, disable_conf_change_validation=True),
     joining=("s4", "s5"),
-    orders=(_order(Change(learners=("s4",)), "grow"), _order(Change(learners=("s5",)), "widen")),
+    orders=(change_order(Change(learners=("s4",)), "grow"), change_order(Change(learners=("s5",)), "widen")),
     prelude=(*_S1_HAS_COMMITTED, "grow s1; widen s1"),
     properties=(*RAFT_PROPERTIES, configuration_is_of_the_log),
 )
@@ -285,7 +291,7 @@ class RestoresOneChangeOnly(BaseState):
     bounds={"timeouts": 2},
     options=_OPTIONS,
     learners=("s3",),
-    orders=(_order(Change(voters=("s3",)), "promote"),),
+    orders=(change_order(Change(voters=("s3",)), "promote"),),
     prelude=(
         *_S1_HAS_COMMITTED,
         "promote s1; AppendEntries s1 s2 -1; crash s1; crash s3",
@@ -305,7 +311,7 @@ class RefusesToVoteAsALearner(BaseState):
     steps=2,
     bounds={"timeouts": 1},
     options=_OPTIONS,
-    orders=(_order(Change(removed=("s3",)), "shrink"),),
+    orders=(change_order(Change(removed=("s3",)), "shrink"),),
     prelude=(
         *_S1_HAS_COMMITTED,
         "shrink s1; AppendEntries s1 s2 -1; AppendEntriesResponse s2 s1; RequestVote s1 s3",
@@ -326,7 +332,7 @@ class ListensToTheRemoved(BaseState):
     bounds={"timeouts": 2},
     options=_OPTIONS,
     servers=2,
-    orders=(_order(Change(removed=("s1",)), "shrink"),),
+    orders=(change_order(Change(removed=("s1",)), "shrink"),),
     prelude=(
         *_S1_HAS_COMMITTED,
         "shrink s1; crash s2; AppendEntries s1 s2; AppendEntries s1 s2; restart s2",  # lost on the way
@@ -346,7 +352,7 @@ class RetiresTooEarly(BaseState):
     steps=5,
     bounds={"changes": 1},
     options=_OPTIONS,
-    orders=(_order(Change(removed=("s1",))),),
+    orders=(change_order(Change(removed=("s1",))),),
     prelude=_S1_HAS_COMMITTED,
 )
 class LeadsOnWhenRemoved(LeaderState):
@@ -364,7 +370,7 @@ class LeadsOnWhenRemoved(LeaderState):
     options=evolve(_OPTIONS, check_quorum=True),
     servers=1,
     joining=("s2",),
-    orders=(_order(Change(voters=("s2",))),),
+    orders=(change_order(Change(voters=("s2",))),),
     prelude=_ALONE_HAS_COMMITTED,
     properties=(*RAFT_PROPERTIES, newcomers_depose_nobody),
 )
@@ -405,3 +411,23 @@ class CampaignsAsALearner(BaseState):
 
     def may_campaign(self, state: ServerState) -> bool:
         return True
+
+
+@Mutant(
+    breaks="newcomers_begin_empty",
+    steps=2,
+    bounds={"changes": 1},
+    options=_OPTIONS,
+    orders=(change_order(Change(removed=("s3",)), "shrink"), change_order(Change(voters=("s3",)), "grow")),
+    properties=(*RAFT_PROPERTIES, newcomers_begin_empty),
+    prelude=(
+        *_S1_HAS_COMMITTED,
+        "AppendEntries s1 s3 1",  # its response is late
+        "shrink s1; AppendEntries s1 s2 1; AppendEntriesResponse s2 s1",
+    ),
+)
+class BelievesAFormerMember(LeaderState):
+    """A late response of a removed server counts for a new server of that name, which then never gets the log."""
+
+    def is_of_former_member(self, state: ServerState, message: Acknowledgement) -> bool:
+        return False

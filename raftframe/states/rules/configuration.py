@@ -91,7 +91,7 @@ class ConfigurationRules(Rules):
         but not committed may also, because no other server may have that entry, and then no other could be elected
         (dissertation §4.2.2, figure 4.6).
         """
-        if state.configuration.is_voter(state.identity) or not self.states.options.membership:
+        if state.configuration.is_voter(state.identity):
             return True
         if state.configuration_index <= state.commit_index:
             return False

@@ -25,6 +25,7 @@ from raftframe.server_state import FollowerProgress, Progress, ServerState
 from raftframe.sizes import entry_bytes
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.commit import leader_data
+from raftframe.states.rules.repetition import without_copies
 from raftframe.states.rules.replication import Replication
 
 
@@ -34,7 +35,7 @@ class FlowControl(Replication):
     def send_heartbeats(self, step: PendingStep) -> PendingStep:
         """Send every follower a heartbeat, with entries if flow control allows."""
         if not self.controls_flow():
-            return self.replicate(step)
+            return self.replicate(self.presume_losses(step))
         for follower in step.state.peers:
             progress = fast_evolve(leader_data(step.state).of(follower), held_back=False)
             if self.needs_snapshot(step.state, progress):
@@ -44,6 +45,14 @@ class FlowControl(Replication):
                 step = step.send(self.heartbeat_for(step.state, follower))
             else:
                 step = self.send_entries(step, follower)
+        return step
+
+    def presume_losses(self, step: PendingStep) -> PendingStep:
+        """Let the coming heartbeat carry repeated entries to each follower whose acknowledgement is late."""
+        for progress in leader_data(step.state).progress:
+            if progress.sent:
+                repeated = 0 if self.is_acknowledgement_late(step.state, progress) else progress.repeated
+                step = self.with_progress(step, fast_evolve(progress, repeated=repeated, due=progress.sent))
         return step
 
     def replicate(self, step: PendingStep) -> PendingStep:
@@ -66,7 +75,12 @@ class FlowControl(Replication):
             return self.with_progress(
                 self.send_to_followers(step, message), self.progress_after_part(progress, message)
             )
-        return self.with_progress(step.send(message), self.progress_after_sending(progress, message))
+        if progress.state is FollowerProgress.PROBE or not self.states.options.pipelining:
+            step = self.send_to_followers(step, message)
+            progress = leader_data(step.state).of(follower)
+        else:
+            step = step.send(message)  # a pipeline sends each entry once
+        return self.with_progress(step, self.progress_after_sending(progress, message))
 
     def send_rest(self, step: PendingStep, before: Progress) -> PendingStep:
         """Send the remaining entries; with pipelining, as many messages as the limit allows. A follower that was held
@@ -92,6 +106,7 @@ class FlowControl(Replication):
 
     def back_up(self, step: PendingStep, progress: Progress, message: AppendEntriesResponse) -> PendingStep:
         """Lower the next index after a fresh rejection."""
+        progress = without_copies(progress)
         next_index = self.next_index_after_rejection(progress, message)
         if self.states.options.reject_hint:
             next_index = self.next_index_after_hint(step.state.log, progress, message)
@@ -200,7 +215,7 @@ class FlowControl(Replication):
     def start_probing(self, progress: Progress, next_index: Index) -> Progress:
         """Return *progress* of a follower that is probed from *next_index* on."""
         return fast_evolve(
-            progress,
+            without_copies(progress),
             next_index=next_index,
             state=FollowerProgress.PROBE,
             held_back=False,

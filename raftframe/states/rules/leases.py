@@ -6,9 +6,9 @@ the next heartbeat is due: the interval is shorter than an election timeout, and
 heartbeat was *sent*. Until then the leader answers reads immediately. When the heartbeat timer fires, the lease ends,
 and the answers to the new heartbeat start the next one. A read in between takes a round of its own.
 
-A lease relies on two assumptions: clocks run at about the same rate, and a restarted server does not vote for the
-shortest election timeout. The target of a leadership transfer ignores leases, and may start its election much later.
-Therefore a leader that has started a transfer has no lease for the rest of its term.
+A lease assumes that clocks run at about the same rate. `leader_stickiness` keeps a follower's promise through restarts
+and late responses. The target of a leadership transfer ignores leases, and may start its election much later. Therefore
+a leader that has started a transfer has no lease for the rest of its term.
 """
 
 from __future__ import annotations

@@ -15,6 +15,8 @@ or when an operator asks for it (explicit). A leader that is no voter of the com
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from attrs import evolve
 
 from raftframe.configuration import Configuration
@@ -24,6 +26,7 @@ from raftframe.ids import Index, ServerId
 from raftframe.log import Log
 from raftframe.marks import Mark
 from raftframe.membership import Change, configuration_after_change, configuration_after_joint, problem_with_change
+from raftframe.messages import Acknowledgement
 from raftframe.server_state import LeaderData, PendingReconfiguration, Progress, ServerState
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.commit import leader_data
@@ -105,7 +108,24 @@ class Reconfiguration(Replication):
         known = {progress.server: progress for progress in data.progress}
         progress = tuple(known.get(peer) or self.progress_of_newcomer(state, peer) for peer in state.peers)
         newcomers = () if not self.states.options.check_quorum else tuple(p for p in state.peers if p not in known)
-        return evolve(data, progress=progress, heard=tuple(sorted({*data.heard, *newcomers})))
+        data = evolve(data, progress=progress, heard=tuple(sorted({*data.heard, *newcomers})))
+        return self.with_rejoining(self.without_members(data, known.keys() - set(state.peers)))
+
+    def without_members(self, data: LeaderData, removed: Collection[ServerId]) -> LeaderData:
+        """Return *data* with the servers in *removed* as former members, whose answers back no lease any more."""
+        lease = evolve(data.lease, acks=tuple(server for server in data.lease.acks if server not in removed))
+        return evolve(data, lease=lease, former_members=tuple(sorted({*data.former_members, *removed})))
+
+    def with_rejoining(self, data: LeaderData) -> LeaderData:
+        """Return *data* with a new round for each former member that is a member again. A response repeats the round
+        of its request, and so shows whether the earlier server of that name has sent it.
+        """
+        for progress in data.progress:
+            if progress.server in data.former_members:
+                former = tuple(server for server in data.former_members if server != progress.server)
+                data = evolve(data, last_round=data.last_round + 1, former_members=former)
+                data = data.with_progress(evolve(progress, first_round=data.last_round))
+        return data
 
     # Rules
 
@@ -176,3 +196,18 @@ class Reconfiguration(Replication):
     def progress_of_newcomer(self, state: ServerState, server: ServerId) -> Progress:
         """Return the progress of a server that was just added: it has no entries, as far as the leader knows."""
         return evolve(self.initial_progress(state, server), next_index=1)
+
+    def is_of_former_member(self, state: ServerState, message: Acknowledgement) -> bool:
+        """Return whether *message* answers a request from before its sender was removed and added again. The server
+        may have come back empty. A match index from the old response would keep the leader from sending it the log.
+        """
+        return message.read_round < leader_data(state).of(message.source).first_round
+
+    def progress_after_rejoining(self, state: ServerState, progress: Progress) -> Progress:
+        """Return *progress* without its first round, once the server has stored the latest configuration. The earlier
+        server of that name had less, so its responses are no news from then on. A lease keeps the round, since an old
+        response could still count for it.
+        """
+        if not progress.first_round or progress.match_index < state.configuration_index:
+            return progress
+        return progress if self.states.options.lease_reads else evolve(progress, first_round=0)

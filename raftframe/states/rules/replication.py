@@ -14,10 +14,11 @@ from raftframe.sizes import LEAST_ENTRY_BYTES, count_within
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.commit import leader_data
 from raftframe.states.rules.configuration import ConfigurationRules
+from raftframe.states.rules.repetition import Repetition
 from raftframe.states.rules.snapshot_transfer import SnapshotTransfer
 
 
-class Replication(SnapshotTransfer, ConfigurationRules):
+class Replication(SnapshotTransfer, Repetition, ConfigurationRules):
     """Rules by which a leader sends entries and records what each follower has."""
 
     def append(self, step: PendingStep, *commands: Command | Noop | Configuration) -> PendingStep:
@@ -39,6 +40,20 @@ class Replication(SnapshotTransfer, ConfigurationRules):
         """Send *follower* the entries that it lacks, or an empty heartbeat."""
         return self.send_to_followers(step, self.message_for(step.state, follower))
 
+    def send_to_followers(self, step: PendingStep, *messages: AppendEntries | InstallSnapshot) -> PendingStep:
+        """Send *messages* without the entries that were sent twice, and count the others."""
+        trimmed: list[AppendEntries | InstallSnapshot] = []
+        for message in messages:
+            if isinstance(message, AppendEntries) and message.entries:
+                before = leader_data(step.state).of(message.target)
+                shorter = self.without_repeated(before, message)
+                after = self.progress_after_copy(before, shorter)
+                step = step if after is before else self.with_progress(step, after)
+                trimmed.append(shorter)
+            else:
+                trimmed.append(message)
+        return super().send_to_followers(step, *trimmed)
+
     def send_rest(self, step: PendingStep, before: Progress) -> PendingStep:
         """Send the remaining entries, if any, to the follower that has just responded. *before* is its progress before
         that.
@@ -46,13 +61,19 @@ class Replication(SnapshotTransfer, ConfigurationRules):
         progress = leader_data(step.state).of(before.server)
         if progress.next_index > step.state.log.last_index and not progress.snapshot:
             return step
-        return self.send_entries(step, before.server)
+        return step if self.has_only_repeated(step.state, progress) else self.send_entries(step, before.server)
+
+    def has_only_repeated(self, state: ServerState, progress: Progress) -> bool:
+        """Return whether the next message for the follower would carry only entries that were sent twice."""
+        if progress.repeated < progress.next_index or self.needs_snapshot(state, progress):
+            return False
+        return self.entries_for(state, progress.server).last_index <= progress.repeated
 
     def message_for(self, state: ServerState, follower: ServerId) -> AppendEntries | InstallSnapshot:
         """Return the next message for *follower*: entries, or a part of the snapshot (§7)."""
         progress = leader_data(state).of(follower)
         if self.needs_snapshot(state, progress):
-            return self.part_for(state, progress, self.latest_read_round(state))
+            return self.part_for(state, progress, self.round_for(state, progress))
         return self.entries_for(state, follower)
 
     def entries_for(self, state: ServerState, follower: ServerId) -> AppendEntries:
@@ -64,7 +85,8 @@ class Replication(SnapshotTransfer, ConfigurationRules):
         """Return a message with *entries*, which are the next ones for *follower*. Without entries it is a
         heartbeat.
         """
-        previous = leader_data(state).of(follower).next_index - 1
+        progress = leader_data(state).of(follower)
+        previous = progress.next_index - 1
         return AppendEntries(
             state.identity,
             follower,
@@ -73,7 +95,7 @@ class Replication(SnapshotTransfer, ConfigurationRules):
             state.log.term_at(previous),
             entries,
             state.commit_index,
-            self.latest_read_round(state),
+            self.round_for(state, progress),
         )
 
     def next_batch(self, log: Log, next_index: Index) -> tuple[Entry, ...]:
@@ -93,6 +115,10 @@ class Replication(SnapshotTransfer, ConfigurationRules):
         """
         rounds = leader_data(state).rounds
         return max(one.number for one in rounds) if rounds else 0
+
+    def round_for(self, state: ServerState, progress: Progress) -> int:
+        """Return the round that a message to the follower carries, and that its response repeats."""
+        return max(self.latest_read_round(state), progress.first_round)
 
     def progress_after_storing(self, state: ServerState, progress: Progress, match_index: Index) -> Progress:
         """Return *progress* after the follower has stored the entries up to *match_index*."""

@@ -61,6 +61,7 @@ from raftframe.server_state import (
     Progress,
     RoleData,
 )
+from raftframe.states.rules.repetition import without_copies
 
 PLAIN = Options(noop=False, announce_commit=False)
 ELECTION_TIMEOUT = ElectionTimeout()
@@ -333,3 +334,10 @@ def sent(step: StepResult) -> tuple[Message, ...]:
 def replies(step: StepResult) -> tuple[Reply, ...]:
     """The answers to clients, in order."""
     return of_type(step, Reply)
+
+
+def uncounted(state: ServerState) -> ServerState:
+    """*state* without a leader's counts of the copies that it has sent."""
+    if not isinstance(state.data, LeaderData):
+        return state
+    return evolve(state, data=evolve(state.data, progress=tuple(map(without_copies, state.data.progress))))

@@ -110,16 +110,17 @@ def test_a_leader_sends_what_it_has_not_stored() -> None:
     assert stable_index(step.state) == 1
 
 
-def test_a_leader_whose_term_is_not_stored_sends_nothing() -> None:
-    """A server alone with its vote leads at once; a restart could take it through the same term again."""
+def test_a_lone_voter_leads_when_its_vote_is_stored() -> None:
+    """Before that, a restart could take it through the same term again."""
     alone = Configuration(("s1",), learners=("s2",))
     state = storing(evolve(follower(count=1), configuration=alone))
 
     step = take(state, ELECTION_TIMEOUT, LATER)
+    stored = take(step.state, store_of(step).completion, LATER)
 
-    assert step.state.role is Role.LEADER
-    assert sent(step) == ()
-    assert [type(message) for message in store_of(step).messages] == [AppendEntries]
+    assert (step.state.role, sent(step), store_of(step).messages) == (Role.CANDIDATE, (), ())
+    assert stored.state.role is Role.LEADER
+    assert [type(message) for message in sent(stored)] == [AppendEntries]
 
 
 def test_a_leader_counts_itself_for_what_it_has_stored() -> None:

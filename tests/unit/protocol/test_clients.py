@@ -25,6 +25,7 @@ from .support import (
     servers,
     stored,
     take,
+    uncounted,
 )
 
 BANK = StandardStateMap(BankingApp(), PLAIN)
@@ -57,7 +58,7 @@ def test_commands_that_come_together_are_taken_as_if_one_by_one(before: ServerSt
 
     together = take(before, ClientRequests(tuple(commands)))
 
-    assert together.state == state
+    assert uncounted(together.state) == uncounted(state)
     assert list(replies(together)) == replied and len(replied) in (1, 3)
     assert {*together.marks} == marks
     assert sent(together) == sent(single)

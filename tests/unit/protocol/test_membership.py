@@ -418,4 +418,4 @@ def test_progress_of_those_who_stay_is_kept() -> None:
     data = take(state, change(add="s4", remove="s3"), MEMBERSHIP).state.data
 
     assert isinstance(data, LeaderData)
-    assert data.progress == (Progress("s2", 2, 1), Progress("s3", 2, 0), Progress("s4", 1, 0))
+    assert data.progress == (Progress("s2", 2, 1, sent=2), Progress("s3", 2, 0, sent=2), Progress("s4", 1, 0, sent=2))

@@ -24,6 +24,7 @@ from .support import (
     states_of,
     stored,
     take,
+    uncounted,
 )
 
 # The follower
@@ -126,7 +127,7 @@ def test_a_heartbeat_sends_again_what_may_be_lost() -> None:
     before = leader(1, 1, term=1, progress={"s2": (2, 1), "s3": (3, 2)})
     step = take(before, HEARTBEAT_TIMEOUT)
 
-    assert step.state == before
+    assert uncounted(step.state) == before
     assert sent(step) == (
         append(1, source="s1", previous=(1, 1), target="s2"),
         append(source="s1", previous=(2, 1), target="s3"),
@@ -153,7 +154,7 @@ def test_a_rejection_moves_the_leader_one_entry_back() -> None:
     """It tries again at once, with one entry more (§5.3)."""
     step = take(leader(1, 2, term=3), rejected(2, term=3))
 
-    assert leader_data(step.state).of("s2") == Progress("s2", 2, 0)
+    assert leader_data(step.state).of("s2") == Progress("s2", 2, 0, sent=2)
     assert sent(step) == (append(2, source="s1", term=3, previous=(1, 1), target="s2"),)
     assert step.marks == (Mark.BACKED_UP,)
 

@@ -233,7 +233,7 @@ def test_an_installed_snapshot_counts_for_what_it_covers() -> None:
     """And entries follow."""
     step = take(compacted(leader(1, 1, 1, commit=2, progress={"s2": (1, 0)}), 2), installed(2), SNAPSHOTS)
 
-    assert progress_of(step.state) == Progress("s2", 3, 2)
+    assert progress_of(step.state) == Progress("s2", 3, 2, sent=3)
     assert sent(step) == (AppendEntries("s1", "s2", 1, 2, 1, entries([1], 3), 2),)
 
 

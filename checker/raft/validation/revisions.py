@@ -1,0 +1,78 @@
+"""The rules with which a log of events is repeated, and the heartbeats that a network may have sent for them.
+
+A start line names the revision of the rules that its server ran (`raftframe.event_log.REVISION`). A line without one is
+of revision 1, the rules of raftframe 0.2.0.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from raftframe.api import AppAPI
+from raftframe.event_log import REVISION
+from raftframe.ids import ServerId, Term
+from raftframe.messages import AppendEntries, Message
+from raftframe.options import Options
+from raftframe.server_state import DurableState, LeaderData, Progress, ServerState
+from raftframe.states import BaseState, LeaderState, StandardStateMap
+
+
+class _FirstRevision(BaseState):
+    """Learners campaign without the option `membership`, and followers may forget a lease that they back."""
+
+    def may_campaign(self, state: ServerState) -> bool:
+        return not self.states.options.membership or super().may_campaign(state)
+
+    def waits_after_restart(self, stored: DurableState) -> bool:
+        return False
+
+    def would_break_lease(self, state: ServerState, message: Message) -> bool:
+        return False
+
+
+class _FirstLeader(LeaderState):
+    """A leader counts no copies of entries, and keeps nothing of removed members."""
+
+    def progress_after_copy(self, progress: Progress, message: AppendEntries) -> Progress:
+        return progress
+
+    def without_members(self, data: LeaderData, removed: object) -> LeaderData:
+        return data
+
+
+class _FirstStateMap(StandardStateMap):
+    leader_state = _FirstLeader
+
+
+def states_of_revision(revision: int, app: AppAPI, options: Options) -> StandardStateMap:
+    """Return the rules of a real server of *revision*. Raise ValueError for a revision that this release lacks."""
+    if revision == REVISION:
+        return StandardStateMap(app, options).for_server()
+    if revision == 1:
+        return _FirstStateMap(app, options, mixin=_FirstRevision).for_server()
+    raise ValueError(f"this raftframe knows the revisions 1 to {REVISION} of the rules, not {revision}: upgrade it")
+
+
+class SubstituteHeartbeats:
+    """The heartbeats that a network may have sent in place of a leader's messages (`raftframe.comms.backlog`). Each has
+    the previous entry of one message with entries, and the commit index and the round of another message.
+    """
+
+    def __init__(self) -> None:
+        self._previous: defaultdict[tuple[ServerId, ServerId, Term], set[tuple[int, int]]] = defaultdict(set)
+        self._rest: defaultdict[tuple[ServerId, ServerId, Term], set[tuple[int, int]]] = defaultdict(set)
+
+    def add(self, message: Message) -> None:
+        """Record that the protocol has sent *message*."""
+        if isinstance(message, AppendEntries):
+            link = message.source, message.target, message.term
+            self._rest[link].add((message.commit_index, message.read_round))
+            if message.entries:
+                self._previous[link].add((message.previous_index, message.previous_term))
+
+    def __contains__(self, message: Message) -> bool:
+        if not isinstance(message, AppendEntries) or message.entries:
+            return False
+        link = message.source, message.target, message.term
+        previous, rest = (message.previous_index, message.previous_term), (message.commit_index, message.read_round)
+        return previous in self._previous[link] and rest in self._rest[link]
