@@ -4,6 +4,8 @@
 search would take different states for one, and miss some. So each state has two histories. The first one is that by
 which it was found. The last one is longer: it goes on with the events that seemed to change nothing, and comes from the
 last histories of earlier states. Each step is run after both, and has to come to the same.
+
+A program that announces `partial` prints only a part of each state. Then only equal histories are the same state.
 """
 
 from __future__ import annotations
@@ -84,11 +86,11 @@ class PipeSystem:
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
         self._program: Program | None = None
-        self._states: dict[tuple[ActorId, str], PipeState] = {}
+        self._states: dict[tuple[ActorId, str], PipeState] = {}  # by contents, or by history if these are partial
         self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
-        self._replays, self.actors, self.local_kinds = self._read_announcement()
+        self._replays, self._is_partial, self.actors, self.local_kinds = self._read_announcement()
 
-    def _read_announcement(self) -> tuple[bool, tuple[ActorId, ...], tuple[EventKind, ...]]:
+    def _read_announcement(self) -> tuple[bool, bool, tuple[ActorId, ...], tuple[EventKind, ...]]:
         command = " ".join(self._command)
         try:
             line = self._running_program().first_line
@@ -97,7 +99,8 @@ class PipeSystem:
         try:
             announced = json.loads(line)
             kinds = [EventKind(**{"budget": kind["name"], **kind}) for kind in announced["events"]]
-            return bool(announced.get("replay")), tuple(announced["nodes"]), tuple(kinds)
+            is_partial = bool(announced.get("partial"))
+            return is_partial or bool(announced.get("replay")), is_partial, tuple(announced["nodes"]), tuple(kinds)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             reason = f"its first line must announce its nodes, as in {ANNOUNCEMENT}"
             raise UsageError(f"{command} prints {shorten(line)}; {reason}") from error
@@ -149,7 +152,7 @@ class PipeSystem:
         line = self._ask(state, history, text)
         step = self._read_step(state, line, text)
         state.steps[event] = line, step
-        if step is not None and self._replays:
+        if step is not None and self._replays and not self._is_partial:
             after, before = _state(step), state.last if len(state.last) < MAX_HISTORY else state.first
             after.last = max(after.last, _join(before, text), key=len)
         return step
@@ -168,7 +171,7 @@ class PipeSystem:
 
     def _explain(self, state: PipeState, event: str) -> str:
         """Return a sentence about *state*, in which *event* has had two different answers."""
-        conflict = self._find_conflict(state, event) if self._replays else None
+        conflict = self._find_conflict(state, event) if self._replays and not self._is_partial else None
         if conflict is None:
             causes = "a clock, a random number, an unsorted map, or something that the program keeps between requests"
             what = f"{state.actor} answers {self._describe([event])} differently the second time"
@@ -255,9 +258,10 @@ class PipeSystem:
 
     def state(self, actor: ActorId, text: str, history: str) -> PipeState:
         """Return the state of *actor* with the contents *text*. *history* leads to it, if it is new."""
-        state = self._states.get((actor, text))
+        key = actor, history if self._is_partial else text
+        state = self._states.get(key)
         if state is None:
-            state = self._states[actor, text] = PipeState(self, actor, text, history)
+            state = self._states[key] = PipeState(self, actor, text, history)
         return state
 
     # --- the program --------------------------------------------------------------------------------------------------

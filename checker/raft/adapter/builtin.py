@@ -1,0 +1,134 @@
+"""Raftframe's own Raft behind `RaftAdapter`: `--system checker.raft.adapter.builtin:raft`."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import Any, Final
+
+from checker.model.system import ActorId, Event, EventKind, Local, State, Step
+from checker.raft.adapter.system import RaftAdapter
+from checker.raft.system import RaftServer, RaftSystem
+from raftframe import Command, Options, Role, StandardStateMap
+from raftframe import effects as fx
+from raftframe import events as ev
+from raftframe import messages as msg
+from raftframe.api.app import Applied
+from raftframe.entries import NOOP
+from raftframe.membership import Change
+
+_FEATURES: Final = {  # by the name of their option
+    **{name: name for name in ("prevote", "check_quorum", "snapshots", "transfer", "membership")},
+    "linearizable_reads": "reads",
+}
+_NUMBERED: Final = ("command", "read", "transfer", "add", "remove")
+
+
+class NumberList:
+    """The application: it keeps the numbers of all commands. A read returns the last one."""
+
+    def initial_state(self) -> tuple[int, ...]:
+        """Return no numbers."""
+        return ()
+
+    def problem_with(self, operation: Hashable) -> None:
+        """Accept everything."""
+
+    def only_reads(self, operation: Hashable) -> bool:
+        """Check whether *operation* is a read."""
+        return operation == "read"
+
+    def apply(self, state: tuple[int, ...], operation: Any) -> Applied:
+        """Append the number *operation*, or return the last number."""
+        if self.only_reads(operation):
+            return Applied(state, state[-1] if state else None)
+        return Applied((*state, operation), None)
+
+
+class _Cluster:
+    """The servers of `RaftSystem`, with the numbered events that an adapter expects."""
+
+    def __init__(self, states: StandardStateMap, names: Sequence[str]) -> None:
+        self._raft = RaftSystem(states, servers=len(names))
+        self.actors: tuple[ActorId, ...] = tuple(names)
+        plain = ("timeout", "heartbeat", "compact", "crash", "restart", *["expire"] * states.options.check_quorum)
+        self.local_kinds = tuple(EventKind(name, name, name in _NUMBERED) for name in (*plain, *_NUMBERED))
+
+    def initial(self, actor: ActorId) -> RaftServer:
+        return self._raft.initial(actor)
+
+    def step(self, actor: ActorId, state: State, event: Event) -> Step | None:
+        assert isinstance(state, RaftServer)
+        if not isinstance(event, Local):
+            return self._raft.step(actor, state, event)
+        if event.kind in _NUMBERED:
+            return self._raft.handle(state, self._request(event))
+        leads = state.state is not None and state.state.role is Role.LEADER
+        return self._raft.step(actor, state, Local("timeout") if leads and event.kind == "expire" else event)
+
+    def _request(self, event: Local) -> ev.Event:
+        if event.kind in ("command", "read"):
+            operation = event.number if event.kind == "command" else "read"
+            return self._raft.states.event_for(Command(f"{event.kind} {event.number}", 1, operation))
+        server = str(self.actors[event.number])
+        if event.kind == "transfer":
+            return ev.TransferLeadership(server)
+        return ev.Reconfigure("operator", 1, Change((server,)) if event.kind == "add" else Change(removed=(server,)))
+
+
+def _server(server: RaftServer) -> dict[str, object]:
+    state = server.state
+    assert state is not None  # the adapter restarts a server as soon as it crashes
+    return {
+        "role": state.role.value,
+        "term": state.term,
+        "vote": state.voted_for,
+        "commit": state.commit_index,
+        "applied": state.applied_index,
+        "log": [(entry.term, _command(entry.command)) for entry in state.log],
+        "snapshot": (state.log.base_index, state.log.base_term),
+        "members": (*state.configuration.voters, *state.configuration.outgoing),
+        "data": state.app_state,
+    }
+
+
+def _command(command: object) -> str | None:
+    return None if command is NOOP else command.client if isinstance(command, Command) else f"members {command}"
+
+
+def _message(message: msg.Message) -> dict[str, object]:
+    fields: dict[str, object] = {"type": type(message).__name__, "term": message.term}
+    match message:
+        case msg.RequestVote() | msg.PreVote():
+            fields.update(index=message.last_log_index, log_term=message.last_log_term)
+        case msg.RequestVoteResponse() | msg.PreVoteResponse():
+            fields.update(grant=message.granted)
+        case msg.AppendEntries():
+            fields.update(index=message.previous_index, log_term=message.previous_term, commit=message.commit_index)
+            fields.update(entries=[entry.term for entry in message.entries])
+        case msg.AppendEntriesResponse():
+            fields.update(index=message.index, grant=message.success)
+        case msg.InstallSnapshot():
+            fields.update(index=message.index, log_term=message.last_term)
+        case msg.InstallSnapshotResponse():
+            fields.update(index=message.index, grant=message.installed)
+    return fields
+
+
+def _reply(reply: fx.Reply) -> dict[str, object] | None:
+    kind, _, number = reply.client.partition(" ")
+    if not isinstance(reply.outcome, fx.Done) or not number:
+        return None
+    return {kind: int(number), "value": reply.outcome.answer}
+
+
+def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> RaftAdapter:
+    """Return raftframe's Raft with *options*. The methods of *mixin*, such as a mutant, replace its rules."""
+    states = StandardStateMap(NumberList(), options or Options(), mixin=mixin)
+    features = [feature for option, feature in _FEATURES.items() if getattr(states.options, option)]
+    return RaftAdapter(
+        lambda names: _Cluster(states, names), server=_server, message=_message, reply=_reply, features=features
+    )
+
+
+raft = adapt(Options(prevote=True, snapshots=True, transfer=True, membership=True, linearizable_reads=True))
+"""All features of the portable suite."""

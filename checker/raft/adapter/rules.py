@@ -1,0 +1,272 @@
+"""Figure 2 of the Raft paper, as rules about single steps of an adapted Raft.
+
+A rule objects only to something that a server does, never to something that it leaves undone: the network may lose any
+message, so ignoring one is always safe. A rule says nothing if the adapter does not read a field that it needs. Each
+rule names the legal variations that it allows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Final
+
+from attrs import frozen
+
+from checker.model.properties import Reason
+from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.raft.adapter.properties import is_crash, server_of
+from checker.raft.adapter.steps import Stepper, support_after
+from checker.raft.adapter.views import (
+    APPEND,
+    APPENDED,
+    CANDIDATE,
+    LEADER,
+    OTHER,
+    REQUEST_VOTE,
+    SNAPSHOT,
+    VOTE,
+    AdaptedServer,
+    MessageView,
+    ServerView,
+)
+
+
+@frozen
+class Move:
+    """One step of the server *name*. Without a message, `received` has no fields and `source` is empty."""
+
+    stepper: Stepper
+    name: str
+    server: AdaptedServer
+    event: Event
+    step: Step
+
+    @property
+    def before(self) -> ServerView:
+        """The server before the step."""
+        return self.server.view
+
+    @property
+    def after(self) -> ServerView:
+        """The server after the step."""
+        return server_of(self.step.state).view
+
+    @property
+    def source(self) -> str:
+        """The sender of the message that the server handles."""
+        return str(self.event.source) if isinstance(self.event, Deliver) else ""
+
+    @property
+    def received(self) -> MessageView:
+        """The message that the server handles."""
+        return (
+            self.stepper.reader.message(self.event.message) if isinstance(self.event, Deliver) else MessageView(OTHER)
+        )
+
+    def sent(self, kind: str) -> Iterator[tuple[str, MessageView]]:
+        """Yield the target and the fields of each message of the type *kind* that the server sends."""
+        views = ((str(send.target), self.stepper.reader.message(send.message)) for send in self.step.sends)
+        return ((target, view) for target, view in views if view.type == kind)
+
+    def grants(self, kind: str) -> MessageView | None:
+        """Return the response of the type *kind* in which the server says yes to the sender, if there is one."""
+        return next((view for target, view in self.sent(kind) if view.grant and target == self.source), None)
+
+    def is_majority(self, others: set[str]) -> bool:
+        """Check whether the server and *others* are a majority of its members, before the step or after it."""
+        everybody = tuple(self.stepper.reader.names.values())
+        electorates = (view.members or everybody for view in (self.before, self.after))
+        return any(2 * len({self.name, *others}.intersection(voters)) > len(voters) for voters in electorates)
+
+
+def _terms(move: Move) -> Reason:
+    """A server may answer a message of any term with a refusal, or not at all."""
+    message, before, after = move.received, move.before, move.after
+    if message.term is None or message.type not in (REQUEST_VOTE, APPEND, SNAPSHOT):
+        return None
+    changes = not after.log.starts_with(before.log) or after.log.last_index > before.log.last_index
+    accepts = move.grants(VOTE) if message.type == REQUEST_VOTE else changes or after.commit > before.commit
+    if accepts and message.term < before.term:
+        return f"accepted {message.type} of term {message.term} in term {before.term} (§5.1)"
+    if accepts and message.term > after.term:
+        return f"accepted {message.type} of term {message.term}, and stayed in term {after.term} (§5.1)"
+    return None
+
+
+def _one_vote(move: Move) -> Reason:
+    """A server may record the leader of its term as its vote: that election is over."""
+    before, after = move.before, move.after
+    if is_crash(move.event) or after.term != before.term or before.vote is None:
+        return None
+    if move.received.type == REQUEST_VOTE and move.grants(VOTE) and before.vote != move.source:
+        return f"granted its vote to {move.source}, although {before.vote} has it in term {before.term} (§5.2)"
+    if after.vote is None:
+        return f"forgot that {before.vote} has its vote in term {before.term} (§5.2)"
+    return None
+
+
+def _election_restriction(move: Move) -> Reason:
+    """A voter may be stricter than the paper, and a candidate more modest."""
+    message, log = move.received, move.before.log
+    if message.type == REQUEST_VOTE and move.grants(VOTE) and message.log_term is not None:
+        index = log.last_index if message.index is None else message.index
+        if (message.log_term, index) < (log.last_term, log.last_index):
+            return "granted its vote to a candidate with an older log (§5.4.1)"
+    log = move.after.log
+    for _, request in move.sent(REQUEST_VOTE):
+        if (request.log_term or 0, request.index or 0) > (log.last_term, log.last_index):
+            return "asked for votes with a newer log than it has (§5.4.1)"
+    return None
+
+
+def _majority_of_votes(move: Move) -> Reason:
+    before, after = move.before, move.after
+    if after.role != LEADER or (before.role, before.term) == (LEADER, after.term) or is_crash(move.event):
+        return None
+    stood = (before.role, before.term) == (CANDIDATE, after.term)
+    voters = {name for name, _ in support_after(move.stepper.reader, move.server, move.event)} if stood else set()
+    if move.is_majority(voters):
+        return None
+    return f"became the leader of term {after.term} with the votes of {', '.join(sorted({move.name, *voters}))} (§5.2)"
+
+
+def _consistency_check(move: Move) -> Reason:
+    """A follower may acknowledge what it has committed, and more than the message if the leader has written it."""
+    message, before, after = move.received, move.before.log, move.after.log
+    response = move.grants(APPENDED)
+    if message.type != APPEND or message.index is None or response is None:
+        return None
+    last = message.index + (message.entries or 0)
+    claimed = last if response.index is None else response.index
+    if claimed <= move.before.commit or (response.index is None and not message.entries):
+        return None
+    is_checked = message.log_term is not None and message.index > before.base_index
+    if is_checked and not before.has(message.index, message.log_term or 0):
+        return f"accepted entries behind index {message.index}, where its log differs from the leader's (§5.3)"
+    for index, term in enumerate(message.terms or (), message.index + 1):
+        if after.base_index < index <= claimed and not after.has(index, term):
+            return f"acknowledged index {index}, where it has not stored the leader's entry (§5.3)"
+    if message.entries is not None and claimed > last and not after.has(claimed, move.after.term):
+        return f"acknowledged index {claimed}, although the message shows the leader's log only up to {last} (§5.3)"
+    return None
+
+
+def _truncation(move: Move) -> Reason:
+    """A follower may remove uncommitted entries of earlier terms: it cannot always tell whether the leader has them."""
+    before, after = move.before, move.after
+    if move.received.type not in (APPEND, SNAPSHOT) or after.log.starts_with(before.log):
+        return None
+    first = max(before.log.common_prefix(after.log), after.log.base_index, before.log.base_index) + 1
+    if first <= min(before.commit, before.log.last_index):
+        return f"removed the committed entry at index {first} (§5.3)"
+    if first <= before.log.last_index and before.log.last_term == move.received.term:
+        return f"removed the entries from index {first}, which do not conflict with the leader's (§5.3)"
+    return None
+
+
+def _follower_commit(move: Move) -> Reason:
+    """A follower may commit beyond the message if the entry is of the leader's term: the leader has written it.
+
+    Read literally, figure 2 lets a short message with a higher commit index lower that of the follower.
+    """
+    message, before, after = move.received, move.before, move.after
+    if message.type != APPEND or message.commit is None or after.commit == before.commit:
+        return None
+    if after.commit < before.commit:
+        is_literal = message.commit > before.commit
+        return None if is_literal else f"went back from commit index {before.commit} to {after.commit} (figure 2)"
+    if after.commit > message.commit:
+        return f"committed index {after.commit}, beyond the leader's {message.commit} (§5.3)"
+    if message.index is None or message.entries is None or after.log.has(after.commit, after.term):
+        return None
+    last = message.index + message.entries
+    if after.commit > last and not after.log.has(after.log.last_index, after.term):
+        return f"committed index {after.commit}, although the message shows the leader's log only up to {last} (§5.3)"
+    return None
+
+
+def _leader_commit(move: Move) -> Reason:
+    """A leader may commit an entry of an earlier term that every server has (§5.4.2)."""
+    before, after = move.before, move.after
+    if not before.role == after.role == LEADER or before.term != after.term or after.commit <= before.commit:
+        return None
+    if after.commit > after.log.last_index:
+        return f"committed index {after.commit}, beyond the end of its log (§5.3)"
+    support = support_after(move.stepper.reader, move.server, move.event)
+    holders = {name for name, index in support if index >= after.commit}
+    if not move.is_majority(holders):
+        who = f"only {', '.join(sorted(holders))} has" if holders else "no follower has"
+        return f"committed index {after.commit}, which {who} acknowledged in term {after.term} (§5.3)"
+    term = after.log.term_at(max(after.commit, after.log.base_index))
+    if term != after.term and not {move.name, *holders}.issuperset(after.members or move.stepper.reader.names.values()):
+        return f"committed an entry of term {term} in term {after.term} by counting replicas (§5.4.2)"
+    return None
+
+
+def _applying(move: Move) -> Reason:
+    """A restarted server may keep what it has applied, and learn its commit index again."""
+    before, after = move.before, move.after
+    if after.applied is None or before.applied is None or is_crash(move.event):
+        return None
+    if after.applied > max(after.commit, before.commit, before.applied):
+        return f"applied index {after.applied}, although it has committed only {after.commit} (§5.3)"
+    return (
+        f"went back from applied index {before.applied} to {after.applied} (§5.3)"
+        if after.applied < before.applied
+        else None
+    )
+
+
+def _persistence(move: Move) -> Reason:
+    """A server may keep in memory what it has told nobody. A leader may send entries before it stores them."""
+    votes = [move.name for _ in move.sent(REQUEST_VOTE)] + [target for target, vote in move.sent(VOTE) if vote.grant]
+    acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant]
+    if "restart" not in move.stepper.events or not (votes or acknowledged):
+        return None
+    after = move.after
+    for step in move.stepper.recovered(move.name, server_of(move.step.state)):
+        stored = move.stepper.reader.server(step.state)
+        if stored.term < after.term:
+            return f"spoke in term {after.term}, and a restart takes it back to term {stored.term} (figure 2)"
+        if votes and stored.term == after.term and stored.vote != after.vote:
+            return f"voted for {votes[0]}, and a restart forgets that vote (figure 2)"
+        kept = max(stored.log.common_prefix(after.log), stored.log.base_index)
+        if any(index is not None and kept < index <= after.log.last_index for index in acknowledged):
+            return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2)"
+    return None
+
+
+@frozen
+class Rule:
+    """A rule of figure 2. *check* returns what the server did, without its name. *demand* says what it should do."""
+
+    check: Callable[[Move], Reason]
+    demand: str
+
+
+RULES: Final[Mapping[str, Rule]] = {
+    "current_term": Rule(_terms, "a server refuses earlier terms, and enters later ones"),
+    "one_vote": Rule(_one_vote, "a server keeps its one vote until the term ends"),
+    "election_restriction": Rule(_election_restriction, "a vote goes to a log that is at least as up to date"),
+    "majority_of_votes": Rule(_majority_of_votes, "a leader has the votes of a majority in its term"),
+    "consistency_check": Rule(_consistency_check, "a follower acknowledges only what matches the leader's log"),
+    "truncation": Rule(_truncation, "a follower removes only entries that conflict with new ones"),
+    "follower_commit": Rule(_follower_commit, "a follower commits up to the leader's index and the last new entry"),
+    "leader_commit": Rule(_leader_commit, "a leader commits an entry of its term that a majority has"),
+    "applying": Rule(_applying, "a server applies committed entries, once and in order"),
+    "persistence": Rule(_persistence, "term, vote and log are on stable storage before a server responds"),
+}
+
+
+@frozen
+class Figure2:
+    """The check of the step rule *name*."""
+
+    stepper: Stepper
+    name: str
+
+    def __call__(self, actor: ActorId, before: State, event: Event, step: Step) -> Reason:
+        """Return the sentence that says how *step* breaks the rule, or None."""
+        server = server_of(before)
+        reason = RULES[self.name].check(Move(self.stepper, str(actor), server, event, step)) if server.is_up else None
+        return None if reason is None else f"{actor} {reason}"

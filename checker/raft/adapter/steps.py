@@ -1,0 +1,264 @@
+"""Takes the steps of an adapted Raft: each is one or more steps of the user's system."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Mapping
+
+from attrs import evolve
+
+from checker.model.system import Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
+from checker.raft.adapter.events import TARGETED, find_timer
+from checker.raft.adapter.timers import Test, fire_until, joined, sequences
+from checker.raft.adapter.views import (
+    APPENDED,
+    CANDIDATE,
+    INSTALLED,
+    LEADER,
+    PRE_CANDIDATE,
+    PRE_VOTE,
+    VOTE,
+    AdaptedServer,
+    AdapterError,
+    Answer,
+    Reader,
+    ServerView,
+)
+
+
+class Stepper:
+    """Runs *system*. *events* has its names for the events of Raft. With *has_replies*, it answers commands itself."""
+
+    def __init__(
+        self, system: System, reader: Reader, events: Mapping[str, str], features: Collection[str], *, has_replies: bool
+    ) -> None:
+        self.system, self.reader, self.events = system, reader, events
+        self.timer = find_timer(system, events)
+        self._features, self._has_replies = features, has_replies
+        self._actors = {name: actor for actor, name in reader.names.items()}
+        self._targeted = {
+            f"{words} {name}": Local(events[event], position)
+            for event, words in TARGETED.items()
+            if event in events
+            for position, name in enumerate(self._actors)
+        }
+
+    @property
+    def expires(self) -> bool:
+        """Whether a server can be made to forget its leader."""
+        return "expire" in self.events or (
+            self.timer is not None and any(name in self._features for name in ("prevote", "check_quorum"))
+        )
+
+    def initial(self, name: str) -> AdaptedServer:
+        """Return the server *name* before its first event."""
+        state = self.system.initial(self._actors[name])
+        return AdaptedServer(state, self.reader.server(state))
+
+    def step(self, name: str, server: AdaptedServer, event: Event) -> Steps:
+        """Return the outcomes of *event* at the server *name*."""
+        if isinstance(event, Local) and event.kind in ("crash", "restart"):
+            return self._crash(name, server) if event.kind == "crash" else self._restart(name, server)
+        if not server.is_up:
+            return (Step(server, marks=("lost",)),) if isinstance(event, Deliver) else ()
+        if isinstance(event, Deliver):
+            steps = self._own(name, server.state, Deliver(self._actors[str(event.source)], event.message))
+            steps = steps or (Step(server.state),)
+        elif isinstance(event, Disconnected):
+            steps = self._own(name, server.state, Disconnected(self._actors[str(event.peer)]))
+        else:
+            steps = self._local(name, server, event)
+        return tuple(self._adapted(server, event, step) for step in steps)
+
+    def _own(self, name: str, state: State, event: Event) -> Steps:
+        return as_steps(self.system.step(self._actors[name], state, event))
+
+    # --- local events -------------------------------------------------------------------------------------------------
+
+    def _local(self, name: str, server: AdaptedServer, event: Local) -> Steps:
+        leads, state = server.role == LEADER, server.state
+        if event.kind in self._targeted:
+            is_pointless = event.kind == f"{TARGETED['transfer']} {name}"
+            return self._own(name, state, self._targeted[event.kind]) if leads and not is_pointless else ()
+        match event.kind:
+            case "timeout":
+                return () if leads else self._timeout(name, server)
+            case "heartbeat":
+                return self._heartbeat(name, state) if leads else ()
+            case "command":
+                return self._command(name, server, event.number) if leads else ()
+            case "expire":
+                return self._expire(name, server)
+            case "timer" if self.timer is not None:
+                return self._background(name, state, self.timer)
+        return self._own(name, state, Local(self.events.get(event.kind, event.kind), event.number))
+
+    def _until(self, name: str, state: State, kind: str, happens: Test) -> Steps:
+        return fire_until(self.system, self._actors[name], state, kind, happens)
+
+    def _timeout(self, name: str, server: AdaptedServer) -> Steps:
+        return self._until(name, server.state, self.events["timeout"], self._campaigns)
+
+    def _campaigns(self, state: State, step: Step) -> bool:
+        before, after = self.reader.server(state), self.reader.server(step.state)
+        return (
+            (after.term > before.term and after.role in (CANDIDATE, LEADER))
+            or after.role == PRE_CANDIDATE != before.role
+            or any(self.reader.message(send.message).type == PRE_VOTE for send in step.sends)
+        )
+
+    def _beats(self, state: State, step: Step) -> bool:
+        leads = self.reader.server(state).role == LEADER
+        return leads and (bool(step.sends) or self.reader.server(step.state).role != LEADER)
+
+    def _heartbeat(self, name: str, state: State) -> Steps:
+        """Return the leader's next heartbeat. If each follower has a timer of its own, all of them fire."""
+        kind = self.events["heartbeat"]
+        if len(self.reader.server(state).members or self._actors) == 1 and kind != self.timer:
+            return self._own(name, state, Local(kind))  # nobody to send to, but it may commit
+        steps = self._until(name, state, kind, self._beats) if len(self._actors) > 1 else ()
+        while kind == self.timer and len(steps) == 1:
+            reached = {send.target for send in steps[0].sends}
+            if len(reached) >= len(self._actors) - 1 or self.reader.server(steps[0].state).role != LEADER:
+                break
+            more = self._until(name, steps[0].state, kind, self._beats)
+            if len(more) != 1 or not more[0].sends or reached & {send.target for send in more[0].sends}:
+                break
+            steps = (joined(steps[0], more[0]),)
+        return steps
+
+    def _command(self, name: str, server: AdaptedServer, number: int) -> Steps:
+        """Return the steps in which the leader appends the command. It may do so only with its next heartbeat."""
+
+        def appends(step: Step) -> bool:
+            log = self.reader.server(step.state).log
+            return log != server.view.log and log.last_index > 0
+
+        found: list[Step] = []
+        for step in self._own(name, server.state, Local(self.events["command"], number)):
+            if appends(step):
+                found.append(step)
+            else:
+                later = self._until(
+                    name, step.state, self.events["heartbeat"], lambda s, t: appends(t) or self._beats(s, t)
+                )
+                found += [joined(step, one) for one in later if appends(one)]
+        return tuple(found)
+
+    def _expire(self, name: str, server: AdaptedServer) -> Steps:
+        """Let an election timeout pass, but start no election: a follower forgets its leader, a leader its quorum."""
+        if "expire" in self.events:
+            return self._own(name, server.state, Local(self.events["expire"]))
+        assert self.timer is not None  # see `expires`
+        if server.role != LEADER:
+            found = sequences(self.system, self._actors[name], server.state, self.timer, self._campaigns)
+            return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
+        if "check_quorum" not in self._features:
+            return ()
+        return self._until(
+            name, server.state, self.timer, lambda _, step: self.reader.server(step.state).role != LEADER
+        )
+
+    def _background(self, name: str, state: State, timer: str) -> Steps:
+        """Return the work that a timer does before the next election or heartbeat, such as applying entries."""
+
+        def works(before: State, step: Step) -> bool:
+            responds = any(self.reader.message(send.message).type.endswith("Response") for send in step.sends)
+            return responds or bool(step.outputs) or self.reader.server(step.state) != self.reader.server(before)
+
+        def costs(before: State, step: Step) -> bool:
+            return self._campaigns(before, step) or self._beats(before, step)
+
+        found = sequences(self.system, self._actors[name], state, timer, lambda s, t: works(s, t) or costs(s, t))
+        return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))
+
+    # --- crashes ------------------------------------------------------------------------------------------------------
+
+    def recovered(self, name: str, server: AdaptedServer) -> Steps:
+        """Return the steps of the user's system in which the running *server* crashes and restarts."""
+        crashes = self._own(name, server.state, Local(self.events["crash"])) if "crash" in self.events else ()
+        return tuple(
+            joined(evolve(crash, sends=()), restart)
+            for crash in crashes or (Step(server.state),)
+            for restart in self._own(name, crash.state, Local(self.events["restart"]))
+        )
+
+    def _crash(self, name: str, server: AdaptedServer) -> Steps:
+        """Stop the server. It recovers at once, so that its view shows what is on its disk, but it stays silent."""
+        if not server.is_up:
+            return ()
+        steps = self.recovered(name, server) if "restart" in self.events else (Step(server.state),)
+        return tuple(
+            Step(
+                AdaptedServer(step.state, self.reader.server(step.state), False, greetings=self._sends(step)),
+                marks=("crashed",),
+                choice=step.choice,
+                disconnects=True,
+            )
+            for step in steps
+        )
+
+    def _restart(self, name: str, server: AdaptedServer) -> Steps:
+        """Start the server again. One that is running crashes first."""
+        restarts = []
+        for crash in self._crash(name, server) or (Step(server),):
+            down = crash.state
+            assert isinstance(down, AdaptedServer)
+            up = AdaptedServer(down.state, down.view)
+            restarts.append(Step(up, down.greetings, ("restarted",), choice=crash.choice, disconnects=True))
+        return tuple(restarts)
+
+    # --- from the system's step to the adapter's ----------------------------------------------------------------------
+
+    def _sends(self, step: Step) -> tuple[Send, ...]:
+        for send in step.sends:
+            if send.target not in self.reader.names:
+                actors = ", ".join(map(repr, self.reader.names))
+                raise AdapterError(f"a server sends to {send.target!r}; send to one of the actors: {actors}")
+        return tuple([Send(self.reader.names[send.target], send.message) for send in step.sends])
+
+    def _adapted(self, server: AdaptedServer, event: Event, step: Step) -> Step:
+        view = self.reader.server(step.state)
+        outputs = [self.reader.answer(output) or output for output in step.outputs]
+        waiting = server.waiting
+        if not self._has_replies:
+            if isinstance(event, Local) and event.kind == "command":
+                waiting += ((event.number, view.log.last_index, view.log.last_term),)
+            done = view.commit if view.applied is None else view.applied
+            outputs += [
+                Answer("command", n) for n, index, term in waiting if index <= done and view.log.has(index, term)
+            ]
+            waiting = tuple(one for one in waiting if one[1] > done and view.role == LEADER)
+        after = AdaptedServer(step.state, view, True, self._support(server, event, view), waiting)
+        marks = (*step.marks, *_marks(server.view, view, step.marks))
+        return Step(
+            server if after == server else after,
+            self._sends(step),
+            marks,
+            tuple(outputs),
+            step.choice,
+            step.disconnects,
+        )
+
+    def _support(self, server: AdaptedServer, event: Event, after: ServerView) -> tuple[tuple[str, float], ...]:
+        if after.role not in (CANDIDATE, LEADER) or (after.role, after.term) != (server.role, server.view.term):
+            return ()
+        return support_after(self.reader, server, event)
+
+
+def support_after(reader: Reader, server: AdaptedServer, event: Event) -> tuple[tuple[str, float], ...]:
+    """Return the support of *server* with the vote or the acknowledgement that *event* brings, if it brings one."""
+    if not isinstance(event, Deliver):
+        return server.support
+    message = reader.message(event.message)
+    types = (VOTE,) if server.role == CANDIDATE else (APPENDED, INSTALLED)
+    if message.type not in types or message.grant is False or message.term not in (None, server.view.term):
+        return server.support
+    known, source = dict(server.support), str(event.source)
+    index = math.inf if message.index is None or message.type == VOTE else message.index
+    return tuple(sorted({**known, source: max(index, known.get(source, 0))}.items()))
+
+
+def _marks(before: ServerView, after: ServerView, own: Collection[str]) -> list[str]:
+    marks = [f"became_{after.role}"] * (after.role != before.role) + ["committed"] * (after.commit > before.commit)
+    return [mark for mark in marks if mark not in own]

@@ -1,0 +1,296 @@
+"""`RaftAdapter`: a system of the user's, seen as a cluster of Raft."""
+
+from __future__ import annotations
+
+import copy
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from functools import cached_property
+from importlib import import_module
+from typing import Any, Final
+
+from checker.errors import UsageError, did_you_mean
+from checker.model.description import shorten, show
+from checker.model.properties import Property, StepRule, as_tuple
+from checker.model.state_space import NETWORKS, validate_system
+from checker.model.step_runner import describe_error
+from checker.model.system import (
+    ActorId,
+    Bounds,
+    Event,
+    EventKind,
+    Message,
+    State,
+    Step,
+    Steps,
+    SupportsAdvice,
+    SupportsGaps,
+    SupportsNetworkValidation,
+    System,
+    as_result,
+)
+from checker.raft.adapter.events import DEFAULT_EVENTS, FEATURES, adapted_kinds, find_events
+from checker.raft.adapter.properties import safety_properties, server_of
+from checker.raft.adapter.rules import RULES, Figure2
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.trial import run_trial
+from checker.raft.adapter.views import AdaptedServer, AdapterError, MessageView, Reader, ReadFields
+from checker.raft.logs import describe_terms
+from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
+
+_MOST_COMMAND_CHARACTERS: Final = 40
+
+
+class RaftAdapter:
+    """A `System` whose actors are the servers of one Raft cluster. They are called s1, s2 ... here.
+
+    *system* is the system, or a function that makes one from the names of its servers. With a function, each scenario
+    gets the number of servers that it needs; a search gets *servers*.
+
+    server(state) returns a dict: `role`, `term`, `commit` and `log`, a list of pairs (term, command). It may add
+    `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, and `data` (the state of the
+    application).
+    message(message) returns a dict: `type`, and as far as the message has them `term`, `index`, `log_term`, `entries`,
+    `commit` and `grant`. It returns None for a message that is no part of Raft.
+    reply(output) returns `{"command": n}` if a client learns that command n has succeeded, `{"read": n, "value": v}` if
+    read n returns command v as the last one, and otherwise None. Without it, a command succeeds when its leader has
+    applied it.
+    Without `server` or `message`, states or messages must have these fields themselves.
+
+    *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
+    differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
+    check_quorum, snapshots, reads, transfer and membership. *network* is the worst one that the implementation is made
+    for. *first_index* is the index of the first entry of a log.
+
+    Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used.
+    """
+
+    IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot of an object leaves it as it is
+    HOLDS_SEARCH = True
+
+    def __init__(
+        self,
+        system: System | Callable[[tuple[str, ...]], System],
+        *,
+        server: ReadFields | None = None,
+        message: ReadFields | None = None,
+        reply: ReadFields | None = None,
+        events: Mapping[str, str | None] | None = None,
+        features: Iterable[str] = (),
+        network: str = "unordered",
+        first_index: int = 1,
+        servers: int = 3,
+    ) -> None:
+        self._given, self._events, self._servers = system, events or {}, servers
+        self._readers, self._first_index = (server, message, reply), first_index
+        self._declared, self.network = frozenset(as_tuple("features", features)), network
+        self._check_arguments()
+        self._sizes: dict[int, RaftAdapter] = {}  # shared by all sizes of this Raft
+        self._original, self._is_valid = self, False
+        self._module = _calling_modules()
+
+    def _check_arguments(self) -> None:
+        if not self._is_made and not callable(self._given):
+            raise AdapterError(f"{show(self._given)} is no system; give one, or a function from names to a system")
+        for name, read in zip(("server", "message", "reply"), self._readers, strict=True):
+            if read is not None and not callable(read):
+                raise AdapterError(f"{name} is {show(read)}; write a function that returns a dict of fields")
+        if not isinstance(self._events, Mapping):
+            raise AdapterError(f"events is {show(self._events)}; write a dict, as in events={{'timeout': 'tick'}}")
+        choices: tuple[tuple[str, Iterable[object], Iterable[object]], ...] = (
+            ("event", self._events, DEFAULT_EVENTS),
+            ("feature", sorted(self._declared, key=str), FEATURES),
+            ("network", [self.network], NETWORKS),
+            ("first_index", [self._first_index], (0, 1)),
+        )
+        for what, given, known in choices:
+            for one in given:
+                if one not in list(known):
+                    raise AdapterError(f"RaftAdapter knows no {what} {one!r}; {did_you_mean(one, known)}")
+        if not isinstance(self._servers, int) or self._servers < 1:
+            raise AdapterError(f"servers is {self._servers!r}; write a number, 1 or more")
+
+    @property
+    def _is_made(self) -> bool:
+        return hasattr(self._given, "step") and not isinstance(self._given, type)
+
+    # --- the user's system --------------------------------------------------------------------------------------------
+
+    @cached_property
+    def system(self) -> System:
+        """The user's own system."""
+        given: Any = self._given
+        names = tuple(f"s{number}" for number in range(1, self._servers + 1))
+        try:
+            system: System = given if self._is_made else given(names)
+        except UsageError:
+            raise
+        except Exception as error:
+            raise AdapterError(f"making the system of {names} raised {describe_error(error)}") from error
+        validate_system(system)
+        if not self._is_made and len(system.actors) != len(names):
+            raise AdapterError(f"the system for {names} has the actors {system.actors}; make one for each name")
+        return system
+
+    @cached_property
+    def stepper(self) -> Stepper:
+        """The runner of the user's system."""
+        events = find_events(self.system, self._events, self._declared)
+        reader = Reader(self.system, *self._readers, self._first_index)
+        has_replies = self._readers[2] is not None or "reads" in self._declared
+        return Stepper(self.system, reader, events, self._declared, has_replies=has_replies)
+
+    @cached_property
+    def features(self) -> frozenset[str]:
+        """The declared features, `persistence` if servers restart, and `reordering` if the network may reorder."""
+        implied = {"persistence": "restart" in self.stepper.events, "reordering": self.network not in ("fifo", "tcp")}
+        return self._declared | {name for name, has in implied.items() if has}
+
+    def with_servers(self, count: int) -> RaftAdapter:
+        """Return the same Raft with *count* servers. Return this adapter if it was given a system of a fixed size."""
+        if self._is_made or count == self._servers:
+            return self
+        if count == self._original._servers:
+            return self._original
+        if count not in self._sizes:
+            other = self._sizes[count] = copy.copy(self)
+            other._servers = count
+        return self._sizes[count]
+
+    def __copy__(self) -> RaftAdapter:
+        """Return an adapter with the same arguments, which has not made its system."""
+        other = object.__new__(type(self))
+        cached = {name for name, value in vars(RaftAdapter).items() if isinstance(value, cached_property)}
+        vars(other).update({name: value for name, value in vars(self).items() if name not in cached})
+        return other
+
+    def validate(self) -> None:
+        """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
+        original = self._original
+        if not original._is_valid:
+            run_trial(original.with_servers(3).stepper, self.features)
+            original._is_valid = True
+
+    # --- properties ---------------------------------------------------------------------------------------------------
+
+    @cached_property
+    def properties(self) -> tuple[Property, ...]:
+        """Raft's safety properties, and that its clients see a linearizable history."""
+        return safety_properties(self.stepper.reader)
+
+    @cached_property
+    def rules(self) -> tuple[StepRule, ...]:
+        """Figure 2 of the Raft paper. Traces mark the steps that depart from it; as properties, they end a search."""
+        return tuple(StepRule(name, Figure2(self.stepper, name)) for name in RULES)
+
+    def departure(self, actor: ActorId, before: State, event: Event, step: Step) -> Departure | None:
+        """Return how *step* departs from figure 2, or None."""
+        found = ((rule.name, rule.check(actor, before, event, step)) for rule in self.rules)
+        differences = tuple(ResultDifference(name, reason, RULES[name].demand) for name, reason in found if reason)
+        return Departure("figure 2", differences) if differences else None
+
+    # --- what the checker calls ---------------------------------------------------------------------------------------
+
+    @cached_property
+    def actors(self) -> tuple[ActorId, ...]:
+        """The names s1, s2 ..., in the order of the system's actors."""
+        return tuple(self.stepper.reader.names.values())
+
+    @cached_property
+    def local_kinds(self) -> tuple[EventKind, ...]:
+        """The events of Raft, each with a budget of its own, and the system's other events."""
+        names = [*map(str, self.actors)]
+        return adapted_kinds(self.system, self.stepper.events, names, expires=self.stepper.expires)
+
+    def initial(self, actor: ActorId) -> AdaptedServer:
+        """Return the server *actor* before its first event."""
+        return self.stepper.initial(str(actor))
+
+    def step(self, actor: ActorId, state: State, event: Event) -> Step | Steps | None:
+        """Return the reaction of *actor*. Only a leader has heartbeats and commands, and only the others time out."""
+        return as_result(self.stepper.step(str(actor), server_of(state), event))
+
+    def validate_network(self, network: str, bounds: Bounds) -> None:
+        """Raise UsageError if the adapter is wrong, or the system cannot use *network*. Every search begins so."""
+        self.validate()
+        if isinstance(self.system, SupportsNetworkValidation):
+            self.system.validate_network(network, bounds)
+
+    def not_explored(self) -> str | None:
+        """Return what the user's system has left out."""
+        return self.system.not_explored() if isinstance(self.system, SupportsGaps) else None
+
+    def advice(self) -> tuple[str, ...]:
+        """Return the advice of the user's system."""
+        return self.system.advice() if isinstance(self.system, SupportsAdvice) else ()
+
+    def __getattr__(self, name: str) -> Any:
+        """Offer the hooks that decide how often a search repeats steps, if the user's system has them."""
+        if name not in ("states_per_step", "hidden_difference", "read"):
+            raise AttributeError(f"'RaftAdapter' object has no attribute {name!r}")
+        own = getattr(self.system, name)
+        if name == "hidden_difference":
+            return lambda server: own(server.state)
+        return own if name == "states_per_step" else lambda server, question: question(server)
+
+    def __reduce__(self) -> Any:
+        """Travel to other processes by name: functions and closures cannot be pickled."""
+        for module in self._module:
+            for name, value in vars(sys.modules[module]).items() if module in sys.modules else ():
+                if value is self._original:
+                    return _import_adapter, (module, name, self._servers)
+        raise TypeError("a RaftAdapter travels by its name: assign it to a global variable of its module")
+
+    # --- how it looks -------------------------------------------------------------------------------------------------
+
+    def read_message(self, message: Message) -> MessageView:
+        """Return the fields of *message*."""
+        return self.stepper.reader.message(message)
+
+    def describe_message(self, message: Message) -> str:
+        """Return the message's type and fields."""
+        return self.stepper.reader.describe(message)
+
+    def describe_state(self, actor: ActorId, state: State) -> Mapping[str, str]:
+        """Return the fields that pictures and traces show."""
+        server = server_of(state)
+        view, log = server.view, server.view.log
+        shown = {
+            "role": server.role,
+            "term": str(view.term),
+            "voted_for": view.vote or "-",
+            "log": describe_terms(log.terms),
+            "commit": str(view.commit),
+            "applied": None if view.applied is None else str(view.applied),
+            "snapshot": f"{log.base_index}/{log.base_term}" if log.base_index else None,
+            "config": f"[{' '.join(view.members or ())}]" if "membership" in self._declared else None,
+            "app": None if view.data is None else show(view.data),
+        }
+        return {name: text for name, text in shown.items() if text is not None}
+
+    def log_of(self, actor: ActorId, state: State) -> ActorLog:
+        """Return the log that traces and pages show."""
+        view = server_of(state).view
+        entries = tuple(LogEntry(entry.term, _describe_command(entry.command)) for entry in view.log)
+        return ActorLog(entries, view.commit, view.log.base_index, view.log.base_term)
+
+
+def _describe_command(command: object) -> str:
+    if command in (None, "", b""):
+        return "no-op"
+    return shorten(command if isinstance(command, str) else show(command), _MOST_COMMAND_CHARACTERS)
+
+
+def _calling_modules() -> tuple[str, ...]:
+    """Return the names of the modules whose functions are being called. One of them gives the adapter its name."""
+    names: dict[str, None] = {}
+    frame: Any = sys._getframe(1)
+    while frame is not None:
+        names[str(frame.f_globals.get("__name__"))] = None
+        frame = frame.f_back
+    return tuple(names)
+
+
+def _import_adapter(module: str, name: str, servers: int) -> RaftAdapter:
+    adapter: RaftAdapter = getattr(import_module(module), name)
+    return adapter.with_servers(servers)

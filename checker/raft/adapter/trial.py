@@ -1,0 +1,329 @@
+"""Tests an adapter on a run without faults: an election, two commands, a restart, and a second election.
+
+Any Raft gets through this run. So if the views do not show it, the adapter is to blame, and the error says which of
+its parts.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Collection
+from operator import attrgetter
+from typing import Final
+
+from checker.errors import UsageError
+from checker.model.description import show
+from checker.model.step_runner import describe_error
+from checker.model.system import Deliver, Local, Message
+from checker.raft.adapter.properties import server_of
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.timers import MOST_TICKS
+from checker.raft.adapter.views import (
+    APPEND,
+    APPENDED,
+    FOLLOWER,
+    LEADER,
+    PRE_VOTE,
+    REQUEST_VOTE,
+    VOTE,
+    AdapterError,
+    Answer,
+    MessageView,
+    ServerView,
+)
+
+MOST_MESSAGES: Final = 2_000
+MOST_ROUNDS: Final = 8
+
+
+def run_trial(stepper: Stepper, features: Collection[str]) -> None:
+    """Raise AdapterError if the adapter's views do not fit a run without faults."""
+    trial = _Trial(stepper, features)
+    trial.check_start()
+    trial.check_election()
+    trial.check_commands()
+    if len(trial.servers) > 1:
+        trial.check_messages()
+    trial.check_features()
+    if len(trial.servers) > 2:
+        trial.check_second_election()
+    if "persistence" in features:
+        trial.check_restart()
+
+
+class _Trial:
+    """A cluster whose messages arrive in order. `sent` has each message, with its sender before and after the step."""
+
+    def __init__(self, stepper: Stepper, features: Collection[str]) -> None:
+        self.stepper, self.features = stepper, features
+        try:
+            self.servers = {name: stepper.initial(name) for name in stepper.reader.names.values()}
+        except UsageError:
+            raise
+        except Exception as error:
+            raise AdapterError(f"making a server raised {describe_error(error)}") from error
+        self.wire: deque[tuple[str, str, Message]] = deque()
+        self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
+        self.answers: list[Answer] = []
+        self.cut_off = ""
+        own = [kind.name for kind in stepper.system.local_kinds if kind.name == "start" and kind.budget is None]
+        self.free = [*own, *(["timer"] if stepper.timer else [])]
+
+    # --- the run ------------------------------------------------------------------------------------------------------
+
+    def view(self, name: str) -> ServerView:
+        return self.servers[name].view
+
+    def take(self, name: str, event: Local | Deliver) -> bool:
+        before = self.servers[name]
+        try:
+            steps = self.stepper.step(name, before, event)
+        except UsageError:
+            raise
+        except Exception as error:
+            what = event.kind if isinstance(event, Local) else self.stepper.reader.describe(event.message)
+            raise self.wrong(f"{name} raised {describe_error(error)} on {what}") from error
+        for step in steps[:1]:
+            self.servers[name] = server_of(step.state)
+            self.wire += [(name, str(send.target), send.message) for send in step.sends]
+            self.sent += [(self.stepper.reader.message(s.message), before.view, self.view(name)) for s in step.sends]
+            self.answers += [output for output in step.outputs if isinstance(output, Answer)]
+        return bool(steps)
+
+    def settle(self) -> None:
+        for _ in range(MOST_MESSAGES):
+            if self.wire:
+                source, target, message = self.wire.popleft()
+                if self.cut_off not in (source, target):
+                    self.take(target, Deliver(source, message))
+            elif not any(self.take(name, Local(kind)) for name in self.servers for kind in self.free):
+                return
+        raise self.wrong(f"the servers are still sending after {MOST_MESSAGES} messages, without any timer")
+
+    def beat_until(self, leader: str, holds: Callable[[], bool]) -> bool:
+        for _ in range(MOST_ROUNDS):
+            self.settle()
+            if holds():
+                return True
+            self.take(leader, Local("heartbeat"))
+        return False
+
+    def wrong(self, what: str) -> AdapterError:
+        rows = [
+            f"\n  {name}: {view.role}, term {view.term}, vote {view.vote}, commit {view.commit}, applied "
+            f"{view.applied}, "
+            f"terms of the log {list(view.log.terms)}"
+            for name, view in ((name, self.view(name)) for name in self.servers)
+        ]
+        last = "".join(f"\n  {text}" for text in [*dict.fromkeys(str(view) for view, _, _ in self.sent)][-6:])
+        messages = f"\nthe last messages:{last}" if last else ""
+        return AdapterError(f"the adapter fails a run without faults: {what}\nthe servers:{''.join(rows)}{messages}")
+
+    def expect(self, holds: object, otherwise: str) -> None:
+        if not holds:
+            raise self.wrong(otherwise)
+
+    # --- the checks ---------------------------------------------------------------------------------------------------
+
+    def check_start(self) -> None:
+        self.settle()
+        for name in self.servers if len(self.servers) > 1 else ():
+            role = self.view(name).role
+            self.expect(role != LEADER, f"{name} begins as a {role}; check `role` in server=")
+
+    def check_election(self) -> None:
+        event, term = self.stepper.events["timeout"], self.view("s1").term
+        self.expect(
+            self.take("s1", Local("timeout")) or self.view("s1").role == LEADER,
+            f"s1 starts no election on the event {event!r}, even after {MOST_TICKS} of them. The event must let the "
+            f"election timer fire; `role` and `term` in server= must then show a candidate in a later term",
+        )
+        self.expect(
+            self.wire or len(self.servers) == 1,
+            "s1 sends nothing when its election begins; the system must hand its messages to the checker",
+        )
+        self.settle()
+        types = {view.type for view, _, _ in self.sent}
+        self.expect(
+            self.view("s1").role == LEADER,
+            "s1 does not lead after its election; check `role` in server=, and that each message is handled at once",
+        )
+        self.expect(self.view("s1").term > term or len(self.servers) == 1, "s1 leads in its first term; check `term`")
+        for kind in (REQUEST_VOTE, VOTE) if len(self.servers) > 1 else ():
+            self.expect(
+                kind in types, f"s1 was elected without a {kind}; message= must give that `type`, not {_listed(types)}"
+            )
+        self.expect(
+            PRE_VOTE in types or "prevote" not in self.features or len(self.servers) == 1,
+            f"features has 'prevote', but s1 was elected without a message of the type {PRE_VOTE}",
+        )
+        votes = {self.view(name).vote for name in self.servers}
+        self.expect(votes <= {"s1", None}, f"s1 is the only candidate, but `vote` in server= shows {_listed(votes)}")
+
+    def check_commands(self) -> None:
+        self.expect(
+            len(self.servers) == 1 or self.take("s1", Local("heartbeat")),
+            f"the leader s1 sends nothing on the event {self.stepper.events['heartbeat']!r}; it must let the heartbeat "
+            f"timer fire",
+        )
+        commands = []
+        for number in (0, 1):
+            self.settle()
+            self.expect(
+                self.take("s1", Local("command", number)),
+                f"the leader s1 appends no entry on the event {self.stepper.events['command']!r}; the event must give "
+                f"it a command, and `log` in server= must show all entries, committed or not",
+            )
+            log = self.view("s1").log
+            self.expect(
+                log.last_term == self.view("s1").term,
+                f"the new entry of s1 has the term {log.last_term}; `log` in server= is a list of pairs (term, "
+                "command)",
+            )
+            commands += [entry.command for entry in log.entries[-1:]]
+            self._check_commit(log.last_index)
+        self.expect(
+            len(set(commands)) == len(commands),
+            f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
+            f"command into `log`",
+        )
+        confirmed = [answer.number for answer in self.answers if answer.kind == "command"]
+        self.expect(
+            set(confirmed) == {0, 1},
+            f"the commands 0 and 1 are applied, but the replies confirm {confirmed}; the server must output a reply, "
+            f'and reply= must turn it into {{"command": number}}',
+        )
+
+    def _check_commit(self, last: int) -> None:
+        def is_everywhere(field: str) -> bool:
+            return self.beat_until(
+                "s1", lambda: all(attrgetter(field)(self.view(name)) == last for name in self.servers)
+            )
+
+        self.expect(is_everywhere("log.last_index"), "the followers do not get the entries of s1")
+        for name in ("commit", "applied"):
+            if getattr(self.view("s1"), name) is not None and not is_everywhere(name):
+                hint = {
+                    last - 1: "if the first entry of a log has the index 0, write first_index=0",
+                    last + 1: "`log` lacks an entry at its beginning, or first_index is wrong",
+                }.get(getattr(self.view("s1"), name), f"`{name}` in server= is the index of the last such entry")
+                raise self.wrong(f"every log has {last} entries, but `{name}` is not that of the last one; {hint}")
+        logs = [self.view(name).log for name in self.servers]
+        self.expect(
+            all(log.starts_with(logs[0]) for log in logs),
+            "the logs differ; a command in `log` must be the same on every server, without callbacks or local marks",
+        )
+        self.expect(
+            len({self.view(name).data for name in self.servers}) == 1,
+            "`data` differs between servers that have applied the same entries; give only the replicated state",
+        )
+
+    def check_messages(self) -> None:
+        types = {view.type for view, _, _ in self.sent}
+        for kind in (APPEND, APPENDED):
+            self.expect(
+                kind in types,
+                f"entries were committed without a {kind}; message= must give that `type`, not {_listed(types)}",
+            )
+        for kind in (VOTE, APPENDED):
+            self.expect(
+                any(view.grant for view, _, _ in self.sent if view.type == kind),
+                f"no {kind} has `grant` True, although the servers agreed; check `grant` in message=",
+            )
+        last = self.view("s1").log.last_index
+        indexes = [
+            view.index for view, _, _ in self.sent if view.type == APPENDED and view.grant and view.index is not None
+        ]
+        self.expect(
+            max(indexes, default=last) == last,
+            f"the followers have stored index {last}, but acknowledge {max(indexes, default=0)}; `index` of an "
+            f"{APPENDED} "
+            f"is the last index that matches, not the next one. Leave it out if the message has none",
+        )
+        carried = [view for view, _, _ in self.sent if view.type == APPEND and view.entries and view.index is not None]
+        end = max(((view.index or 0) + (view.entries or 0) for view in carried), default=last)
+        self.expect(
+            end == last,
+            f"the last entry has the index {last}, but `index` plus `entries` of its {APPEND} is {end}; `index` is "
+            "that of the entry before the new ones",
+        )
+        self._check_fields()
+
+    def _check_fields(self) -> None:
+        for message, before, after in self.sent:
+            if message.type in (REQUEST_VOTE, VOTE, APPEND, APPENDED):
+                self.expect(
+                    message.term in (None, before.term, after.term),
+                    f"a server in term {after.term} sent {message}; check `term` in message= and in server=",
+                )
+            if message.type == APPEND:
+                self.expect(
+                    (message.commit or 0) <= after.commit,
+                    f"a leader with commit index {after.commit} sent {message}; check `commit` in message=",
+                )
+                self.expect(
+                    message.index is None
+                    or message.log_term is None
+                    or message.index <= after.log.base_index
+                    or after.log.has(message.index, message.log_term),
+                    f"a leader sent {message}; `index` and `log_term` are those of the entry before the new ones",
+                )
+
+    def check_features(self) -> None:
+        if "reads" in self.features:
+            self.take("s1", Local("read", 0))
+            self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
+            reads = [answer for answer in self.answers if answer.kind == "read"]
+            self.expect(
+                reads[:1] == [Answer("read", 0, 1)],
+                f'read 0 must be answered by {{"read": 0, "value": 1}}, since command 1 is the last one, but the '
+                f"answers are {[*map(str, reads)]}; check the event 'read' and reply=",
+            )
+        if "snapshots" in self.features:
+            before = self.view("s1").log
+            self.take("s1", Local("compact"))
+            self.settle()
+            log = self.view("s1").log
+            self.expect(
+                log.last_index == before.last_index and log.base_index > before.base_index and log.starts_with(before),
+                f"after the event 'compact', the log of s1 has the indexes {log.base_index + 1} to {log.last_index}; "
+                "it "
+                f"must lose its beginning and end at {before.last_index}. `snapshot` in server= is the index and the "
+                "term "
+                f"of the entry before the log's first one",
+            )
+        self.expect(
+            "membership" not in self.features or self.view("s1").members == tuple(sorted(self.servers)),
+            "features has 'membership', so `members` in server= must list the voters, the server itself included",
+        )
+
+    def check_second_election(self) -> None:
+        self.cut_off = "s1"
+        for _ in range(MOST_ROUNDS):
+            for name in [*self.servers][2:] if self.stepper.expires else ():
+                self.take(name, Local("expire"))
+            self.take("s2", Local("timeout"))
+            self.settle()
+            if self.view("s2").role == LEADER:
+                return
+        self.expect(
+            self.view("s3").role != FOLLOWER or self.view("s3").term >= self.view("s2").term > self.view("s1").term,
+            "s1 is gone, but s3 ignores the candidate s2. If a follower sticks to its leader, add 'check_quorum' to "
+            "features, and give the system an event 'expire' in which the follower forgets its leader",
+        )
+
+    def check_restart(self) -> None:
+        name = [*self.servers][-1]
+        self.expect(
+            self.take(name, Local("restart")), f"the event {self.stepper.events['restart']!r} is impossible at {name}"
+        )
+        first = self.stepper.initial(name).view
+        self.expect(
+            (self.view(name).term, self.view(name).log) != (first.term, first.log),
+            f"{name} has lost its term and its whole log in a restart. Let it store them in files, or if this Raft "
+            f'keeps nothing on disk, write events={{"restart": None}}',
+        )
+
+
+def _listed(names: Collection[object]) -> str:
+    return ", ".join(sorted(map(str, names))) or "none"
