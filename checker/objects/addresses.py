@@ -25,6 +25,7 @@ class AddressBook:
 
     def __init__(self, actors: Iterable[ActorId]) -> None:
         self.is_complete = False
+        self.has_streams = False  # a node listens for them from its start
         self._names: dict[str, ActorId] = {str(actor): actor for actor in actors}
         self._bound: dict[Address, list[ActorId]] = {}
 
@@ -48,8 +49,8 @@ class AddressBook:
             return self._names[str(host)]
         found = self._bound.get((str(host), port), [])
         if not found and str(host) in _THIS_HOST:
-            wildcards = [actors for (bound, at), actors in self._bound.items() if at == port and bound in _ANY_HOST]
-            found = [actor for actors in wildcards for actor in actors]
+            aliases = [actors for (bound, at), actors in self._bound.items() if at == port and bound in _THIS_HOST]
+            found = list(dict.fromkeys(actor for actors in aliases for actor in actors))
         if own in found:
             return own
         if len(found) == 1:

@@ -24,7 +24,10 @@ class Contents(NamedTuple):
 
 
 _SUSPENDED: Final = {types.GeneratorType: "gi", types.CoroutineType: "cr", types.AsyncGeneratorType: "ag"}
-_BETWEEN: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable", "Token")
+_BETWEEN: Final = (
+    *("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable"),
+    *("TaskStepMethWrapper", "Token"),
+)
 
 
 def reader_of(kind: type) -> Callable[[Any], Contents] | None:
@@ -40,6 +43,9 @@ def reader_of(kind: type) -> Callable[[Any], Contents] | None:
         return _read_future
     if issubclass(kind, weakref.ref):
         return lambda thing: Contents((thing(),), can_change=False)
+    foreign = next(filter(None, (_FOREIGN.get(f"{base.__module__}.{base.__name__}") for base in kind.__mro__)), None)
+    if foreign is not None:
+        return foreign
     if kind is contextvars.Context:
         return _read_context
     if kind is contextvars.ContextVar:
@@ -83,3 +89,24 @@ def _read_task(task: Any) -> Contents:
 def _read_context(context: contextvars.Context) -> Contents:
     values = sorted(((variable.name, value) for variable, value in context.items()), key=lambda item: item[0])
     return Contents(tuple(values), can_change=bool(values))
+
+
+def _read_items(thing: Any) -> Contents:
+    return Contents(tuple([part for item in thing.items() for part in item]))
+
+
+def _read_settings(*names: str, can_change: bool = True) -> Callable[[Any], Contents]:
+    """Return a reader of the attributes *names*, for a class whose other contents do not matter in a search."""
+    return lambda thing: Contents(tuple([getattr(thing, name) for name in names]), can_change, has_attributes=False)
+
+
+_FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
+    "checker.objects.stand_ins.RecordedStream": _read_settings("digest"),
+    "concurrent.futures.thread.ThreadPoolExecutor": _read_settings("_max_workers", "_shutdown"),
+    "concurrent.futures.process.ProcessPoolExecutor": _read_settings("_max_workers"),
+    "logging.LoggerAdapter": _read_settings("logger", can_change=False),
+    "multidict._multidict.MultiDict": _read_items,
+    "multidict._multidict.MultiDictProxy": _read_items,
+    "ssl.SSLContext": _read_settings(can_change=False),
+    "yarl.URL": lambda url: Contents((str(url),), can_change=False, has_attributes=False),
+}

@@ -1,7 +1,9 @@
 """An asyncio event loop for one node. Time stands still in it.
 
-A step runs everything that is ready, until all tasks wait. What they wait for comes with a later event: a message, or
-a timer that the search fires.
+A step runs turns of the loop until all tasks wait. What they wait for comes with a later event: a message, or a timer
+that the search fires. In another outcome of the step, the loop stops between two turns (`turns.py`), a function in a
+thread takes longer (`executors.py`), or data is read later (`sockets.py`). Any other event can come then, and the event
+`loop_turn` continues the unfinished work.
 """
 
 from __future__ import annotations
@@ -11,25 +13,35 @@ import bisect
 import contextvars
 import gc
 import itertools
-import socket
+import sys
 import types
 from collections import deque
-from collections.abc import Callable
-from contextlib import suppress
-from pathlib import Path
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Any, Final, NoReturn
 
 from attrs import frozen
 
 from checker.objects.clock import Instant
+from checker.objects.executors import Threads
+from checker.objects.guard import StepInterrupted
+from checker.objects.loop_network import LoopNetwork
 from checker.objects.node import Node
 from checker.objects.replacements import LoopTimer
-from checker.objects.sockets import Sockets
+from checker.objects.sockets import SPLIT_GAP, Sockets
+from checker.objects.stand_ins import STAND_INS
+from checker.objects.turns import STEP, Unfinished, is_service_callback, name_of, place_of, position_of, task_of
 
 _CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
-_ASYNCIO: Final = str(Path(asyncio.__file__).parent)
 LOOP_TURN: Final = "loop_turn"
+PAUSED: Final = "the loop pauses"
+TURN_GAP: Final = (
+    "tasks and callbacks started or woke each other, and other events did not come between all of these turns: "
+    'ObjectSystem(..., interleave="all") tries that'
+)
+MAX_TURNS: Final = 100  # of one step; a task that spins with `sleep(0)` is left for `loop_turn` then
 MAX_CLOSES: Final = 100  # a coroutine that goes on waiting after so many calls of `close` is left alone
 
 
@@ -56,9 +68,14 @@ class NumberedTask(asyncio.Task[Any]):
     __slots__ = ("_number",)
     _log_destroy_pending: bool  # private to asyncio
 
-    def __init__(self, loop: VirtualLoop, coroutine: Any, name: str, context: Any) -> None:
+    def __init__(self, loop: VirtualLoop, coroutine: Any, **named: Any) -> None:
         self._number = next(loop.node.numbers)
-        super().__init__(coroutine, loop=loop, name=name, context=context)
+        loop.tasks.add(self)  # first: an eager task begins to run in the next line
+        try:
+            super().__init__(coroutine, loop=loop, **named)
+        except TypeError:  # it is no coroutine
+            loop.tasks.discard(self)
+            raise
 
     def __hash__(self) -> int:
         return self._number
@@ -81,7 +98,7 @@ class PendingTimer:
 _AnyLoop: Any = asyncio.AbstractEventLoop  # its abstract methods that are missing here raise NotImplementedError
 
 
-class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
+class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class of type Any
     """Runs the tasks of one node, and keeps its timers, the next one first."""
 
     def __init__(self, node: Node, sockets: Sockets) -> None:
@@ -89,6 +106,10 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         self.timers: list[asyncio.TimerHandle] = []
         self.tasks: set[NumberedTask] = set()  # those that run, or whose exception may still be awaited
         self._ready: deque[asyncio.Handle] = deque()
+        self._due: list[asyncio.TimerHandle] = []  # they join the next turn, behind what is ready
+        self._threads = Threads(node)
+        self._is_made = False  # the first step makes the object, and nothing can come between its turns
+        self._task_factory: Any = None
         self._errors: list[BaseException] = []
         self._exception_handler: Callable[[Any, dict[str, Any]], object] | None = None
 
@@ -100,28 +121,105 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         Raise the first exception that nobody handles: in a callback, or in a task that nobody awaits.
         """
         self.node.numbers = itertools.count()
-        outside = asyncio._get_running_loop()
-        asyncio._set_running_loop(self)
-        try:
-            result = contextvars.Context().run(self._run_until_idle, act)
-        finally:
-            asyncio._set_running_loop(outside)
+        STEP.begin()
+        with self._running():
+            result = contextvars.Context().run(self._run_step, act)
+        self._is_made = True
+        if STEP.has_read_unframed:
+            self.node.gaps.add(SPLIT_GAP)
+        elif STEP.delay_place is not None:
+            later = self.node.choices.taken[STEP.delay_place + 1 :]
+            if all(count == 1 for _, count in later):  # else another outcome may read in another way
+                self.node.choices.retract(STEP.delay_place)
+        STEP.begin()
         if self._errors:
             raise self._errors[0]
         return result
 
-    def _run_until_idle(self, act: Callable[[], Any]) -> Any:
+    def _run_step(self, act: Callable[[], Any]) -> Any:
+        """Run the event, and the turns after it.
+
+        In a paused loop, the event overtakes what is ready until it has reached code of the service. In a real loop it
+        would have come that many turns earlier.
+        """
+        held, was_paused = list(self._ready), bool(self._ready or self._due)
         result = act()
+        if result is False and was_paused:
+            return result
+        STEP.is_intruder = was_paused and not STEP.is_continued
+        overtakes = STEP.is_intruder and (asyncio.iscoroutine(result) or not self.node.interleaves_all)
+        for _ in held if overtakes else ():
+            self._ready.popleft()
         if asyncio.iscoroutine(result):
-            result = self.create_task(result)
-        while True:
-            while self._ready:
-                handle = self._ready.popleft()
-                if not handle.cancelled():
-                    handle._run()
-            self._forget_finished_tasks()
-            if not self._ready:
-                return result
+            result = self.create_task(result, eager_start=False)
+            self._run_turn()  # the event has just said that it is possible, so nothing comes before its first lines
+        for _ in range(MAX_TURNS if overtakes else 0):
+            if self._ready and not STEP.has_run_service:
+                self._run_turn()
+        self._ready.extendleft(reversed(held) if overtakes else ())
+        STEP.has_run_service |= STEP.is_intruder
+        self._run_turns(may_pause=self._is_made and result is not False, made=result)
+        return result
+
+    def _run_turns(self, *, may_pause: bool, made: Any) -> None:
+        """Run turns until nothing is ready, or until the loop pauses.
+
+        One chance to pause is enough for a step: the `loop_turn` after that pause has the next one.
+        """
+        choices, is_watched = self.node.choices, may_pause
+        for count in itertools.count():
+            if not self._ready and not self._due:
+                self._forget_finished_tasks()
+                if not self._ready and not self._due:
+                    return
+            place, was_before = len(choices.taken), STEP.has_run_service
+            is_offered = is_watched and self._is_pause_worthwhile(count)
+            is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
+            if is_long or (is_offered and choices.decide(PAUSED)):
+                self.tasks -= {task for task in self.tasks if task.done() and not task._log_traceback}
+                return
+            STEP.has_run_service = False
+            self._run_turn()
+            if is_offered and (STEP.has_run_service or self.node.interleaves_all):
+                is_watched = False
+            elif is_offered:
+                choices.retract(place)
+            elif is_watched and was_before and STEP.has_run_service:
+                self.node.gaps.add(TURN_GAP)
+            STEP.has_run_service |= was_before
+
+    def _is_pause_worthwhile(self, count: int) -> bool:
+        """Check whether code of the service has run in this step, and waits for something."""
+        if self.node.interleaves_all:
+            return count > 0 or not STEP.is_continued
+        if STEP.is_intruder:  # a second event in the same pause multiplies states; `sleep(0)` asks for it
+            return any(not task.done() and task._fut_waiter is None for task in STEP.waiting)
+        return any(not task.done() for task in STEP.waiting)
+
+    def _run_turn(self) -> None:
+        """Run the callbacks that are ready now. Those that they schedule belong to the next turn."""
+        if self._due:
+            self._ready += sorted(self._due, key=lambda timer: timer.when())
+            self._due.clear()
+        for _ in range(len(self._ready)):
+            self._run_handle(self._ready.popleft())
+
+    def _run_handle(self, handle: asyncio.Handle) -> None:
+        """Run one callback, and note whether code of the service has run in it."""
+        if handle.cancelled():
+            return
+        task = task_of(handle)
+        if task is None:
+            STEP.has_run_service |= is_service_callback(handle._callback)  # type: ignore[attr-defined]  # private
+            handle._run()
+            return
+        before = position_of(task)
+        handle._run()
+        after = position_of(task)
+        if before != after:
+            STEP.has_run_service = True
+            if after is not None:
+                STEP.waiting.append(task)
 
     def fire(self, in_order: bool) -> bool:
         """Advance the clock to the deadline of a timer, and make its callback ready. Return False if there is none.
@@ -130,6 +228,7 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         """
         if not self.timers:
             return False
+        STEP.has_run_service = False
         possible = self.timers[:1] if in_order else self.timers
         chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
         timer = self.timers.pop(chosen.place)
@@ -139,7 +238,19 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
 
     def proceed(self) -> bool:
         """Continue what an earlier step has left unfinished. Return False if there is nothing."""
-        return bool(self._ready)
+        work = [*self._threads.unfinished(), *self.sockets.unfinished()]
+        if self._ready or self._due:
+            work.append(Unfinished(self._name_of_next_turn(), _continue))
+        if not work:
+            return False
+        STEP.has_run_service = False
+        self.node.choose(work).finish()
+        return True
+
+    def _name_of_next_turn(self) -> str:
+        handles: list[Any] = [*self._ready, *self._due]
+        tasks = [task for task in map(task_of, handles) if task is not None]
+        return f"continue {place_of(tasks[0]) if tasks else name_of(handles[0]._callback)}"
 
     def close_tasks(self) -> bool:
         """End all tasks, because the search continues elsewhere. Return whether there were any.
@@ -148,27 +259,113 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         must not happen in the middle of another step.
         """
         had_tasks = bool(self.tasks)
+        if not had_tasks and not self.sockets.connections:
+            self.sockets.forget()
+            return False
         self.sockets.forget()
-        outside = asyncio._get_running_loop()
-        asyncio._set_running_loop(self)
-        try:
+        with self._running():
             while self.tasks:
                 tasks, self.tasks = self.tasks, set()
                 for task in tasks:
                     asyncio.tasks._unregister_task(task)
                     task._log_destroy_pending = False
                     _close(task.get_coro())
-        finally:
-            asyncio._set_running_loop(outside)
         return had_tasks
+
+    @contextmanager
+    def _running(self) -> Iterator[None]:
+        """Make this the running loop of the thread. The caller of the search may have a loop and a task of its own."""
+        outside, hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
+        caller = None if outside is None else asyncio.current_task(outside)
+        if outside is not None and caller is not None:
+            asyncio.tasks._leave_task(outside, caller)
+        asyncio._set_running_loop(self)
+        sys.set_asyncgen_hooks(None, self._close_generator)
+        try:
+            with STAND_INS:
+                yield
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
+            asyncio._set_running_loop(outside)
+            if outside is not None and caller is not None:
+                asyncio.tasks._enter_task(outside, caller)
+
+    def _close_generator(self, generator: Any) -> None:
+        """End an asynchronous generator that nobody refers to any more, if this loop still runs."""
+        if asyncio._get_running_loop() is self:
+            self.create_task(generator.aclose(), name="aclose")
+
+    # --- code that runs a loop by itself, as `asyncio.run` does ------------------------------------------------------
+
+    def make_inner_loop(self) -> VirtualLoop:
+        """Return another loop of this node, for a plain function that blocks until a coroutine has ended."""
+        return VirtualLoop(self.node, self.sockets.for_inner_loop())
+
+    def run_until_complete(self, future: Any) -> Any:
+        """Return the result of *future*. Timers fire in their order, and no other event comes in the meantime."""
+        if asyncio.current_task(self) is not None:
+            raise RuntimeError("This event loop is already running")
+        with self._running():
+            task = asyncio.ensure_future(future, loop=self)
+            while not task.done():
+                if not self._ready and not self._due:
+                    self._wait_for_timer()
+                self._run_turn()
+        if self._errors:
+            raise self._errors.pop(0)
+        return task.result()
+
+    def _wait_for_timer(self) -> None:
+        calls = list(self._threads.unfinished())
+        if calls:
+            calls[0].finish()
+        elif self.timers and not self.sockets.connections and not self.sockets.endpoints:
+            self.node.now = max(self.node.now, float(self.timers[0].when()))
+            self._ready.append(self.timers.pop(0))
+        else:
+            self.close_tasks()
+            raise StepInterrupted(
+                "blocks in asyncio.run() or run_until_complete() for something that a later event brings: let the "
+                "event return the coroutine"
+            )
+
+    def close(self) -> None:
+        """Cancel the tasks, and let them end."""
+        tasks = sorted((task for task in self.tasks if not task.done()), key=hash)
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            self.run_until_complete(asyncio.wait(tasks))
+
+    async def shutdown_asyncgens(self) -> None:
+        """Do nothing: generators are closed when nobody refers to them any more."""
+
+    async def shutdown_default_executor(self, _timeout: float | None = None) -> None:
+        """Do nothing: there is no thread."""
 
     # --- tasks --------------------------------------------------------------------------------------------------------
 
-    def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **_named: Any) -> Any:
+    def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **named: Any) -> Any:
         """Return a task. Its name is that of the coroutine: a number would differ from run to run."""
-        task = NumberedTask(self, coro, name or str(getattr(coro, "__qualname__", "task")), context)
-        self.tasks.add(task)
+        is_eager = named.get("eager_start")
+        if is_eager is None:
+            is_eager = self._task_factory is not None
+        name = name or str(getattr(coro, "__qualname__", "task"))
+        task = NumberedTask(self, coro, name=name, context=context, **({"eager_start": True} if is_eager else {}))
+        if is_eager and not task.done() and position_of(task) is not None:
+            STEP.has_run_service = True
+            STEP.waiting.append(task)
         return task
+
+    def set_task_factory(self, factory: Any) -> None:
+        """Start tasks eagerly, if *factory* is that of asyncio. Refuse any other one."""
+        if factory is not None and factory is not getattr(asyncio, "eager_task_factory", None):
+            _refuse("a task factory of its own")()
+        self._task_factory = factory
+
+    def get_task_factory(self) -> Any:
+        """Return the factory that was set."""
+        return self._task_factory
 
     def create_future(self) -> asyncio.Future[Any]:
         """Return a future of this loop."""
@@ -217,7 +414,7 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         """Call *callback* when the search fires the timer, or in this step if it is due."""
         timer = asyncio.TimerHandle(Instant(when), callback, args, self, context)
         if when <= self.time():
-            self._ready.append(timer)
+            self._due.append(timer)
         else:
             bisect.insort_right(self.timers, timer, key=lambda one: one.when())
         return timer
@@ -229,13 +426,13 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         """Return the time of the node's clock."""
         return self.node.time()
 
-    def run_in_executor(self, _executor: Any, func: Any, *args: Any) -> Any:
-        """Run *func* in this step, in one go. Return a future."""
+    def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
+        """Return the future of func(*args), which runs in this step or in a later one."""
+        return self._threads.submit(executor, partial(func, *args), may_defer=self._is_made)
 
-        async def call() -> Any:
-            return func(*args)
-
-        return self.create_task(call(), name=getattr(func, "__qualname__", "function"))
+    def set_default_executor(self, executor: Any) -> None:
+        """Let the number of threads of *executor* limit the calls that name no executor."""
+        self._threads.default_executor = executor
 
     # --- exceptions ---------------------------------------------------------------------------------------------------
 
@@ -259,30 +456,6 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         """Return the handler that was set."""
         return self._exception_handler
 
-    # --- network ------------------------------------------------------------------------------------------------------
-
-    async def create_datagram_endpoint(
-        self, protocol_factory: Any, local_addr: Any = None, remote_addr: Any = None, **_named: Any
-    ) -> Any:
-        """Open a datagram endpoint on the network of the search."""
-        return self.sockets.open_endpoint(protocol_factory(), local_addr, remote_addr)
-
-    async def create_server(self, protocol_factory: Any, host: Any = None, port: Any = None, **_named: Any) -> Any:
-        """Listen for connections on the network of the search."""
-        return self.sockets.listen(protocol_factory, host, port)
-
-    async def create_connection(self, protocol_factory: Any, host: Any = None, port: Any = None, **_named: Any) -> Any:
-        """Connect to a node. Raise ConnectionRefusedError if it does not listen on *port*."""
-        connection = self.sockets.connect(host, port)
-        await connection.established
-        protocol = protocol_factory()
-        connection.begin(protocol)
-        return connection, protocol
-
-    async def getaddrinfo(self, host: Any, port: Any, **_named: Any) -> Any:
-        """Return *host* as it is: nodes have names, and no other addresses."""
-        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", (host, port))]
-
     # --- settings that other loops have -------------------------------------------------------------------------------
 
     def get_debug(self) -> bool:
@@ -297,8 +470,8 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
         """Return False."""
         return False
 
-    def get_task_factory(self) -> None:
-        """Return None: tasks are those of asyncio."""
+    def set_debug(self, _enabled: bool) -> None:
+        """Do nothing: the debug mode measures real time."""
 
     def add_signal_handler(self, *_given: Any) -> None:
         """Do nothing: no signal comes."""
@@ -310,14 +483,18 @@ class VirtualLoop(_AnyLoop):  # type: ignore[misc]  # a base class of type Any
 
 def _refuse(name: str) -> Any:
     def refuse(*_given: Any, **_named: Any) -> NoReturn:
-        raise NotImplementedError(f"an event loop in a search has no {name}(): replace the call while it is checked")
+        raise StepInterrupted(f"uses {name}, which an event loop in a search lacks: replace it while it is checked")
 
     return refuse
 
 
 for _name in dir(asyncio.AbstractEventLoop):
-    if not _name.startswith("_") and _name not in vars(VirtualLoop):
-        setattr(VirtualLoop, _name, _refuse(_name))
+    if not _name.startswith("_") and _name not in vars(VirtualLoop) and _name not in vars(LoopNetwork):
+        setattr(VirtualLoop, _name, _refuse(f"loop.{_name}()"))
+
+
+def _continue() -> None:
+    STEP.is_continued = True
 
 
 def _close(coroutine: Any) -> None:
@@ -339,22 +516,12 @@ def _name_of(timer: asyncio.TimerHandle) -> str:
     owner = getattr(callback, "__self__", None)
     name = getattr(callback, "__qualname__", type(callback).__name__)
     if isinstance(owner, asyncio.Timeout):
-        return f"timeout in {_place_of(owner._task)}"  # type: ignore[attr-defined]  # private to asyncio
+        return f"timeout in {place_of(owner._task)}"  # type: ignore[attr-defined]  # private to asyncio
     if isinstance(owner, LoopTimer):
         return str(getattr(owner.function, "__qualname__", "timer"))
     if getattr(callback, "__module__", "").partition(".")[0] != "asyncio":
         return str(name)
     futures = [one for one in timer._args if isinstance(one, asyncio.Future)]
     tasks = [getattr(waiting, "__self__", None) for future in futures for waiting, _ in future._callbacks or ()]
-    places = [_place_of(task) for task in tasks if isinstance(task, asyncio.Task)]
+    places = [place_of(task) for task in tasks if isinstance(task, asyncio.Task)]
     return " in ".join(["sleep" if "set_result" in name else "timeout", *places[:1]])
-
-
-def _place_of(task: Any) -> str:
-    """Return the name of the innermost function of the user's code in which *task* waits."""
-    coroutine, name = task.get_coro(), task.get_name()
-    while isinstance(coroutine, types.CoroutineType):
-        if not coroutine.cr_code.co_filename.startswith(_ASYNCIO):
-            name = coroutine.__qualname__
-        coroutine = coroutine.cr_await
-    return str(name)

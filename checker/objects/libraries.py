@@ -11,7 +11,7 @@ LIBRARIES: Final = frozenset(
     {
         *("aiohappyeyeballs", "aiohttp", "aiosignal", "frozenlist", "multidict", "propcache", "yarl"),
         *("anyio", "certifi", "h11", "httpcore", "httpx", "idna", "sniffio"),
-        *("httptools", "uvicorn", "websockets"),
+        *("uvicorn", "websockets"),
     }
 )
 

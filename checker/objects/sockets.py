@@ -1,276 +1,98 @@
 """Datagrams and streams between nodes, for their event loops: what the operating system does in a real process.
 
 All connections of two nodes share the channel between them. So the network of the search must keep the order of
-messages (`fifo` or `tcp`), and each segment names its connection.
+messages (`fifo` or `tcp`), and each segment names its connection. A real network has less order than this channel. The
+receiver makes up for that: in one outcome of a delivery, it *delays* the datagram or segment until a later step.
 
-A connection begins with `connect` and `accept`. Each side sends `data`, then one `end`. The number of a connection is
-free again when both ends were sent. `reset` ends both directions at once, and `refuse` is the answer to a segment for
-which there is no connection.
+A delay multiplies states, so a segment is only delayed where that is known to matter: see `Sockets._may_delay`.
 """
 
 from __future__ import annotations
 
 import asyncio
+import errno
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, Final
 
-from attrs import evolve, field, frozen
+from attrs import evolve
 
 from checker.model.system import ActorId, Send
 from checker.objects.addresses import Address, AddressBook
+from checker.objects.libraries import is_service_module
 from checker.objects.node import Node
+from checker.objects.packets import Datagram, Segment
+from checker.objects.transports import Endpoint, StreamConnection, StreamServer
+from checker.objects.turns import STEP, Unfinished
 
 FIRST_OWN_PORT: Final = 49152  # for endpoints that ask for none
-
-
-@frozen(repr=False)
-class Datagram:
-    """A datagram in flight."""
-
-    data: bytes
-    port: int
-    source: Address
-
-    def __repr__(self) -> str:
-        return repr(self.data)
-
-
-@frozen(repr=False)
-class Segment:
-    """A part of a connection in flight. `port` and `source` matter for `connect` only."""
-
-    kind: str
-    number: int
-    to_server: bool
-    data: bytes = b""
-    port: int = 0
-    source: Address = field(default=("", 0))
-
-    def __repr__(self) -> str:
-        if self.kind == "connect":
-            return f"connect to port {self.port}"
-        return repr(self.data) if self.kind == "data" else self.kind
-
-
-class Endpoint(asyncio.DatagramTransport):
-    """Sends the datagrams of one local port."""
-
-    def __init__(self, sockets: Sockets, address: Address, remote: Address | None) -> None:
-        super().__init__({"sockname": address, "peername": remote})
-        self.sockets, self.address, self.remote = sockets, address, remote
-        self.protocol: Any = None
-
-    def __repr__(self) -> str:
-        return f"datagrams of port {self.address[1]}"
-
-    def sendto(self, data: Any, addr: Any = None) -> None:
-        """Send *data* to *addr*, or to the remote address of this endpoint."""
-        target = addr or self.remote
-        if target is None:
-            raise ValueError("sendto needs an address: this endpoint has no remote address")
-        if not self.is_closing():
-            self.sockets.send(target, Datagram(bytes(data), target[1], self.address))
-
-    def is_closing(self) -> bool:
-        """Check whether this endpoint was closed."""
-        return self.sockets.endpoints.get(self.address[1]) is not self
-
-    def close(self) -> None:
-        """Stop receiving."""
-        if not self.is_closing():
-            del self.sockets.endpoints[self.address[1]]
-            asyncio.get_running_loop().call_soon(self.protocol.connection_lost, None)
-
-    abort = close
-
-
-class StreamConnection(asyncio.Transport):
-    """One side of a connection. `has_sent_end` and `has_got_end` say which directions are over."""
-
-    def __init__(self, sockets: Sockets, peer: ActorId, number: int, is_client: bool, info: dict[str, Address]) -> None:
-        super().__init__(info)
-        self.sockets, self.peer, self.number, self.is_client = sockets, peer, number, is_client
-        self.established: Any = None  # a future, until there is an answer
-        self.protocol: Any = None
-        self.has_sent_end = self.has_got_end = self.was_closed = False
-
-    def __repr__(self) -> str:
-        return f"connection to {self.peer}"
-
-    def begin(self, protocol: Any) -> None:
-        """Hand the connection to *protocol*."""
-        self.protocol, self.established = protocol, None
-        protocol.connection_made(self)
-
-    # --- what the user's code calls -----------------------------------------------------------------------------------
-
-    def write(self, data: Any) -> None:
-        """Send *data*. What one step writes arrives together."""
-        if self.has_sent_end and not self.was_closed:
-            raise RuntimeError("Cannot call write() after write_eof()")
-        if data and not self.was_closed:
-            self.sockets.send_data(self, bytes(data))
-
-    def writelines(self, list_of_data: Any) -> None:
-        """Send each of *list_of_data*."""
-        self.write(b"".join(list_of_data))
-
-    def can_write_eof(self) -> bool:
-        """Return True."""
-        return True
-
-    def write_eof(self) -> None:
-        """Say that no more data follows. The peer may still send."""
-        if not self.has_sent_end:
-            self.has_sent_end = True
-            self.sockets.send_segment(self, "end")
-
-    def close(self) -> None:
-        """End this side of the connection, and ignore what still arrives."""
-        if not self.was_closed:
-            self.write_eof()
-            self.lose(None)
-
-    def abort(self) -> None:
-        """End both directions."""
-        if not self.was_closed:
-            self.has_sent_end = True
-            self.sockets.send_segment(self, "reset")
-            self.lose(None)
-
-    def is_closing(self) -> bool:
-        """Check whether the connection was closed or lost."""
-        return self.was_closed
-
-    def get_protocol(self) -> Any:
-        """Return the protocol that gets the data."""
-        return self.protocol
-
-    def set_protocol(self, protocol: Any) -> None:
-        """Give the data to another protocol from now on."""
-        self.protocol = protocol
-
-    def pause_reading(self) -> None:
-        """Do nothing: buffers are large enough."""
-
-    def resume_reading(self) -> None:
-        """Do nothing: data is never held back."""
-
-    def set_write_buffer_limits(self, high: int | None = None, low: int | None = None) -> None:
-        """Do nothing: what is written is sent at once."""
-
-    def get_write_buffer_size(self) -> int:
-        """Return 0."""
-        return 0
-
-    # --- what arrives -------------------------------------------------------------------------------------------------
-
-    def receive(self, segment: Segment) -> None:
-        """Handle a segment of this connection."""
-        if segment.kind == "data":
-            if not self.was_closed:
-                self.protocol.data_received(segment.data)
-        elif segment.kind == "accept":
-            if self.established is not None and not self.established.done():
-                self.established.set_result(None)
-            else:  # whoever wanted to connect has given up
-                self.close()
-        elif segment.kind == "end":
-            self.has_got_end = True
-            if not self.was_closed and not self.protocol.eof_received():
-                self.close()
-        else:
-            self.fail(segment.kind)
-        self.sockets.free_number(self)
-
-    def fail(self, reason: str) -> None:
-        """Tell the user's code that the connection is no more: *reason* is `reset`, `refuse` or `lost`."""
-        if reason == "reset" and not self.has_sent_end:
-            self.sockets.send_segment(self, "end")  # so that the peer knows when the number is free
-        if reason == "refuse" and self.protocol is not None:
-            self.sockets.retire(self)
-        self.has_sent_end = self.has_got_end = True
-        if self.established is not None:
-            self.was_closed = True
-            if not self.established.done():
-                self.established.set_exception(ConnectionRefusedError(f"{self.peer} refused the connection"))
-        elif not self.was_closed:
-            self.lose(ConnectionResetError(f"the connection to {self.peer} was lost"))
-
-    def lose(self, error: Exception | None) -> None:
-        """Close this side, and tell its protocol after everything that is ready now."""
-        self.was_closed = True
-        if self.protocol is not None:
-            asyncio.get_running_loop().call_soon(self.protocol.connection_lost, error)
-        self.sockets.free_number(self)
-
-
-_AnyServer: Any = asyncio.AbstractServer  # some of its abstract methods are missing here
-
-
-class StreamServer(_AnyServer):  # type: ignore[misc]  # a base class of type Any
-    """Accepts connections to one port."""
-
-    def __init__(self, sockets: Sockets, factory: Callable[[], Any], address: Address) -> None:
-        self.factory, self.address, self._sockets = factory, address, sockets
-
-    def __repr__(self) -> str:
-        return f"server on port {self.address[1]}"
-
-    @property
-    def sockets(self) -> tuple[StreamServer, ...]:
-        """Return what has a method `getsockname`, as long as this server listens."""
-        return (self,) if self.is_serving() else ()
-
-    def getsockname(self) -> Address:
-        """Return the address that clients connect to."""
-        return self.address
-
-    def is_serving(self) -> bool:
-        """Check whether new connections are accepted."""
-        return self._sockets.servers.get(self.address[1]) is self
-
-    def close(self) -> None:
-        """Accept no more connections. Those that exist stay."""
-        if self.is_serving():
-            del self._sockets.servers[self.address[1]]
-
-    async def start_serving(self) -> None:
-        """Do nothing: the server has been listening since it was made."""
-
-    async def serve_forever(self) -> None:
-        """Wait until this task is cancelled."""
-        try:
-            await asyncio.get_running_loop().create_future()
-        finally:
-            self.close()
-
-    async def wait_closed(self) -> None:
-        """Do nothing: the server closes at once."""
+DELAYED: Final = "not read yet"
+SPLIT_GAP: Final = (
+    "the code reads whatever bytes a stream has; several writes arrived together, but none arrived in pieces"
+)
+OVERTAKING_GAP: Final = (
+    "a node opened a second connection to a peer, which overtook the end of the first one but not its data: "
+    'ObjectSystem(..., interleave="all") tries that'
+)
+DUPLICATE_GAP: Final = "datagrams beside streams were reordered and delayed without end, but never duplicated"
 
 
 class Sockets:
     """All endpoints, servers and connections of one node, by port or number."""
 
     def __init__(self, node: Node, addresses: AddressBook, first_number: int = 0) -> None:
-        self._node, self._addresses, self._first_number = node, addresses, first_number
+        self.node, self._addresses, self._first_number = node, addresses, first_number
         self.endpoints: dict[int, Endpoint] = {}
         self.servers: dict[int, StreamServer] = {}
-        self.connections: dict[
-            tuple[ActorId, bool, int], StreamConnection
-        ] = {}  # peer, whether we are the client, number
+        # The key has the peer, whether this side is the client, and the number.
+        self.connections: dict[tuple[ActorId, bool, int], StreamConnection] = {}
+        self._delayed: list[tuple[ActorId, Datagram]] = []
 
     def after_crash(self) -> Sockets:
         """Return the sockets of the next process. It uses no number for which old segments may be under way."""
         numbers = [number for _, is_client, number in self.connections if is_client]
-        return Sockets(self._node, self._addresses, max([self._first_number - 1, *numbers]) + 1)
+        sockets = Sockets(self.node, self._addresses, max([self._first_number - 1, *numbers]) + 1)
+        sockets._delayed = self._delayed[:]  # they are still in the network
+        return sockets
+
+    def for_inner_loop(self) -> Sockets:
+        """Return sockets that can send, but to which nothing is delivered."""
+        return Sockets(self.node, self._addresses)
 
     def forget(self) -> None:
         """Close everything without a word, so that the garbage collector finds nothing to close."""
         for connection in self.connections.values():
             connection.was_closed = True
         self.endpoints.clear()
+
+    def node_at(self, address: Any) -> ActorId | None:
+        """Return the node that has *address*, or None if it may still start."""
+        return self._addresses.find(self.node.name, address[0], address[1])
+
+    def receive(self, source: ActorId, message: Datagram | Segment) -> None:
+        """Handle what arrives from the node *source*."""
+        STEP.has_run_service = False
+        if isinstance(message, Datagram):
+            self._receive_datagram(source, message)
+            return
+        connection = self.connections.get((source, not message.to_server, message.number))
+        if connection is not None and message.kind != "connect":
+            connection.receive(message)
+            if connection.can_read and len(connection.backlog) == 1:  # else it waits behind what was delayed
+                self._read_or_delay(connection)
+        elif message.kind == "connect" and message.port in self.servers and self.servers[message.port].is_serving():
+            self._accept(source, message)
+        elif message.kind not in ("refuse", "reset"):
+            self.node.sends.append(Send(source, Segment("refuse", message.number, not message.to_server)))
+
+    def unfinished(self) -> Iterator[Unfinished]:
+        """Yield the reading of each datagram and segment that was delayed."""
+        for source, datagram in dict.fromkeys(self._delayed):
+            yield Unfinished(f"read a datagram from {source}", partial(self._read_delayed, source, datagram))
+        for connection in self.connections.values():
+            if connection.can_read:
+                yield Unfinished(f"read from {connection.peer}", partial(self._read, connection))
 
     # --- datagrams ----------------------------------------------------------------------------------------------------
 
@@ -284,45 +106,58 @@ class Sockets:
 
     def send(self, target: Any, message: Datagram | Segment) -> None:
         """Send *message* to the node that has the address *target*."""
-        actor = self._addresses.find(self._node.name, target[0], target[1])
+        actor = self.node_at(target)
         if actor is not None:
-            self._node.sends.append(Send(actor, message))
+            self.node.sends.append(Send(actor, message))
+
+    def _receive_datagram(self, source: ActorId, datagram: Datagram) -> None:
+        """Read or delay a datagram. Without streams, the network of the search decides about the order alone."""
+        if self._addresses.has_streams:
+            self.node.gaps.add(DUPLICATE_GAP)
+            if self.node.choices.decide(DELAYED):
+                self._delayed.append((source, datagram))
+                self._delayed.sort(key=lambda pair: (repr(pair[0]), pair[1].port, pair[1].source, pair[1].data))
+                return
+        self._read_datagram(source, datagram)
+
+    def _read_delayed(self, source: ActorId, datagram: Datagram) -> None:
+        self._delayed.remove((source, datagram))
+        self._read_datagram(source, datagram)
+
+    def _read_datagram(self, source: ActorId, datagram: Datagram) -> None:
+        endpoint = self.endpoints.get(datagram.port)
+        if endpoint is not None:
+            STEP.has_run_service = is_service_module(type(endpoint.protocol).__module__)
+            endpoint.receive(source, datagram)
 
     # --- streams ------------------------------------------------------------------------------------------------------
 
-    def listen(self, factory: Callable[[], Any], host: Any, port: Any) -> StreamServer:
-        """Return a server that accepts connections."""
-        address = self._bind(self.servers, host, port)
+    def listen(self, factory: Callable[[], Any] | None, host: Any, port: Any) -> StreamServer:
+        """Return a server, which accepts connections once it is started."""
+        hosts = list(host) if isinstance(host, list | tuple) else [host]
+        address = self._bind(self.servers, hosts[0], port)
+        for other in hosts[1:]:
+            self._addresses.bind(self.node.name, other, address[1])
+        self._addresses.has_streams |= not self._addresses.is_complete
         server = self.servers[address[1]] = StreamServer(self, factory, address)
         return server
 
     def connect(self, host: Any, port: Any) -> StreamConnection:
         """Ask a node for a connection. `established` of the result is done when there is an answer."""
-        peer = self._addresses.find(self._node.name, host, port)
-        taken = {number for other, is_client, number in self.connections if is_client and other == peer}
+        port = int(port)
+        peer = self.node_at((host, port))
+        others = [one for one in self.connections.values() if one.is_client and one.peer == peer]
+        if not self.node.interleaves_all and any(not one.is_http and one.established is None for one in others):
+            self.node.gaps.add(OVERTAKING_GAP)
+        taken = {one.number for one in others}
         number = next(number for number in itertools.count(self._first_number) if number not in taken)
-        own = self._addresses.of(self._node.name, FIRST_OWN_PORT + number)
+        own = self._addresses.of(self.node.name, FIRST_OWN_PORT + number)
         connection = StreamConnection(self, peer, number, True, {"peername": (str(host), port), "sockname": own})
         connection.established = asyncio.get_running_loop().create_future()
         if peer is not None:
             self._add(connection)
-            self._node.sends.append(Send(peer, Segment("connect", number, True, port=port, source=own)))
+            self.node.sends.append(Send(peer, Segment("connect", number, True, port=port, source=own)))
         return connection
-
-    def receive(self, source: ActorId, message: Datagram | Segment) -> None:
-        """Handle what arrives from the node *source*."""
-        if isinstance(message, Datagram):
-            endpoint = self.endpoints.get(message.port)
-            if endpoint is not None:
-                endpoint.protocol.datagram_received(message.data, message.source)
-            return
-        connection = self.connections.get((source, not message.to_server, message.number))
-        if connection is not None:
-            connection.receive(message)
-        elif message.kind == "connect" and message.port in self.servers:
-            self._accept(source, message)
-        elif message.kind not in ("refuse", "reset"):
-            self._node.sends.append(Send(source, Segment("refuse", message.number, not message.to_server)))
 
     def lose_peer(self, peer: ActorId) -> bool:
         """Tell the connections with *peer* that the network has lost them. Return False if there are none."""
@@ -335,11 +170,11 @@ class Sockets:
     def send_segment(self, connection: StreamConnection, kind: str, data: bytes = b"") -> None:
         """Send a segment on *connection*."""
         segment = Segment(kind, connection.number, connection.is_client, data)
-        self._node.sends.append(Send(connection.peer, segment))
+        self.node.sends.append(Send(connection.peer, segment))
 
     def send_data(self, connection: StreamConnection, data: bytes) -> None:
         """Send *data*, together with what the same step has written before."""
-        sends = self._node.sends
+        sends = self.node.sends
         for place in reversed(range(len(sends))):
             last = sends[place].message
             if sends[place].target == connection.peer and isinstance(last, Segment):
@@ -351,21 +186,68 @@ class Sockets:
 
     def free_number(self, connection: StreamConnection) -> None:
         """Forget *connection* if it is over on both sides."""
-        if connection.was_closed and connection.has_sent_end and connection.has_got_end:
-            self.connections.pop((connection.peer, connection.is_client, connection.number), None)
+        key = connection.peer, connection.is_client, connection.number
+        is_over = connection.was_closed and connection.has_sent_end and connection.has_got_end
+        if is_over and self.connections.get(key) is connection:
+            del self.connections[key]
 
     def retire(self, connection: StreamConnection) -> None:
         """Never use the number of *connection* again: the peer has restarted, and may refuse it once more."""
         if connection.is_client:
             self._first_number = max(self._first_number, connection.number + 1)
 
+    def _read_or_delay(self, connection: StreamConnection) -> None:
+        """Let the search decide whether the protocol reads its backlog in this step."""
+        choices, is_data = self.node.choices, connection.backlog[-1].kind == "data"
+        place, may_delay = len(choices.taken), self._may_delay(connection)
+        # Whether the reader of a stream takes whatever has arrived shows only when the step has run.
+        if not may_delay and is_data and isinstance(connection.protocol, asyncio.StreamReaderProtocol):
+            may_delay, STEP.delay_place = True, place
+        elif is_data and is_service_module(type(connection.protocol).__module__):
+            may_delay = True
+            self.node.gaps.add(SPLIT_GAP)
+        if may_delay and choices.decide(DELAYED):
+            STEP.delay_place = None
+        else:
+            self._read(connection)
+
+    def _may_delay(self, connection: StreamConnection) -> bool:
+        """Check whether something that the peer sends later could overtake the last segment of *connection*.
+
+        A client of HTTP repeats a request on a new connection, and other clients reconnect when they have closed one.
+        """
+        if self.node.interleaves_all or self.endpoints:
+            return True
+        if not connection.is_client and connection.is_http == (connection.backlog[-1].kind == "data"):
+            return True
+        side = connection.peer, connection.is_client
+        others = [one for key, one in self.connections.items() if key[:2] == side and one is not connection]
+        return any(not one.was_closed and all(part.kind == "data" for part in one.backlog) for one in others)
+
+    def _read(self, connection: StreamConnection) -> None:
+        STEP.has_run_service = is_service_module(type(connection.protocol).__module__)
+        connection.read()
+
     def _accept(self, source: ActorId, segment: Segment) -> None:
         server = self.servers[segment.port]
-        names = {"peername": segment.source, "sockname": server.address}
+        names = {**server.extra, "peername": segment.source, "sockname": server.address}
+        self._renumber(source, segment.number)
         connection = StreamConnection(self, source, segment.number, False, names)
+        connection.server = server
         self._add(connection)
         self.send_segment(connection, "accept")
-        connection.begin(server.factory())
+        if server.factory is None:
+            server.accepted.append(connection)
+            server.wake()
+        else:
+            connection.begin(server.factory())
+
+    def _renumber(self, peer: ActorId, number: int) -> None:
+        """Make room for a new connection. The client has ended the old one, whose backlog may still be unread."""
+        old = self.connections.pop((peer, False, number), None)
+        if old is not None:
+            old.number = next(free for free in itertools.count(-1, -1) if (peer, False, free) not in self.connections)
+            self._add(old)
 
     def _add(self, connection: StreamConnection) -> None:
         """Add *connection*. The order must not depend on which one was there first."""
@@ -376,5 +258,8 @@ class Sockets:
         """Return the address of a new socket. Raise OSError if the port is taken."""
         number = int(port or next(free for free in itertools.count(FIRST_OWN_PORT) if free not in used))
         if number in used:
-            raise OSError(f"port {number} of {self._node.name} is in use already")
-        return self._addresses.bind(self._node.name, host, number)
+            raise OSError(errno.EADDRINUSE, f"port {number} of {self.node.name} is in use already")
+        return self._addresses.bind(self.node.name, host, number)
+
+
+__all__ = ["Datagram", "Segment", "Sockets", "StreamServer"]

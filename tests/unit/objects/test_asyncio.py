@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from checker import Bounds, Full, check
-from checker.model.system import Deliver, Local, Send, Step
+from checker.model.system import Deliver, Local, Send, Step, as_steps
 from checker.objects import ObjectSystem
 
 from .busy import Busy
@@ -37,11 +37,10 @@ GO, TIMER = Local("go"), Local("timer")
 
 
 def steps_of(system: ObjectSystem, *events: Local | Deliver) -> list[Step]:
-    """Return the steps of `a` for *events*, in which each is possible."""
+    """Return the steps of `a` for *events*, each with its first outcome."""
     state, steps = system.initial("a"), []
     for event in events:
-        step = system.step("a", state, event)
-        assert step is not None, event
+        step = as_steps(system.step("a", state, event))[0]
         steps.append(step)
         state = step.state
     return steps
@@ -243,7 +242,7 @@ def test_the_garbage_collector_changes_nothing() -> None:
         step = steps_of(system, GO)[0]
         while len(sent) < len([*sent, *step.sends]):
             sent += step.sends
-            step = system.step("a", step.state, Deliver("a", step.sends[0].message))
+            step = as_steps(system.step("a", step.state, Deliver("a", step.sends[0].message)))[0]
         return [repr(send.message) for send in sent]
 
     before = gc.get_threshold()

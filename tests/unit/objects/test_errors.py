@@ -110,8 +110,9 @@ class Loops(Toy):
 
 class LoopsInTask(Toy):
     async def go(self) -> None:
+        await asyncio.sleep(0)
         while True:
-            await asyncio.sleep(0)
+            pass
 
 
 @pytest.fixture
@@ -128,7 +129,7 @@ def short_limit(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         (WaitsForLock, ["lock.acquire()"]),
         (WaitsForQueue, ["queue.Queue[int]().get()"]),
         (Loops, ["while True:", "pass"]),
-        (LoopsInTask, ["while True:", "await asyncio.sleep(0)"]),
+        (LoopsInTask, ["while True:", "pass"]),
     ],
 )
 def test_a_handler_that_never_returns_is_stopped(kind: type[Toy], lines: list[str], short_limit: None) -> None:

@@ -1,0 +1,121 @@
+"""The `socket.socket` of a node with an event loop. It has addresses and options, and the loop moves its data."""
+
+from __future__ import annotations
+
+import errno
+import socket
+import sys
+from typing import Any, Final, NoReturn
+
+_FILE_NUMBER: Final = 1_000_000  # no real file has it
+_BLOCKING: Final = frozenset(
+    {"accept", "connect_ex", "makefile", "recv", "recv_into", "recvfrom", "send", "sendall", "sendmsg", "sendto"}
+)
+
+
+class VirtualSocket:
+    """A socket without a file. `connection` is its transport if it is connected, and `server` if it listens."""
+
+    connection: Any = None
+    server: Any = None
+    reader: Any = None  # for `sock_recv`
+    timeout: float | None = None
+    is_closed = False
+
+    def __init__(self, family: int = -1, type: int = -1, proto: int = -1) -> None:
+        self.family = socket.AF_INET if family == -1 else socket.AddressFamily(family)
+        self.type = socket.SOCK_STREAM if type == -1 else socket.SocketKind(type & 0xF)  # without flags
+        self.proto = max(proto, 0)
+        self.local: Any = None
+        self.remote: Any = None
+        self.options: dict[tuple[int, int], Any] = {}
+
+    def __repr__(self) -> str:
+        return "socket" if self.local is None else f"socket of port {self.local[1]}"
+
+    def at(self, local: Any, remote: Any) -> VirtualSocket:
+        """Give this socket of a transport its addresses, and return it."""
+        self.local, self.remote, self.timeout = local, remote, 0.0
+        return self
+
+    def __enter__(self) -> VirtualSocket:
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self.close()
+
+    def __getattr__(self, name: str) -> Any:
+        if name in _BLOCKING:
+            return self._refuse
+        raise AttributeError(f"a socket in a search has no {name!r}")
+
+    def _refuse(self, *_given: Any, **_named: Any) -> NoReturn:
+        """Announce a call that does not go through the event loop, so that the guard of the step refuses it."""
+        sys.audit("socket.sendto" if self.type == socket.SOCK_DGRAM else "socket.connect", self, self.remote)
+        raise OSError(errno.ENOTSUP, "a socket in a search works only through the event loop")
+
+    def connect(self, address: Any) -> None:
+        """Set the remote address for datagrams. A stream needs `loop.sock_connect`."""
+        self.remote = address
+        if self.type != socket.SOCK_DGRAM:
+            self._refuse()
+
+    def bind(self, address: Any) -> None:
+        """Set the local address. The port is taken when the event loop gets the socket."""
+        self.local = address
+
+    def listen(self, _backlog: int = 0) -> None:
+        """Do nothing: connections are accepted when the event loop gets the socket."""
+
+    def getsockname(self) -> Any:
+        """Return the local address."""
+        return self.local or ("0.0.0.0", 0)
+
+    def getpeername(self) -> Any:
+        """Return the remote address. Raise OSError if there is none."""
+        if self.remote is None:
+            raise OSError(errno.ENOTCONN, "Transport endpoint is not connected")
+        return self.remote
+
+    def setsockopt(self, level: int, option: int, value: Any) -> None:
+        """Remember an option. None has an effect."""
+        self.options[int(level), int(option)] = int(value) if isinstance(value, int) else value
+
+    def getsockopt(self, level: int, option: int) -> Any:
+        """Return an option as it was set, or 0."""
+        return self.options.get((level, option), 0)
+
+    def setblocking(self, flag: bool) -> None:
+        """Set the timeout to None or 0."""
+        self.timeout = None if flag else 0.0
+
+    def getblocking(self) -> bool:
+        """Check whether the timeout is not 0."""
+        return self.timeout != 0
+
+    def settimeout(self, timeout: float | None) -> None:
+        """Remember the timeout."""
+        self.timeout = timeout
+
+    def gettimeout(self) -> float | None:
+        """Return the timeout."""
+        return self.timeout
+
+    def set_inheritable(self, _inheritable: bool) -> None:
+        """Do nothing: a node starts no process."""
+
+    def fileno(self) -> int:
+        """Return a number that no file has, or -1 if the socket is closed."""
+        return -1 if self.is_closed or (self.connection is not None and self.connection.was_closed) else _FILE_NUMBER
+
+    def shutdown(self, how: int) -> None:
+        """End the data to the peer, unless *how* concerns reading only."""
+        if how != socket.SHUT_RD and self.connection is not None:
+            self.connection.write_eof()
+
+    def close(self) -> None:
+        """Close the connection or the server."""
+        self.is_closed = True
+        for owner in (self.connection, self.server):
+            if owner is not None:
+                owner.close()
