@@ -29,6 +29,10 @@ class DiskError(LimitError):
     """The disk is full, or fails; the message names the folder."""
 
 
+class StaleCheckpointError(UsageError):
+    """A checkpoint has answers of other code, so a search cannot continue from it. The message gives the reason."""
+
+
 def expect(name: str, given: object, kind: type) -> None:
     """Raise UsageError unless *given*, the argument *name*, is a *kind*."""
     if not isinstance(given, kind):

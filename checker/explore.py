@@ -14,6 +14,7 @@ import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import closing
+from functools import partial
 from itertools import cycle
 from typing import Any
 
@@ -22,13 +23,13 @@ from attrs import evolve, fields, frozen
 from checker.engine.garbage import relaxed_gc
 from checker.engine.interface import Search
 from checker.engine.search import FullSearch
-from checker.engine.store.checkpoints import Checkpoint, CheckpointWriter
+from checker.engine.store.checkpoints import Checkpoint, CheckpointWriter, instead_of_stale
 from checker.engine.store.graph_store import GraphStore
 from checker.engine.store.stores import ExactStore, HashStore
 from checker.engine.walks import ActionClasses, RandomWalks, RandomWalkSearch, WalkStore
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.engine.workers import Workers
-from checker.errors import UsageError, expect
+from checker.errors import StaleCheckpointError, UsageError, expect
 from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property
 from checker.model.sample import Sample
 from checker.model.second_process import SWITCH, begin
@@ -48,7 +49,7 @@ from checker.model.system import (
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.reductions.choice import ReductionChoice, choose_reductions
-from checker.search.certificate import CertificateFile
+from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.reduced import explore_reduced
@@ -199,8 +200,15 @@ def _explore(problem: SearchProblem, strategy: Strategy, reductions: ReductionCh
     reduced, reductions = explore_reduced(problem, reductions, shortest=strategy == Reduced(workers=strategy.workers))
     if reduced is not None:
         return reduced
-    with closing(_make_search(problem, strategy)) as search:
-        report = evolve(shortened(run_search(search, problem), problem), not_reduced=reductions.refused)
+    try:
+        with closing(_make_search(problem, strategy)) as search:
+            report = evolve(shortened(run_search(search, problem), problem), not_reduced=reductions.refused)
+    except StaleCheckpointError as reason:
+        assert isinstance(strategy, Full) and isinstance(strategy.storage, Checkpoint)
+        again = evolve(strategy, storage=instead_of_stale(strategy.storage, reason))
+        problem.tables.clear()  # they have the answers of the old code
+        problem.property_checkers.clear()
+        return _explore(problem, again, reductions)
     if problem.liveness is None or (report.violations and problem.stop_at_first):
         return report
     return check_liveness(report, problem.space, problem.liveness, stop_at_first=problem.stop_at_first)
@@ -311,7 +319,8 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
     if isinstance(storage, EveryTransition):
         return FullSearch(store=GraphStore(row, fingerprint), **parts)
     if isinstance(storage, Checkpoint):
-        keeper = CheckpointWriter(storage, _describe_problem(problem.space, problem.properties, problem.predicates))
+        asked = _describe_problem(problem.space, problem.properties, problem.predicates)
+        keeper = CheckpointWriter(storage, asked, partial(has_same_answers, problem))
         return FullSearch(store=HashStore(row, fingerprint, keeper.links), checkpoint_writer=keeper, **parts)
     from checker.spilling.store import SpilledStore
 

@@ -22,7 +22,7 @@ from checker.engine.rounds import mark_new_views
 from checker.engine.store.visited import Fingerprints
 from checker.engine.tables.tables import Tables, ViewRaised
 from checker.engine.workers import ONE_WORKER, Workers
-from checker.errors import UsageError
+from checker.errors import StaleCheckpointError, UsageError
 from checker.model.properties import Invariant, Monitor, Predicate, as_reason
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, State
@@ -102,11 +102,13 @@ class PropertyChecker:
     def to_checkpoint(self) -> dict[str, Any]:
         """Return what was learnt, to be pickled."""
         seen = [(group.seen.slots, group.seen.count, group.pruned) for group in self._groups]
-        return {"match_counts": self.match_counts, "seen": seen}
+        return {"match_counts": self.match_counts, "seen": seen, "log": self.log}
 
     def restore(self, kept: Mapping[str, Any]) -> None:
         """Restore what `to_checkpoint` returned, for the same groups."""
-        self.match_counts = kept["match_counts"]
+        if len(kept["seen"]) != len(self._groups):
+            raise StaleCheckpointError("the properties read other views")
+        self.match_counts, self.log = kept["match_counts"], kept.get("log", [])
         for group, (slots, count, pruned) in zip(self._groups, kept["seen"], strict=True):
             group.seen, group.pruned = Fingerprints(len(slots)), pruned
             group.seen.restore(slots, count)

@@ -28,7 +28,7 @@ from checker.engine.tables.memory_estimate import bytes_of_tables
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
 from checker.engine.workers import Workers
-from checker.errors import DiskError, LimitError, UsageError
+from checker.errors import DiskError, LimitError, StaleCheckpointError
 from checker.model.state_space import Action
 
 LISTED_TOGETHER: Final = CHUNKS * MAX_STATES  # states: as many as one round can expand
@@ -164,14 +164,21 @@ class FullSearch(Search):
         if self.checkpoint_writer is None:
             return False
         assert isinstance(self.store, HashStore)
-        learnt = self.checkpoint_writer.load(self.store)
+        self.property_checker.log = []
+        learnt = self.checkpoint_writer.load()
         if learnt is None:
             self.store.links.truncate(1)
             return False
-        if learnt["begins"] != self.tables.rules.initial():
-            raise UsageError("the checkpoint is of a search that began in another state; begin anew")
-        self.tables.restore(learnt["tables"])
-        self.property_checker.restore(learnt["properties"])
+        try:
+            if learnt["begins"] != self.tables.rules.initial():
+                raise StaleCheckpointError("its search began in another state, or the code has changed")
+            self.tables.restore(learnt["tables"])
+            self.property_checker.restore(learnt["properties"])
+            if not self.checkpoint_writer.has_same_answers(self.property_checker):
+                raise StaleCheckpointError("the code of a property has changed")
+        except AttributeError as error:  # a class of the states has got another field
+            raise StaleCheckpointError(f"the code has changed ({error})") from error
+        self.checkpoint_writer.restore(self.store)  # last, because it changes a file
         self.counts, self.discoveries.by_name = learnt["counts"], learnt["discoveries"]
         self._counts_before = learnt["kernel_counts"]
         self.watch.level_sizes = learnt["levels"]

@@ -125,6 +125,15 @@ def _answered_steps(tables: Tables) -> Iterator[tuple[StoredStep, list[StepAnswe
         yield step, [(tables.transitions[one].observed, tables.violations.get(one, ())) for one in numbers]
 
 
+def has_same_answers(problem: SearchProblem, restored: PropertyChecker) -> bool:
+    """Check whether the properties of *problem* answer as they did in the search that *restored* continues."""
+    apart, calls = evolve(problem, tables=[], property_checkers=[]), _calls_of(restored)
+    tables, _ = apart.make_tables()
+    for state in calls.states:
+        tables.state_id(*state)
+    return is_same(tables.view_values, restored.tables.view_values) and all(_compare(apart, calls))
+
+
 def _all_same(problem: SearchProblem, calls: Sequence[PropertyCalls]) -> bool:
     """Check whether the properties of *problem* answer all *calls* as before. Return False if the time is up."""
     apart = evolve(problem, tables=[])  # a search that follows must not see the tables of this check
@@ -162,4 +171,4 @@ def _answers_to(step: StoredStep, tables: Tables, observers: StepObservers) -> l
     return [(tuple(map(tables.observation_id, monitors, one.observations)), one.violations) for one in outcomes]
 
 
-__all__ = ["CertificateFile"]
+__all__ = ["CertificateFile", "has_same_answers"]

@@ -6,8 +6,12 @@ discoveries. The parent and action of each state are in a file of their own, whi
 Each checkpoint is written beside the one before. It becomes valid when `latest.json` names it, which is replaced in one
 step. So a search that is killed at any moment leaves a complete checkpoint.
 
-The tables contain answers of the system's code. A search that resumes runs the code again for every distinct step and
-refuses to continue if one answer differs: the code has changed, or it is not the same in every process.
+The tables contain answers of the system's code and of the properties. A search that resumes asks them all again. If one
+answer differs, the checkpoint is *stale*: the code has changed, or it is not the same in every process. The search then
+says so, leaves the files alone, and begins again with checkpoints in the subfolder `again`.
+
+A checkpoint of format 7 lacks the calls of invariants, so it relies on their names. One of format 3 is always stale:
+its search took equal values of different types, such as 1 and True, for one state, and may have skipped states.
 
 States and messages are pickled. Unpickling can run any code, so resume only from checkpoints that you trust.
 """
@@ -16,20 +20,24 @@ from __future__ import annotations
 
 import fcntl
 import json
+import logging
 import pickle
+import re
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from checker.engine.store.stores import HashStore, Links
-from checker.errors import UsageError
+from checker.errors import StaleCheckpointError, UsageError
 from checker.model.step_runner import describe_error
 from checker.traces.files import write_file
 
-FORMAT: Final = 7
+FORMAT: Final = 8
+CONTINUED_FORMATS: Final = (7, 8)
 LATEST: Final = "latest.json"
 LINKS: Final = "links.bin"
 
@@ -48,13 +56,29 @@ class Checkpoint:
     resume: bool = False
 
 
+def instead_of_stale(place: Checkpoint, reason: StaleCheckpointError) -> Checkpoint:
+    """Tell the user that the checkpoint at *place* is stale, and return the place for the search that replaces it."""
+    folder = place.folder / "again"
+    resume = (folder / LATEST).exists()
+    way = "continues from the checkpoint" if resume else "begins again, and keeps its checkpoints"
+    logging.getLogger(__name__).warning(
+        "the checkpoint in %s cannot be continued: %s. Its files stay unchanged; the search %s in %s",
+        *(place.folder, reason, way, folder),
+    )
+    return evolve(place, folder=folder, resume=resume)
+
+
 class CheckpointWriter:
     """Writes the checkpoints of one search.
 
-    *asked* describes the search: only the same search may continue from them.
+    *asked* describes the search: only the same search may continue from them. *has_same_answers* gets a restored
+    `PropertyChecker`, and asks the properties again.
     """
 
-    def __init__(self, place: Checkpoint, asked: dict[str, str]) -> None:
+    def __init__(
+        self, place: Checkpoint, asked: dict[str, str], has_same_answers: Callable[[Any], bool] = lambda _: True
+    ) -> None:
+        self.has_same_answers = has_same_answers
         self._place = place
         self._description = asked
         self._made_s = time.perf_counter()
@@ -111,36 +135,59 @@ class CheckpointWriter:
                 path.unlink(missing_ok=True)
         self._latest, self._made_s = latest, time.perf_counter()
 
-    def load(self, store: HashStore) -> dict[str, Any] | None:
-        """Restore *store* from the latest checkpoint and return what was learnt. Return None if the search begins anew.
+    def load(self) -> dict[str, Any] | None:
+        """Return what the search of the latest checkpoint has learnt, or None if the search begins anew.
 
-        Raises UsageError if the checkpoint is of another search or cannot be read.
+        Raises StaleCheckpointError, and UsageError if the checkpoint is of another search or cannot be read.
         """
         if self._latest is None:
             return None
-        self._compare(self._latest["asked"])
-        files = self._files(self._latest["number"])
+        self._compare(self._latest["asked"], self._latest["format"])
         try:
-            learnt = pickle.loads(files["learnt"].read_bytes())
-            store.restore({name: np.load(path, mmap_mode="r") for name, path in files.items() if name != "learnt"})
+            learnt = pickle.loads(self._files(self._latest["number"])["learnt"].read_bytes())
+        except (ImportError, AttributeError, TypeError) as error:
+            raise StaleCheckpointError(f"the code has changed ({describe_error(error)})") from error
         except Exception as error:  # unpickling runs whatever the states are made of
-            why = f"{describe_error(error)}; begin anew, in another folder"
-            raise UsageError(f"{self._place.folder}: the checkpoint cannot be read: {why}") from error
+            raise self._unreadable(error) from error
         assert isinstance(learnt, dict)
         return learnt
 
-    def _compare(self, made_for: dict[str, str]) -> None:
-        differing = [
-            f"{name} was {made_for.get(name, 'not told')}, and is {self._description.get(name, 'not told')}"
-            for name in sorted(made_for.keys() | self._description.keys())
-            if made_for.get(name) != self._description.get(name)
-        ]
+    def restore(self, store: HashStore) -> None:
+        """Restore *store* from the latest checkpoint, and cut off later links. Raises UsageError."""
+        assert self._latest is not None
+        files = self._files(self._latest["number"])
+        try:
+            store.restore({name: np.load(path, mmap_mode="r") for name, path in files.items() if name != "learnt"})
+        except Exception as error:  # numpy raises several types for a damaged file
+            raise self._unreadable(error) from error
+
+    def _unreadable(self, error: Exception) -> UsageError:
+        why = f"{describe_error(error)}; begin anew, in another folder"
+        return UsageError(f"{self._place.folder}: the checkpoint cannot be read: {why}")
+
+    def _compare(self, made_for: dict[str, str], version: int) -> None:
+        """Check that the checkpoint is of this search. Another release may have other budgets and properties."""
+        names = made_for.keys() & self._description.keys()
+        differing = {
+            name: f"{name} was {made_for[name]}, and is {self._description[name]}"
+            for name in sorted(names)
+            if _without_zeros(made_for[name]) != _without_zeros(self._description[name])
+        }
+        if differing.keys() - ({"properties"} if version != FORMAT else set()):
+            told = "; ".join(differing.values())
+            raise UsageError(f"{self._place.folder} has the checkpoint of another search: {told}")
+        if version not in CONTINUED_FORMATS:
+            raise StaleCheckpointError(f"it has format {version}, and the code that compares states has changed since")
         if differing:
-            raise UsageError(f"{self._place.folder} has the checkpoint of another search: {'; '.join(differing)}")
+            raise StaleCheckpointError(f"the checked code has changed: {differing['properties']}")
 
     def _files(self, number: int) -> dict[str, Path]:
         names = {"learnt": f"learnt-{number}.pickle"} | {name: f"{name}-{number}.npy" for name in HashStore.ARRAYS}
         return {what: self._place.folder / name for what, name in names.items()}
+
+
+def _without_zeros(description: str) -> list[str]:
+    return [part for part in description.split(", ") if not re.fullmatch(r"[^=]+=0", part)]
 
 
 def _latest(folder: Path) -> dict[str, Any] | None:
@@ -153,6 +200,6 @@ def _latest(folder: Path) -> dict[str, Any] | None:
         raise UsageError(f"{folder / LATEST} cannot be read: {error.strerror}; name another folder") from error
     except ValueError as error:
         raise UsageError(f"{folder / LATEST} cannot be read: {error}; begin anew, in another folder") from error
-    if not isinstance(latest, dict) or latest.get("format") != FORMAT:
+    if not isinstance(latest, dict) or latest.get("format") not in range(1, FORMAT + 1):
         raise UsageError(f"{folder / LATEST} is of another version of raftframe; begin anew, in another folder")
     return latest

@@ -58,7 +58,7 @@ from checker.engine.tables.channels import ChannelTables
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.transitions import InternedStep, Sent, TransitionArrays
 from checker.engine.tables.zobrist import WORD, zobrist_key
-from checker.errors import UsageError
+from checker.errors import StaleCheckpointError, UsageError
 from checker.model.copies import copy_of
 from checker.model.description import type_of_message
 from checker.model.identity import MUTABLE, Interner, is_same
@@ -555,7 +555,7 @@ class Tables(ChannelTables):
         return {name: value for name, value in vars(self).items() if name not in _MADE_OF_RULES}
 
     def restore(self, kept: Mapping[str, Any]) -> None:
-        """Restore what `to_checkpoint` returned. Raises UsageError if the system's code now answers differently."""
+        """Restore what `to_checkpoint` returned. Raises StaleCheckpointError if the code now answers differently."""
         vars(self).update(kept)
         for state, column, number in zip(*(of_each.tolist() for of_each in self._step.known_cells()), strict=True):
             self._run_again(state, column, number)
@@ -565,9 +565,9 @@ class Tables(ChannelTables):
         outcomes = self._perform(state, column, self.name_of_event(state, column), once=True)
         steps = tuple([outcome.step for outcome in outcomes])
         if not is_same(steps, as_steps(self.rebuild_result(number))):
-            raise UsageError(
+            raise StaleCheckpointError(
                 f"what {self.actors[actor]} does on {event_name(self.columns[actor][column])} is not what it was when "
-                "the checkpoint was made: the code has changed, or it is not the same in every process; begin anew"
+                "the checkpoint was made: the code has changed, or it is not the same in every process"
             )
 
     def rebuild_result(self, number: int) -> Step | Steps | None:

@@ -12,6 +12,7 @@ import numpy as np
 import pytest
 from attrs import evolve
 
+from checker import Invariant, StepRule
 from checker.engine.store.checkpoints import Checkpoint, CheckpointWriter
 from checker.engine.tables import sparse
 from checker.errors import UsageError
@@ -134,19 +135,40 @@ def test_another_search_is_refused(tmp_path: Path, changed: dict[str, object], m
     assert message in str(refused.value)
 
 
-def test_changed_code_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The tables contain results of the old code, so the search cannot continue with the new code."""
-    check(
-        Counters(),
-        bounds=Bounds({"goes": 6}),
-        limits=Limits(depth=2),
-        strategy=Full(Checkpoint(folder=tmp_path, every_s=0)),
-    )
-    step = Counters.step
-    monkeypatch.setattr(Counters, "step", lambda *given: evolve(step(*given), marks=("leapt",)))  # type: ignore[misc]
+@pytest.mark.parametrize("changed", ["step", "invariant", "view", "step rule"])
+def test_changed_code_is_searched_again_beside_the_old_files(tmp_path, monkeypatch, caplog, changed):
+    """Each change breaks a property only in states that the checkpoint has passed."""
+    is_changed = []
 
-    with pytest.raises(UsageError, match="what a does on go is not what it was when the checkpoint was made"):
-        check(Counters(), bounds=Bounds({"goes": 6}), strategy=Full(Checkpoint(folder=tmp_path, resume=True)))
+    def is_wrong(part):
+        return bool(is_changed) and changed == part
+
+    first, step = Counters().initial("a"), Counters.step
+    properties = [
+        Invariant(
+            "fine",
+            lambda views, _: (
+                "bad" if (all(views.values()) and is_wrong("invariant")) or None in views.values() else None
+            ),
+            view=lambda _, state: None if state == first and is_wrong("view") else state == first,
+        ),
+        StepRule("calm", lambda *given: "bad" if is_wrong("step rule") and first in given else None),
+    ]
+    monkeypatch.setattr(Counters, "step", lambda *given: 1 / 0 if is_wrong("step") else step(*given))
+
+    def search(resume):
+        place = Checkpoint(folder=tmp_path, every_s=0, resume=resume)
+        return check(Counters(), properties=properties, bounds=Bounds({"goes": 6}), strategy=Full(place))
+
+    assert (search(False).verdict, search(True).verdict, caplog.text) == ("pass", "pass", "")
+    files = {path: path.read_bytes() for path in tmp_path.iterdir()}
+    is_changed.append(True)
+
+    assert search(True).verdict == "fail"
+    assert (
+        "cannot be continued" in caplog.text and f"begins again, and keeps its checkpoints in {tmp_path}" in caplog.text
+    )
+    assert {path: path.read_bytes() for path in files} == files
 
 
 def test_two_searches_do_not_share_a_folder(tmp_path: Path) -> None:
