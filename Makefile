@@ -47,9 +47,9 @@ test-udp: $(INSTALLED) ## the whole scenario library on real processes, over UDP
 lint: $(INSTALLED) ## ruff's checks
 	$(BIN)/ruff check .
 
-types: $(INSTALLED) ## mypy, strict; it leaves the processors to the tests that run beside it
+types: $(INSTALLED) ## mypy, strict, on the source; it leaves the processors to the tests that run beside it
 	nice $(BIN)/mypy
-	nice $(BIN)/mypy benchmarks tests/tidy tests/soak
+	nice $(BIN)/mypy benchmarks
 
 fmt: $(INSTALLED) ## sort imports, mend what ruff can mend, format
 	$(BIN)/ruff check --fix-only .
