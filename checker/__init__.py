@@ -10,6 +10,7 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from pkgutil import extend_path
 from typing import TYPE_CHECKING
 
@@ -77,3 +78,6 @@ def __getattr__(name: str) -> object:
 
         return getattr(explore, name)
     raise AttributeError(f"module 'checker' has no attribute {name!r}")
+
+
+import_module("checker.deprecated")  # last, because it extends `__getattr__`

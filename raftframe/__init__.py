@@ -33,6 +33,8 @@ The whole loop of a driver, for a cluster of one server:
 `raftframe.states`; the rule for granting votes, for example, is in `raftframe/states/rules/voting.py`.
 """
 
+from importlib import import_module
+
 from raftframe.configuration import Configuration
 from raftframe.entries import NOOP, Command, Entry
 from raftframe.log import Log
@@ -57,3 +59,5 @@ __all__ = [
     "start",
     "step",
 ]
+
+import_module("raftframe.deprecated")

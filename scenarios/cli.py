@@ -14,6 +14,8 @@ from typing import Any, TextIO
 
 import click
 
+from scenarios.deprecated.command_line import with_current_flags
+
 COMMANDS: dict[str, str] = {
     "run": "Run scenarios.",
     "check": "Search all runs within bounds for one that violates a property.",
@@ -50,7 +52,8 @@ class _LazyGroup(click.Group):
             from checker.errors import did_you_mean
 
             raise click.UsageError(f"raftframe has no command {args[0]!r}; {did_you_mean(args[0], COMMANDS)}")
-        return super().resolve_command(ctx, args)
+        name, command, rest = super().resolve_command(ctx, args)
+        return name, command, rest if command is None else with_current_flags(ctx, command, rest)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):

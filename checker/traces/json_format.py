@@ -44,6 +44,7 @@ from typing import Any, Final, TypeVar
 
 from attrs import asdict
 
+from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
@@ -144,7 +145,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "departure": None if step.departure is None else asdict(step.departure),
     }
     kept = {key: value for key, value in optional.items() if value not in (None, [], {})}
-    return {"kind": step.kind.value, "name": step.name, **kept}
+    return with_old_keys({"kind": step.kind.value, "name": step.name, **kept})
 
 
 def _logs_out(changed: Mapping[str, ActorLog], logs: dict[str, ActorLog]) -> dict[str, object]:
@@ -222,7 +223,7 @@ def _parts(value: _Json, where: str, **read: Callable[[_Json, str], Any]) -> dic
 
 
 def _step_in(value: _Json, where: str, logs: dict[str, ActorLog]) -> TraceStep:
-    found = _object(value, where)
+    found = without_old_keys(_object(value, where))
     _check_keys(found, where, {"kind", "name"}, _OPTIONAL_IN_STEP)
     return TraceStep(
         kind=_kind(found["kind"], f"{where}.kind"),

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from checker.errors import UsageError
+from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
     from checker.engine.watchdog import SearchProgress
@@ -98,7 +99,7 @@ def _reserve_stdout() -> None:
 
 def print_json(document: Mapping[str, Any]) -> None:
     """Print the result of a command as JSON."""
-    click.echo(json.dumps(document, indent=2), file=click.get_current_context().meta[STDOUT])
+    click.echo(json.dumps(with_old_keys(document), indent=2), file=click.get_current_context().meta[STDOUT])
 
 
 def rules_options(command: Callable[..., None]) -> Callable[..., None]:
