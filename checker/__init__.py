@@ -8,19 +8,34 @@
 `explore.py` has `check`.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from pkgutil import extend_path
 from typing import TYPE_CHECKING
 
-from checker.model.properties import Invariant, Monitor, MonitorMove, StepRule
-from checker.model.system import Bounds, Deliver, Disconnected, Event, EventKind, Local, Send, Step, System
-from checker.model.temporal import AlwaysEventually, Eventually, EventuallyAlways, LeadsTo, WhenQuiet
+from checker.errors import UsageError
+from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate, StepRule
+from checker.model.system import (
+    ActorId,
+    Bounds,
+    Deliver,
+    Disconnected,
+    Event,
+    EventKind,
+    Local,
+    Message,
+    Send,
+    State,
+    Step,
+    System,
+)
+from checker.model.temporal import AlwaysEventually, Eventually, EventuallyAlways, LeadsTo, Strength, WhenQuiet
+from raftframe.exports import lazy_getattr
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # imported when they are first used
+    from checker.engine.graph import Graph
     from checker.explore import (
         Checkpoint,
+        Counterexample,
         Distributed,
         ExactStates,
         Full,
@@ -28,56 +43,89 @@ if TYPE_CHECKING:
         RandomWalks,
         Reduced,
         Report,
+        Witness,
         check,
+        check_deepening,
     )
+    from checker.history import Call, Return, linearizable
+    from checker.model.renaming import rename_actors
+    from checker.model.state_space import Action, EventFilter, GlobalState, make_state
+    from checker.objects import Node, ObjectSystem
+    from checker.pipes import PipeSystem
+    from checker.raft.adapter import AdapterError, RaftAdapter
+    from checker.raft.mutants import MUTANTS, find_mutant
+    from checker.raft.system import RaftSystem
+    from checker.raft.timers import votes_restart_the_timer
     from checker.regression import check_schedule
+    from checker.spilling import Spill
+    from checker.traces.minimise import minimise
+    from checker.traces.replay import Execution, replay
+else:
+    __getattr__ = lazy_getattr(__name__)
 
 # A project may have a folder `checker` with modules and without __init__.py: these stay importable beside ours.
 __path__ = extend_path(__path__, __name__)
 
 __all__ = [
+    "MUTANTS",
+    "Action",
+    "ActorId",
+    "AdapterError",
     "AlwaysEventually",
     "Bounds",
+    "Call",
     "Checkpoint",
+    "Counterexample",
     "Deliver",
     "Disconnected",
     "Distributed",
     "Event",
+    "EventFilter",
     "EventKind",
     "Eventually",
     "EventuallyAlways",
     "ExactStates",
+    "Execution",
     "Full",
+    "GlobalState",
+    "Graph",
     "Invariant",
     "LeadsTo",
     "Limits",
     "Local",
+    "Message",
     "Monitor",
     "MonitorMove",
+    "Node",
+    "ObjectSystem",
+    "PipeSystem",
+    "Predicate",
+    "RaftAdapter",
+    "RaftSystem",
     "RandomWalks",
     "Reduced",
     "Report",
+    "Return",
     "Send",
+    "Spill",
+    "State",
     "Step",
     "StepRule",
+    "Strength",
     "System",
+    "UsageError",
     "WhenQuiet",
+    "Witness",
     "check",
+    "check_deepening",
     "check_schedule",
+    "find_mutant",
+    "linearizable",
+    "make_state",
+    "minimise",
+    "rename_actors",
+    "replay",
+    "votes_restart_the_timer",
 ]
-
-
-def __getattr__(name: str) -> object:
-    """Import the names of `checker.explore` when they are first used, because that loads the compiled kernel."""
-    if name == "check_schedule":
-        from checker.regression import check_schedule
-
-        return check_schedule
-    if name in __all__:
-        from checker import explore
-
-        return getattr(explore, name)
-    raise AttributeError(f"module 'checker' has no attribute {name!r}")
-
 
 import_module("checker.deprecated")  # last, because it extends `__getattr__`

@@ -34,30 +34,82 @@ The whole loop of a driver, for a cluster of one server:
 """
 
 from importlib import import_module
+from typing import TYPE_CHECKING
 
+from raftframe.api import AppAPI
+from raftframe.api.app import Applied, RecordingApp
+from raftframe.api.comms import CommsAPI
 from raftframe.configuration import Configuration
+from raftframe.effects import Done, Expired, Redirected, Refused, Unknown
 from raftframe.entries import NOOP, Command, Entry
+from raftframe.events import ClientRequest, ElectionTimeout, HeartbeatTimeout, MessageReceived
+from raftframe.exports import lazy_getattr
 from raftframe.log import Log
 from raftframe.options import Options
 from raftframe.protocol import StepResult, recover, start, step
 from raftframe.server_state import DurableState, Role, ServerState
 from raftframe.states.state_map import StandardStateMap
 
+if TYPE_CHECKING:  # imported when they are first used
+    from raftframe.client import Client
+    from raftframe.clusters.pause_points import AtMessage, OnApply, OnCommit, OnCondition, OnMark, OnRole, OnTimer
+    from raftframe.clusters.pausing import PausingCluster
+    from raftframe.clusters.processes import ProcessCluster
+    from raftframe.comms.keys import ClusterKey
+    from raftframe.comms.udp import UDPComms, loopback_addresses
+    from raftframe.comms.wire import Codec
+    from raftframe.server import Server, Timing
+    from raftframe.storage.sqlite import SqliteLogStore
+    from raftframe.timers import ThreadTimers
+else:
+    __getattr__ = lazy_getattr(__name__)
+
 __all__ = [
     "NOOP",
+    "AppAPI",
+    "Applied",
+    "AtMessage",
+    "Client",
+    "ClientRequest",
+    "ClusterKey",
+    "Codec",
     "Command",
+    "CommsAPI",
     "Configuration",
+    "Done",
     "DurableState",
+    "ElectionTimeout",
     "Entry",
+    "Expired",
+    "HeartbeatTimeout",
     "Log",
+    "MessageReceived",
+    "OnApply",
+    "OnCommit",
+    "OnCondition",
+    "OnMark",
+    "OnRole",
+    "OnTimer",
     "Options",
+    "PausingCluster",
+    "ProcessCluster",
+    "RecordingApp",
+    "Redirected",
+    "Refused",
     "Role",
+    "Server",
     "ServerState",
+    "SqliteLogStore",
     "StandardStateMap",
     "StepResult",
+    "ThreadTimers",
+    "Timing",
+    "UDPComms",
+    "Unknown",
+    "loopback_addresses",
     "recover",
     "start",
     "step",
 ]
 
-import_module("raftframe.deprecated")
+import_module("raftframe.deprecated")  # last, because it extends `__getattr__`

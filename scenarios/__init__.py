@@ -2,8 +2,21 @@
 
 from importlib import import_module
 from pkgutil import extend_path
+from typing import TYPE_CHECKING
+
+from raftframe.exports import lazy_getattr
+
+if TYPE_CHECKING:  # imported when they are first used
+    from scenarios.session import LineError, ScenarioSession
+else:
+    __getattr__ = lazy_getattr(__name__)
 
 # A project may have a folder `scenarios` with modules and without __init__.py: these stay importable beside ours.
 __path__ = extend_path(__path__, __name__)
 
-import_module("scenarios.deprecated")
+__all__ = [
+    "LineError",
+    "ScenarioSession",
+]
+
+import_module("scenarios.deprecated")  # last, because it extends `__getattr__`

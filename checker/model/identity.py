@@ -45,6 +45,11 @@ class Interner:
         self._recent: dict[int, tuple[int, object]] = {}
         """By address: the number of a value that equals one met before, and the value. It is asked for again soon."""
 
+    @property
+    def count(self) -> int:
+        """Return how many distinct values and parts have a number."""
+        return len(self._numbers)
+
     def number(self, value: object) -> int:
         """Return the number of *value*. Raise TypeError if it cannot be hashed, and whatever its own methods raise."""
         address = id(value)

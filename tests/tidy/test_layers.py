@@ -19,7 +19,7 @@ ARROWS: dict[str, set[str]] = {
 
 # The checker explores any system, and Raft is one of them: nothing else in the checker has ever heard of it.
 RAFT_AWARE = ("raft",)
-NO_RAFT = ("raftframe.values", "raftframe.deprecated.aliases")  # for any data, and for any old name
+NO_RAFT = ("raftframe.values", "raftframe.deprecated.aliases", "raftframe.exports")  # these serve any package
 
 # What the protocol, and everything below it, may import beside raftframe: values and pure functions, nothing that could
 # read a clock, draw a number, log, wait, or reach outside the process. pickle copies what applications keep.

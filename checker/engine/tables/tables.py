@@ -557,6 +557,11 @@ class Tables(ChannelTables):
     def restore(self, kept: Mapping[str, Any]) -> None:
         """Restore what `to_checkpoint` returned. Raises StaleCheckpointError if the code now answers differently."""
         vars(self).update(kept)
+        known = self.interner.count
+        for _owner, value in (*self.states, *self.messages, *self.monitor_states):
+            self.interner.number_of_part(value)
+        if self.interner.count != known:  # the search would take a state that it has visited for a new one
+            raise StaleCheckpointError("the code has changed: a class of the states or messages has other fields")
         for state, column, number in zip(*(of_each.tolist() for of_each in self._step.known_cells()), strict=True):
             self._run_again(state, column, number)
 
