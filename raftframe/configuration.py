@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import TypeAlias
 
 from attrs import field, frozen
 
 from raftframe.ids import ServerId
+from raftframe.old_pickles import fills_missing_fields
+
+Address: TypeAlias = tuple[str, int]
+"""A host name or an IP address, and a port from 1 to 65535."""
+Addresses: TypeAlias = tuple[tuple[ServerId, Address], ...]
 
 
 def _sorted_once(servers: Iterable[ServerId]) -> tuple[ServerId, ...]:
@@ -18,11 +24,24 @@ def _sorted_once(servers: Iterable[ServerId]) -> tuple[ServerId, ...]:
     return tuple(sorted(given))
 
 
+def sorted_addresses(addresses: Mapping[ServerId, Address] | Iterable[tuple[ServerId, Address]]) -> Addresses:
+    """Return *addresses* as sorted pairs. Raises ValueError unless each is a host and a port."""
+    pairs = dict(addresses)
+    for server, address in pairs.items():
+        match address:
+            case (str(host), int(port)) if host and type(port) is int and 1 <= port <= 65535:
+                pairs[server] = host, port
+            case _:
+                raise ValueError(f"the address of {server} is a host and a port from 1 to 65535, not {address!r:.100}")
+    return tuple(sorted(pairs.items()))
+
+
 def _servers() -> tuple[ServerId, ...]:
     made: tuple[ServerId, ...] = field(default=(), converter=_sorted_once)
     return made
 
 
+@fills_missing_fields
 @frozen
 class Configuration:
     """The servers of a cluster. They are sorted, so that equal configurations are equal values, and loops have one
@@ -34,6 +53,7 @@ class Configuration:
     learners: members that get every entry and have no vote (dissertation §4.2.1).
     next_learners: servers in `outgoing` that become learners when the joint configuration ends.
     auto_leave: the leader ends the joint configuration as soon as it is committed.
+    addresses: where the members listen that were added with an address. The protocol only passes them on.
 
     Raises ValueError if there are no voters, if a server is named twice, and if the fields contradict each other.
     """
@@ -43,6 +63,7 @@ class Configuration:
     learners: tuple[ServerId, ...] = _servers()
     next_learners: tuple[ServerId, ...] = _servers()
     auto_leave: bool = False
+    addresses: Addresses = field(default=(), converter=sorted_addresses, repr=False)
 
     def __attrs_post_init__(self) -> None:
         if not self.voters:

@@ -13,7 +13,7 @@ from raftframe.fast_evolve import fast_evolve
 from raftframe.ids import ClientId, Index, ServerId, Term
 from raftframe.log import Log
 from raftframe.messages import Message
-from raftframe.server_state import DurableState, Snapshot
+from raftframe.server_state import DurableState, OwnFields, Snapshot
 from raftframe.values import key_of
 
 
@@ -25,6 +25,15 @@ class WriteTermAndVote:
 
     term: Term
     voted_for: ServerId | None
+
+
+@frozen
+class WriteOwnFields:
+    """Replace the stored fields of the state map by *values*. Only a state map with such fields causes this write (see
+    `raftframe.own_fields`).
+    """
+
+    values: OwnFields
 
 
 @frozen
@@ -114,6 +123,15 @@ class Expired:
     """
 
 
+@frozen
+class AnswerLost(Unknown):
+    """The command was handled, but its answer cannot reach the client. *reason* says why, such as its size. Sending the
+    command again does not help.
+    """
+
+    reason: str
+
+
 Outcome: TypeAlias = Done | Refused | Redirected | Unknown | Expired
 
 
@@ -153,7 +171,7 @@ class StopTimer:
     timer: Timer
 
 
-Write: TypeAlias = WriteTermAndVote | StoreSnapshot | CompactLog | TruncateLog | AppendToLog
+Write: TypeAlias = WriteTermAndVote | StoreSnapshot | CompactLog | TruncateLog | AppendToLog | WriteOwnFields
 
 
 @frozen
@@ -184,15 +202,16 @@ def written(durable: DurableState, write: Write) -> DurableState:
     """Return the content of storage after *write*. This defines the writes, for every store and model."""
     match write:
         case WriteTermAndVote():
-            return DurableState(write.term, write.voted_for, durable.log, durable.snapshot)
+            return DurableState(write.term, write.voted_for, durable.log, durable.snapshot, durable.own_fields)
+        case WriteOwnFields():
+            return fast_evolve(durable, own_fields=write.values)
         case TruncateLog():
             return fast_evolve(durable, log=durable.log.up_to(write.last_index))
         case AppendToLog():
             if write.first_index != durable.log.last_index + 1:
                 raise ValueError(f"entries at {write.first_index} do not follow the stored {durable.log.last_index}")
-            return DurableState(
-                durable.term, durable.voted_for, durable.log.followed_by(write.entries), durable.snapshot
-            )
+            log = durable.log.followed_by(write.entries)
+            return DurableState(durable.term, durable.voted_for, log, durable.snapshot, durable.own_fields)
         case StoreSnapshot(snapshot):
             return fast_evolve(durable, snapshot=snapshot, log=log_behind(durable.log, snapshot))
         case CompactLog():

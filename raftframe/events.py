@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 from attrs import frozen
 
 from raftframe.completions import ApplyCompleted, StorageCompleted
-from raftframe.effects import Timer
+from raftframe.effects import Timer, Write
 from raftframe.entries import Command
 from raftframe.ids import ClientId, Index, ServerId
 from raftframe.membership import Change, ChangeStyle
@@ -128,6 +128,19 @@ class LeaveJoint:
     serial: int
 
 
+@frozen
+class WriteFailed:
+    """The disk of a simulated server has refused *writes*, and has none of them. The messages that waited for them are
+    lost.
+
+    With `async_storage`, *writes* are all that were pending, and the server's state still has their changes. Otherwise
+    they are those of one step, which is undone.
+    """
+
+    writes: tuple[Write, ...]
+    reason: str
+
+
 Event: TypeAlias = (
     MessageReceived
     | ElectionTimeout
@@ -145,6 +158,7 @@ Event: TypeAlias = (
     | LeaveJoint
     | StorageCompleted
     | ApplyCompleted
+    | WriteFailed
 )
 
 TIMEOUTS: Final[Mapping[Timer, Event]] = {

@@ -12,11 +12,12 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
-from raftframe.configuration import Configuration
+from raftframe.configuration import Addresses, Configuration, sorted_addresses
 from raftframe.ids import Index, ServerId
 from raftframe.log import Log
+from raftframe.old_pickles import fills_missing_fields
 
 
 class ChangeStyle(StrEnum):
@@ -37,19 +38,22 @@ def _servers() -> tuple[ServerId, ...]:
     return made
 
 
+@fills_missing_fields
 @frozen
 class Change:
     """A change of the cluster's servers. Servers that are not named stay as they are. Raises ValueError if a server is
-    named twice, and if no server is named.
+    named twice, if no server is named, and for the address of a server that is not added.
 
     voters: servers to add as voters, or learners to promote.
     learners: servers to add without a vote, or voters to demote.
     removed: servers to remove.
+    addresses: host and port of added servers, by name. The log carries them to every member.
     """
 
     voters: tuple[ServerId, ...] = _servers()
     learners: tuple[ServerId, ...] = _servers()
     removed: tuple[ServerId, ...] = _servers()
+    addresses: Addresses = field(default=(), converter=sorted_addresses, repr=False)
 
     def __attrs_post_init__(self) -> None:
         named = (*self.voters, *self.learners, *self.removed)
@@ -57,6 +61,9 @@ class Change:
             raise ValueError("a change of members names at least one server")
         if len(set(named)) != len(named):
             raise ValueError(f"a change of members names a server twice: {self}")
+        for server, _address in self.addresses:
+            if server not in (*self.voters, *self.learners):
+                raise ValueError(f"the change has an address for {server}, which it does not add")
 
     def __str__(self) -> str:
         """Return the change as scenarios write it: `add s4 remove s1`."""
@@ -92,19 +99,27 @@ def configuration_after_change(configuration: Configuration, change: Change, tra
     voters, learners = _voters_after(configuration, change), _learners_after(configuration, change)
     direct = Configuration(voters, learners=learners)
     if transition is ChangeStyle.DIRECT or (transition is ChangeStyle.AUTO and overlaps(configuration, direct)):
-        return direct
-    return Configuration(
+        return _with_addresses(direct, (*configuration.addresses, *change.addresses))
+    joint = Configuration(
         voters,
         outgoing=configuration.voters,
         learners=tuple(learner for learner in learners if learner not in configuration.voters),
         next_learners=tuple(learner for learner in learners if learner in configuration.voters),
         auto_leave=transition is not ChangeStyle.EXPLICIT,
     )
+    return _with_addresses(joint, (*configuration.addresses, *change.addresses))
 
 
 def configuration_after_joint(joint: Configuration) -> Configuration:
     """Return the configuration that follows *joint*: its new half, with the demoted voters as learners."""
-    return Configuration(joint.voters, learners=(*joint.learners, *joint.next_learners))
+    after = Configuration(joint.voters, learners=(*joint.learners, *joint.next_learners))
+    return _with_addresses(after, joint.addresses)
+
+
+def _with_addresses(configuration: Configuration, addresses: Addresses) -> Configuration:
+    """Return *configuration* with those of *addresses* that belong to its members. Of two, the later one counts."""
+    kept = [pair for pair in addresses if pair[0] in configuration]
+    return evolve(configuration, addresses=kept) if kept else configuration
 
 
 def latest_configuration(log: Log, last: Index, first: Index = 1) -> tuple[Index, Configuration] | None:

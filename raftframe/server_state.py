@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from enum import StrEnum
 from functools import lru_cache
 from typing import Final, TypeAlias
@@ -44,16 +45,23 @@ class Snapshot:
     configuration_index: Index
 
 
+OwnFields: TypeAlias = tuple[tuple[str, Hashable], ...]
+"""The names and values of the fields that a state map keeps for a server, sorted (see `raftframe.own_fields`)."""
+
+
+@fills_missing_fields
 @frozen
 class DurableState:
     """The state that survives a crash. `voted_for` is the candidate that got this server's vote in `term`. The log
-    starts right behind the snapshot or earlier; without a snapshot it is complete.
+    starts right behind the snapshot or earlier; without a snapshot it is complete. `own_fields` are the stored
+    fields of a state map.
     """
 
     term: Term = 0
     voted_for: ServerId | None = None
     log: Log = field(factory=Log)
     snapshot: Snapshot | None = None
+    own_fields: OwnFields = ()
 
 
 @frozen
@@ -247,6 +255,7 @@ class Stable:
     applying: Index
 
 
+@fills_missing_fields
 @frozen(cache_hash=True)
 class ServerState:
     """Everything that one server knows.
@@ -258,6 +267,7 @@ class ServerState:
     stable: what is known to be stored. None without `async_storage`, where everything in `durable` is.
     large_kib: the size beyond 1 KiB each of the entries applied since the snapshot, in KiB, with the option
         `snapshot_every`. It stays 0 while commands are small.
+    own_fields: the volatile fields of a state map.
     """
 
     identity: ServerId
@@ -278,6 +288,7 @@ class ServerState:
 
     stable: Stable | None = None
     large_kib: int = 0
+    own_fields: OwnFields = ()
 
     @property
     def role(self) -> Role:

@@ -264,7 +264,7 @@ class SynchronousRaft:
         key = server, tuple(lower[term] for term in (durable.term, *durable.log.terms))
         if key not in self._renumbered:
             entries = tuple(evolve(entry, term=lower[entry.term]) for entry in durable.log)
-            after = DurableState(lower[durable.term], durable.voted_for, Log(entries))
+            after = DurableState(lower[durable.term], durable.voted_for, Log(entries), own_fields=durable.own_fields)
             state = None if server.state is None else evolve(server.state, durable=after)
             self._renumbered[key] = self._same(RaftServer(state, ServerDisk(after, after)))
         return self._renumbered[key]

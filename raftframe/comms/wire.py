@@ -10,6 +10,7 @@ The format is msgpack with the following structure. `[...]` is a msgpack array; 
     entry       [term]                             a no-op
                 [term, client, serial, value]      a command
                 [term, voters, outgoing, learners, next_learners, auto_leave]   a configuration: names in arrays
+                [term, ..., auto_leave, addresses]  a configuration with addresses, each [name, [host, port]]
     message     [tag, attribute ...]               attributes in order; `entries` is an array of entries; trailing
                                                    attributes that have their default are omitted
 
@@ -126,7 +127,7 @@ class Codec:
     def __repr__(self) -> str:
         return f"Codec({sorted(self._classes)})"
 
-    def problem_with(self, command: Command) -> str | None:
+    def problem_with(self, command: Command, largest_bytes: int = LARGEST_OPERATION_BYTES) -> str | None:
         """Return why *command* cannot be sent or stored, or None.
 
         Call this before the command enters a log, because every entry of a log must be sent to other servers.
@@ -134,13 +135,25 @@ class Codec:
         problem = problem_with_command(command)
         if problem is not None:
             return problem
+        if command.serial > MAX_INDEX:
+            return f"a serial is at most {MAX_INDEX}"
         try:
             size = len(_ARRAY_OF_4) + 1 + len(self._command_bytes(command))  # with a term of one byte
         except WireError as error:
             return str(error)
-        if size <= LARGEST_OPERATION_BYTES:
+        return None if size <= largest_bytes else f"it has {size} bytes, and only {largest_bytes} are allowed"
+
+    def problem_with_decoding(self, command: Command) -> str | None:
+        """Return why other servers could not decode *command*, which has passed `problem_with`, or None. A class may
+        refuse the attributes of one of its own objects.
+        """
+        if not self._classes or type(command.operation) in _PLAIN:
             return None
-        return f"it has {size} bytes, and only {LARGEST_OPERATION_BYTES} are allowed"
+        try:
+            self.decode_entry(self.encode_entry(Entry(1, command)))
+        except WireError as error:
+            return str(error)
+        return None
 
     def encode_value(self, value: object) -> bytes:
         """Return the bytes of *value*. Raise WireError if its class is neither plain nor registered."""
@@ -214,7 +227,7 @@ class Codec:
         """Return the bytes of the metadata of *snapshot*, followed by those of each part. Raise WireError."""
         sessions = self._sessions_to_plain(snapshot.sessions)
         place = [snapshot.last_index, snapshot.last_term, snapshot.configuration_index]
-        about = _pack([*place, [*attrs.astuple(snapshot.configuration)], sessions])
+        about = _pack([*place, _configuration_parts(snapshot.configuration), sessions])
         return about, *(self.encode_value(part) for part in snapshot.parts)
 
     def decode_snapshot(self, data: Sequence[bytes]) -> Snapshot:
@@ -232,7 +245,7 @@ class Codec:
     def _part_to_plain(self, message: InstallSnapshot, values: list[Any]) -> list[Any]:
         """Return *values* of *message* in a form that msgpack can encode."""
         names = _ATTRIBUTES[InstallSnapshot]
-        values[names.index("configuration")] = [*attrs.astuple(message.configuration)]
+        values[names.index("configuration")] = _configuration_parts(message.configuration)
         values[names.index("part")] = self._to_plain(message.part, MAX_DEPTH)
         if message.sessions != NO_SESSIONS:
             values[names.index("sessions")] = self._sessions_to_plain(message.sessions)
@@ -287,7 +300,7 @@ class Codec:
     def _entry_to_plain(self, entry: Entry) -> list[object]:
         command = entry.command
         if isinstance(command, Configuration):
-            return [entry.term, *attrs.astuple(command)]
+            return [entry.term, *_configuration_parts(command)]
         return [entry.term]
 
     def _entries_bytes(self, entries: Iterable[Entry]) -> bytes:
@@ -329,9 +342,9 @@ class Codec:
             return Entry(term, Command(client, _number(serial, "a serial"), self._from_plain(operation, MAX_DEPTH)))
         if len(parts) == 1:
             return Entry(term, NOOP)
-        if len(parts) == 6:
+        if len(parts) in (6, 7):
             return Entry(term, _configuration(parts[1:]))
-        raise WireError(f"an entry has 1 part, 4 or 6, not {len(parts)}")
+        raise WireError(f"an entry has 1 part, 4, 6 or 7, not {len(parts)}")
 
     # An application's values have any type, hence `object`.
     def _to_plain(self, value: object, depth: int) -> object:
@@ -354,7 +367,10 @@ class Codec:
                 f"a {kind.__name__} is neither a plain value nor of a class that was given to Codec(classes=...)"
             )
         attributes = self._attributes[kind]
-        parts = [state_of(value)] if attributes is None else [getattr(value, part) for part in attributes]
+        try:
+            parts = [state_of(value)] if attributes is None else [getattr(value, part) for part in attributes]
+        except Exception as error:  # the application's `__getstate__` may raise anything
+            raise WireError(f"a {name} does not give its attributes: {error!r:.200}") from error
         return [name, *self._each_to_plain(parts, depth - 1)]
 
     def _collection_to_plain(self, collection: object, depth: int) -> list[object]:
@@ -444,21 +460,29 @@ def _sent_count(kind: type[Message], values: list[Any]) -> int:
     return count
 
 
+def _configuration_parts(configuration: Configuration) -> tuple[object, ...]:
+    """Return the parts of *configuration*. Without addresses they are those that protocol 2 and log format 3 have."""
+    parts = attrs.astuple(configuration, recurse=False)
+    return parts if configuration.addresses else parts[:-1]
+
+
 def _configuration(parts: tuple[Any, ...]) -> Configuration:
     """Return the configuration that *parts* encode. Raise WireError if encoding would have written other parts."""
-    if len(parts) != 5:
-        raise WireError(f"a configuration has 5 parts, not {len(parts)}")
-    voters, outgoing, learners, next_learners, auto_leave = parts
+    if len(parts) not in (5, 6):
+        raise WireError(f"a configuration has 5 parts or 6, not {len(parts)}")
+    voters, outgoing, learners, next_learners, auto_leave, *addresses = parts
     groups = (voters, outgoing, learners, next_learners)
     named = all(type(group) is tuple and all(type(name) is str for name in group) for group in groups)
     if not named or type(auto_leave) is not bool:
         raise WireError("a configuration has four arrays of names, and true or false")
     try:
-        configuration = Configuration(voters, outgoing, learners, next_learners, auto_leave)
-    except ValueError as error:
+        configuration = Configuration(voters, outgoing, learners, next_learners, auto_leave, *addresses)
+    except (ValueError, TypeError) as error:
         raise WireError(f"no configuration: {error!s:.200}") from error
-    if attrs.astuple(configuration) != parts:
+    if _configuration_parts(configuration) != parts:
         raise WireError("the names of a configuration are sorted")
+    if any(server not in configuration for server, _address in configuration.addresses):
+        raise WireError("a configuration has the address of a server that is no member")
     return configuration
 
 

@@ -29,6 +29,7 @@ from raftframe.events import (
     SendSnapshot,
     TakeSnapshot,
     TransferLeadership,
+    WriteFailed,
 )
 from raftframe.ids import ServerId
 from raftframe.marks import Mark
@@ -48,7 +49,7 @@ from raftframe.messages import (
     is_of_a_term_to_come,
     problem_with,
 )
-from raftframe.server_state import ServerState
+from raftframe.server_state import Role, ServerState
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.async_storage import AsyncStorage
 from raftframe.states.rules.configuration import ConfigurationRules
@@ -87,10 +88,19 @@ class BaseState(PreVoting, AsyncStorage, LinearizableReads, SnapshotRules, Confi
                 return self.on_reconfigure(step, event)
             case TakeSnapshot() | SendSnapshot():
                 return self.on_snapshot_request(step, event)
-            case StorageCompleted() | ApplyCompleted():
-                return self.on_completion(step, event)
+            case StorageCompleted() | ApplyCompleted() | WriteFailed():
+                return self._on_storage_event(step, event)
             case _:
                 raise TypeError(f"{event!r} is not an event: see raftframe.events")
+
+    def _on_storage_event(
+        self, step: PendingStep, event: StorageCompleted | ApplyCompleted | WriteFailed
+    ) -> PendingStep:
+        if not isinstance(event, WriteFailed):
+            return self.on_completion(step, event)
+        if step.state.role is not Role.LEADER:  # the undone step may have been that of the election timer
+            step = step.start_timer(Timer.ELECTION)
+        return self.on_write_failed(step, event)
 
     def on_arrival(self, step: PendingStep, message: Message) -> PendingStep:
         """Handle a message from the network: drop it if it is malformed, update the term (§5.1), then let the resulting

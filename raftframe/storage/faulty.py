@@ -70,7 +70,7 @@ class FaultyLogStore:
         trouble: DiskTrouble | None = None,
         schedule: Mapping[int, DiskTrouble | None] | None = None,
     ) -> None:
-        self.store = store
+        self.store, self.codec = store, getattr(store, "codec", None)
         self.syncs = 0  # successful ones
         self._schedule = dict(schedule or {})
         if min(self._schedule, default=0) < 0:

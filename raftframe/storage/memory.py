@@ -11,13 +11,14 @@ from raftframe.effects import (
     StoreSnapshot,
     TruncateLog,
     Write,
+    WriteOwnFields,
     WriteTermAndVote,
     written,
 )
 from raftframe.entries import Entry
 from raftframe.ids import Index, ServerId, Term
 from raftframe.log import Log
-from raftframe.server_state import DurableState, Snapshot
+from raftframe.server_state import DurableState, OwnFields, Snapshot
 
 
 @define
@@ -30,16 +31,21 @@ class _Synced:
     base_index: Index = 0
     base_term: Term = 0
     snapshot: Snapshot | None = None
+    own_fields: OwnFields = ()
 
     @classmethod
     def of(cls, stored: DurableState) -> _Synced:
         log = stored.log
-        return cls(stored.term, stored.voted_for, list(log), log.base_index, log.base_term, stored.snapshot)
+        return cls(
+            stored.term, stored.voted_for, list(log), log.base_index, log.base_term, stored.snapshot, stored.own_fields
+        )
 
     def apply(self, write: Write) -> None:
         match write:
             case WriteTermAndVote():
                 self.term, self.voted_for = write.term, write.voted_for
+            case WriteOwnFields():
+                self.own_fields = write.values
             case TruncateLog():
                 del self.entries[write.last_index - self.base_index :]
             case AppendToLog():
@@ -51,7 +57,7 @@ class _Synced:
 
     def state(self) -> DurableState:
         log = Log(tuple(self.entries), self.base_index, self.base_term)
-        return DurableState(self.term, self.voted_for, log, self.snapshot)
+        return DurableState(self.term, self.voted_for, log, self.snapshot, self.own_fields)
 
 
 class MemoryLogStore:

@@ -1,7 +1,8 @@
 """Stores a server's term, vote, log and snapshot in an SQLite file that survives crashes of process and machine.
 
     store     one row    cluster, identity, whether a server has it open
-    head      one row    term, voted_for, last_index, tail, base_index, base_term, base, snapshot, syncs, seal
+    head      one row    term, voted_for, last_index, tail, base_index, base_term, base, snapshot, syncs, seal;
+                         in format 4 also own_fields
     entries   a row each idx, body, digest
     snapshot  its metadata, then a row for each part
 
@@ -44,11 +45,20 @@ from attrs import evolve
 from raftframe.api.storage import StorageError
 from raftframe.comms.parts import UnsplitState
 from raftframe.comms.wire import Codec, WireError
-from raftframe.effects import AppendToLog, CompactLog, StoreSnapshot, TruncateLog, Write, WriteTermAndVote
+from raftframe.configuration import Configuration
+from raftframe.effects import (
+    AppendToLog,
+    CompactLog,
+    StoreSnapshot,
+    TruncateLog,
+    Write,
+    WriteOwnFields,
+    WriteTermAndVote,
+)
 from raftframe.entries import Entry
 from raftframe.ids import ServerId
 from raftframe.log import Log
-from raftframe.server_state import DurableState, Snapshot
+from raftframe.server_state import DurableState, OwnFields, Snapshot
 from raftframe.storage import sqlite_file
 from raftframe.storage.migration import migrate
 from raftframe.storage.sqlite_file import Head, OlderFormatError, SqliteProblem, StoreIdentity, digest_of_entry
@@ -77,7 +87,7 @@ class SqliteLogStore:
     ) -> None:
         self.path = Path(path)
         self._owner = StoreIdentity(cluster, identity)
-        self._codec = codec or Codec()
+        self.codec = codec or Codec()
         self._writing = False
         self._broken: str | None = None
         try:
@@ -102,8 +112,9 @@ class SqliteLogStore:
             head = sqlite_file.read_head(self._connection, self._owner)
             log = Log(tuple(self._entries(head)), head.base_index, head.base_term)
             snapshot = self._load_snapshot(head)
+            own_fields = self._decoded_fields(head.own_fields) if head.own_fields else ()
         self._head, self._covered = head, 0 if snapshot is None else snapshot.last_index
-        return DurableState(head.term, head.voted_for, log, snapshot)
+        return DurableState(head.term, head.voted_for, log, snapshot, own_fields)
 
     def write(self, write: Write) -> None:
         """Add *write* to the open transaction. Raise ValueError for entries that do not follow the last one."""
@@ -152,22 +163,43 @@ class SqliteLogStore:
         match write:
             case WriteTermAndVote():
                 return evolve(head, term=write.term, voted_for=write.voted_for)
+            case WriteOwnFields():
+                return evolve(self._extended(head), own_fields=self.codec.encode_value(write.values))
             case TruncateLog():
                 if write.last_index >= head.last_index:
                     return head
                 self._connection.execute("DELETE FROM entries WHERE idx > ?", (write.last_index,))
                 return evolve(head, last_index=write.last_index, tail=self._digest_at(head, write.last_index))
             case AppendToLog():
-                return self._append(head, write)
+                has_addresses = any(_has_addresses(entry.command) for entry in write.entries)
+                return self._append(self._extended(head) if has_addresses else head, write)
             case StoreSnapshot(snapshot):
-                return self._store_snapshot(head, snapshot)
+                return self._store_snapshot(
+                    self._extended(head) if snapshot.configuration.addresses else head, snapshot
+                )
             case CompactLog():
                 return self._compact(head, write.index)
+
+    def _extended(self, head: Head) -> Head:
+        """Give the file the extended format, unless it has it, and return the new head."""
+        if head.own_fields is not None:
+            return head
+        sqlite_file.extend(self._connection)
+        return evolve(head, own_fields=b"")
+
+    def _decoded_fields(self, body: bytes) -> OwnFields:
+        try:
+            return cast(OwnFields, self.codec.decode_value(body))
+        except WireError as error:
+            raise self._error(
+                f"the fields of the state map are intact, but this codec cannot decode them: {error}. Nothing is lost; "
+                f"open it with the classes that it was written with"
+            ) from error
 
     def _append(self, head: Head, write: AppendToLog) -> Head:
         tail, rows = head.tail, []
         for index, entry in enumerate(write.entries, start=write.first_index):
-            body = self._codec.encode_entry(entry)
+            body = self.codec.encode_entry(entry)
             tail = digest_of_entry(tail, index, body)
             rows.append((index, body, tail))
         self._connection.executemany("INSERT INTO entries (idx, body, digest) VALUES (?, ?, ?)", rows)
@@ -177,7 +209,7 @@ class SqliteLogStore:
         """Replace the snapshot. If the log does not contain the snapshot's last entry, the snapshot replaces the log
         too.
         """
-        bodies = self._codec.encode_snapshot(snapshot)
+        bodies = self.codec.encode_snapshot(snapshot)
         self._connection.execute("DELETE FROM snapshot")
         self._connection.executemany("INSERT INTO snapshot (number, body) VALUES (?, ?)", enumerate(bodies))
         digest, self._covered = sqlite_file.digest_of_snapshot(self._owner, bodies), snapshot.last_index
@@ -187,7 +219,7 @@ class SqliteLogStore:
         self._has_removed = True
         index, seed = snapshot.last_index, self._owner.seed
         log = Head(head.term, head.voted_for, index, seed, index, snapshot.last_term, seed, digest)
-        return evolve(log, syncs=head.syncs)
+        return evolve(log, syncs=head.syncs, own_fields=head.own_fields)
 
     def _compact(self, head: Head, index: int) -> Head:
         """Remove the entries up to *index*."""
@@ -225,7 +257,7 @@ class SqliteLogStore:
 
     def _decoded_snapshot(self, bodies: list[bytes]) -> Snapshot:
         try:
-            return self._codec.decode_snapshot(bodies)
+            return self.codec.decode_snapshot(bodies)
         except WireError as error:
             raise self._error(
                 f"the snapshot is intact, but this codec cannot decode it: {error}. Nothing is lost; open it with the "
@@ -261,7 +293,7 @@ class SqliteLogStore:
 
     def _decoded(self, index: int, body: bytes) -> Entry:
         try:
-            return self._codec.decode_entry(body)
+            return self.codec.decode_entry(body)
         except WireError as error:
             raise self._error(
                 f"entry {index} is intact, but this codec cannot decode it: {error}. Nothing is lost; open it with the "
@@ -302,3 +334,7 @@ class SqliteLogStore:
             f"{self.path}: {doing} failed ({problem}). Writes since the last sync may be lost; everything before it is "
             f"safe. This store writes nothing more: open it again to see its content"
         )
+
+
+def _has_addresses(command: object) -> bool:
+    return type(command) is Configuration and bool(command.addresses)

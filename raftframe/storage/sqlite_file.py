@@ -16,11 +16,16 @@ from attrs import define, frozen
 
 from raftframe.api.storage import StorageError
 from raftframe.ids import Index, ServerId, Term
+from raftframe.storage.drives import sync_to_drive
 from raftframe.storage.sync_witness import SyncWitness, witness_of
 from raftframe.storage.wal import problem_with_wal
 
 APPLICATION_ID: Final = 0x52465231  # "RFR1"
 FORMAT: Final = 3
+EXTENDED_FORMAT: Final = 4
+"""Format 3 with the column `own_fields` in the head, and with addresses in configurations. A file gets it when it first
+needs either, so other files still open with raftframe 0.2.0.
+"""
 OLDEST_FORMAT: Final = 2  # `migration` converts it
 DIGEST_BYTES: Final = 16
 MIN_UNUSED_PAGES: Final = 1024  # 4 MiB
@@ -84,6 +89,7 @@ class Head:
     complete, these are 0, 0 and the owner's seed.
     snapshot: the digest of the snapshot; empty if there is none.
     syncs: the number of syncs, including the one that writes this row. See `sync_witness`.
+    own_fields: the encoded fields of the state map; None unless the file has the extended format.
     """
 
     term: Term
@@ -95,6 +101,7 @@ class Head:
     base: bytes
     snapshot: bytes = b""
     syncs: int = 0
+    own_fields: bytes | None = None
 
     def seal(self, owner: StoreIdentity) -> bytes:
         """Return the digest that detects a changed head."""
@@ -104,7 +111,8 @@ class Head:
     def values(self) -> tuple[object, ...]:
         """Return the columns of the row, without the seal."""
         log = (self.last_index, self.tail, self.base_index, self.base_term, self.base)
-        return self.term, self.voted_for, *log, self.snapshot, self.syncs
+        extension = () if self.own_fields is None else (self.own_fields,)
+        return self.term, self.voted_for, *log, self.snapshot, self.syncs, *extension
 
 
 def new_head(owner: StoreIdentity) -> Head:
@@ -179,7 +187,7 @@ def _examine(path: Path, owner: StoreIdentity) -> None:
     with read_only(path) as connection:
         version = format_of(connection, path)
         _check_owner(connection, path, owner, had_wal=had_wal)
-        if version != FORMAT:
+        if version < FORMAT:
             raise OlderFormatError(f"{path} has format {version}; this version uses {FORMAT}. Nothing was changed")
         _check_syncs(connection, path, owner)
 
@@ -204,7 +212,8 @@ def release(connection: sqlite3.Connection, path: Path, witness: SyncWitness) ->
 
 def read_head(connection: sqlite3.Connection, owner: StoreIdentity) -> Head:
     """Return the head of *owner*'s file. Raise StorageError."""
-    rows = connection.execute(f"SELECT {_COLUMNS}, seal FROM head").fetchall()
+    is_extended = connection.execute("PRAGMA user_version").fetchone()[0] == EXTENDED_FORMAT
+    rows = connection.execute(f"SELECT {_columns(is_extended)}, seal FROM head").fetchall()
     path = connection.execute("PRAGMA database_list").fetchone()[2]
     if len(rows) == 1:
         *values, seal = rows[0]
@@ -219,8 +228,18 @@ def read_head(connection: sqlite3.Connection, owner: StoreIdentity) -> Head:
 
 def write_head(connection: sqlite3.Connection, owner: StoreIdentity, head: Head) -> None:
     """Replace the head. Raise sqlite3.Error."""
-    places = ", ".join("?" for _ in head.values)
-    connection.execute(f"UPDATE head SET ({_COLUMNS}, seal) = ({places}, ?)", (*head.values, head.seal(owner)))
+    columns, places = _columns(head.own_fields is not None), ", ".join("?" for _ in head.values)
+    connection.execute(f"UPDATE head SET ({columns}, seal) = ({places}, ?)", (*head.values, head.seal(owner)))
+
+
+def _columns(is_extended: bool) -> str:
+    return f"{_COLUMNS}, own_fields" if is_extended else _COLUMNS
+
+
+def extend(connection: sqlite3.Connection) -> None:
+    """Give the file the extended format, as a part of the open transaction. Raise sqlite3.Error."""
+    connection.execute("ALTER TABLE head ADD COLUMN own_fields BLOB")
+    connection.execute(f"PRAGMA user_version = {EXTENDED_FORMAT}")
 
 
 def shrink(connection: sqlite3.Connection) -> None:
@@ -244,8 +263,11 @@ def describe_error(error: Exception) -> str:
 
 
 def wal_of(path: Path) -> Path:
-    """Return the path of SQLite's write-ahead log of *path*."""
-    return path.with_name(f"{path.name}-wal")
+    """Return the path of SQLite's write-ahead log of *path*. SQLite follows a symbolic link, and puts the log beside
+    its target.
+    """
+    target = path.resolve() if path.is_symlink() else path
+    return target.with_name(f"{target.name}-wal")
 
 
 def _check_files(path: Path, owner: StoreIdentity, *, create: bool) -> None:
@@ -325,6 +347,7 @@ def claim(connection: sqlite3.Connection, path: Path) -> None:
         )
     connection.execute("PRAGMA locking_mode = EXCLUSIVE")
     connection.execute("PRAGMA synchronous = FULL")
+    connection.execute("PRAGMA fullfsync = ON")  # on macOS a plain fsync leaves the data in the drive's cache
     connection.execute(f"PRAGMA journal_size_limit = {WAL_BYTES}")
     connection.execute("UPDATE store SET is_open = 1")
     connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
@@ -373,10 +396,11 @@ def format_of(connection: sqlite3.Connection, path: Path) -> int:
     if kind != APPLICATION_ID:
         raise StorageError(f"{path} is a database of another program. Nothing was changed")
     version: int = connection.execute("PRAGMA user_version").fetchone()[0]
-    if not OLDEST_FORMAT <= version <= FORMAT:
+    if not OLDEST_FORMAT <= version <= EXTENDED_FORMAT:
         later = "a later" if version > FORMAT else "an earlier"
         raise StorageError(
-            f"{path} has format {version}, of {later} raftframe; this version uses {FORMAT}. Nothing was changed"
+            f"{path} has format {version}, of {later} raftframe; this version uses {FORMAT} and "
+            f"{EXTENDED_FORMAT}. Nothing was changed"
         )
     return version
 
@@ -385,7 +409,7 @@ def fsync(path: Path) -> None:
     """Wait until the file or directory *path* is on the disk. Raise OSError."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(descriptor)
+        sync_to_drive(descriptor)
     finally:
         os.close(descriptor)
 

@@ -24,13 +24,18 @@ from typing import Final
 
 from attrs import define
 
+from raftframe.storage.drives import sync_to_drive
+
 _COUNT_BYTES: Final = 8
 _DIGEST_BYTES: Final = 16
 
 
 def witness_of(path: Path) -> Path:
-    """Return the path of the witness of the database *path*."""
-    return path.with_name(f"{path.name}-synced")
+    """Return the path of the witness of the database *path*. If that is a symbolic link, the witness may have moved
+    with the database, or stayed beside the link.
+    """
+    beside = path.with_name(f"{path.name}-synced")
+    return witness_of(path.resolve()) if path.is_symlink() and path.exists() and not beside.exists() else beside
 
 
 @define
@@ -48,7 +53,7 @@ class SyncWitness:
         descriptor = os.open(witness_of(self.path), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
         try:
             os.pwrite(descriptor, self._record(0), 0)
-            os.fsync(descriptor)
+            sync_to_drive(descriptor)
         finally:
             os.close(descriptor)
 

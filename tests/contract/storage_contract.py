@@ -25,7 +25,16 @@ from hypothesis import strategies as st
 
 from raftframe import NOOP, Command, Configuration, DurableState, Entry, Log
 from raftframe.api.storage import LogStoreAPI
-from raftframe.effects import AppendToLog, CompactLog, StoreSnapshot, TruncateLog, Write, WriteTermAndVote, written
+from raftframe.effects import (
+    AppendToLog,
+    CompactLog,
+    StoreSnapshot,
+    TruncateLog,
+    Write,
+    WriteOwnFields,
+    WriteTermAndVote,
+    written,
+)
 from raftframe.server_state import Snapshot
 from raftframe.sessions import Session, Sessions
 
@@ -83,6 +92,10 @@ class LogStoreContract(ABC):
     @abstractmethod
     def crashed(self, store: LogStoreAPI, folder: Path) -> LogStoreAPI:
         """Return what is left of *store*, which is not used any more, after a crash."""
+
+    def reopened(self, closed: LogStoreAPI, folder: Path) -> LogStoreAPI:
+        """Open what the *closed* store has left. A store that keeps nothing in *folder* overrides this."""
+        return self.make_store(folder)
 
     def test_it_has_the_methods_of_the_api(self, tmp_path: Path) -> None:
         """All four, with the arguments that a server calls them with."""
@@ -142,6 +155,25 @@ class LogStoreContract(ABC):
         store.sync()
 
         store.close()
+        store.close()
+        store = self.reopened(store, tmp_path)
+
+        assert store.load() == DurableState(4, "s1")
+        store.close()
+
+    def test_own_fields_are_kept_from_their_sync_on(self, tmp_path: Path) -> None:
+        """A store needs this only for state maps with stored fields. Other writes leave the fields alone."""
+        store = self.make_store(tmp_path)
+        store.load()
+        store.write(WriteOwnFields((("count", 1),)))
+        store.write(StoreSnapshot(Snapshot(5, 1, ("state",), Sessions(), Configuration(("s1",)), 0)))
+        store.write(WriteTermAndVote(4, "s1"))
+        store.sync()
+        store.write(WriteOwnFields((("count", 2),)))
+
+        store = self.crashed(store, tmp_path)
+
+        assert store.load().own_fields == (("count", 1),)
         store.close()
 
     def test_entries_follow_the_stored_ones(self, tmp_path: Path) -> None:

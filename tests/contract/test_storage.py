@@ -28,6 +28,8 @@ class TestMemoryLogStore(LogStoreContract):
         assert isinstance(store, MemoryLogStore)
         return store.crashed()
 
+    reopened = crashed
+
 
 class TestSqliteLogStore(LogStoreContract):
     """A file."""
@@ -60,3 +62,5 @@ class TestFaultyLogStore(LogStoreContract):
         assert isinstance(store, FaultyLogStore)
         assert isinstance(store.store, MemoryLogStore)
         return FaultyLogStore(store.store.crashed(), trouble=store.trouble)
+
+    reopened = crashed

@@ -4,18 +4,22 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from raftframe.api.storage import StorageError
 from raftframe.effects import (
     AppendToLog,
     CompactLog,
     StoreSnapshot,
     TruncateLog,
     Write,
+    WriteOwnFields,
     WriteTermAndVote,
     log_behind,
 )
+from raftframe.events import WriteFailed
 from raftframe.ids import Index
 from raftframe.log import Log
 from raftframe.server_state import DurableState, ServerState, Snapshot
+from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.base import Rules
 
 
@@ -30,6 +34,8 @@ class Persistence(Rules):
         old, new = before.durable, after.durable
         if old.term != new.term or old.voted_for != new.voted_for:
             writes.append(self.write_of_term_and_vote(after))
+        if old.own_fields is not new.own_fields:
+            writes.append(WriteOwnFields(new.own_fields))
         stored, log = old.log, new.log
         if log is stored and new.snapshot is None:
             return tuple(writes)
@@ -61,6 +67,12 @@ class Persistence(Rules):
         disk.
         """
         return len(writes) > 0
+
+    def on_write_failed(self, step: PendingStep, event: WriteFailed) -> PendingStep:
+        """Raise StorageError, which ends the server: nobody knows what a failed write has left on the disk. An
+        override that returns a step lets the server go on.
+        """
+        raise StorageError(event.reason)
 
     def restore_durable_state(self, stored: DurableState) -> DurableState:
         """Return the part of *stored* that a restarted server uses: all of it."""

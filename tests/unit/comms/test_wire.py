@@ -208,7 +208,7 @@ def test_noise_is_refused_with_a_wire_error(data: bytes) -> None:
         ([3, "s1", "s2", 3, 0, 0, "entries", 0], "the entries of an AppendEntries are not an array"),
         ([3, "s1", "s2", 3, 0, 0, [[]], 0], "an array with at least one element"),
         ([3, "s1", "s2", 3, 0, 0, [[4]], 0], "fall, or leave"),
-        ([3, "s1", "s2", 3, 0, 0, [[3, "c"]], 0], "an entry has 1 part, 4 or 6, not 2"),
+        ([3, "s1", "s2", 3, 0, 0, [[3, "c"]], 0], "an entry has 1 part, 4, 6 or 7, not 2"),
         ([3, "s1", "s2", 3, 0, 0, [[3, [], [], [], [], False]], 0], "a configuration has at least one voter"),
         ([3, "s1", "s2", 3, 0, 0, [[3, ["b", "a"], [], [], [], False]], 0], "are sorted"),
         ([3, "s1", "s2", 3, 0, 0, [[3, ["a"], [], [], [], 0]], 0], "true or false"),

@@ -17,7 +17,7 @@ def test_a_server_in_two_groups_is_a_bridge() -> None:
     """Two servers hear each other if some group has both."""
     passes(
         "partition s1 s2 s3 | s3 s4 s5\ntimeout s3\nsettle\nexpect s3 is leader and all.term == 1\n"
-        "timeout s1\nsettle\nexpect s5.term == 1 or s5.term >= 1",
+        "timeout s1\nsettle\nexpect s3.term == 2 and s5.term == 1",
         header=FIVE,
     )
 
