@@ -1,5 +1,7 @@
 """No name, parameter, flag or JSON key of a release disappears."""
 
+import inspect
+import re
 import tomllib
 from importlib import import_module
 
@@ -104,3 +106,14 @@ def test_a_missing_name_parameter_or_flag_is_noticed():
 
 def test_the_package_has_one_version():
     assert tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"] == RELEASE
+
+
+@each_release
+def test_every_rule_of_a_release_is_still_called(release):
+    """An override of a rule that nothing calls would be ignored without a word."""
+    source = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "raftframe").rglob("*.py"))
+    members = [resolve(place) for place in recorded(release, "name") if re.search(r"states.*State\.", place)]
+    rules = {member.__name__ for member in members if inspect.isfunction(member)}
+
+    assert len(rules) > 190
+    assert [rule for rule in sorted(rules) if not re.search(rf"\.{rule}\b|\"{rule}\"(?!,\n)", source)] == []
