@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, field, frozen
 
@@ -44,6 +44,9 @@ from raftframe.protocol import StepResult as ProtocolStep
 from raftframe.server_state import FollowerData, LeaderData
 from raftframe.states import CandidateState, FollowerState, LeaderState, PreCandidateState
 from raftframe.values import text_of
+
+if TYPE_CHECKING:
+    from checker.search.phases.guide import Guide
 
 _NOT_STORED: Final = frozenset({fx.SendMessage, fx.StartTimer, fx.StopTimer, fx.Apply})
 
@@ -101,13 +104,14 @@ class RaftServer:
 @frozen
 class Request:
     """A request that a client may make. `text` is the operation as a scenario writes it. A request with a `serial` is
-    the same command each time, as from a client that retries.
+    the same command each time, as from a client that retries. It spends `budget`, whose events are numbered together.
     """
 
     client: str
     operation: Hashable
     text: str
     serial: int | None = None
+    budget: str = "commands"
 
     @property
     def kind(self) -> str:
@@ -135,6 +139,8 @@ class OperatorEvent:
 
 
 STORE, APPLY, RECEIPT = "store", "apply", "receipt"
+WIPE: Final = "wipe"
+"""The machine dies, and its disk is replaced by an empty one."""
 TORN: Final = tuple(f"crash after write {number}" for number in (1, 2, 3))
 """The machine dies over what was due to be stored next, when so many of its writes had reached the disk."""
 DEFERRED: Final = frozenset({STORE, APPLY, RECEIPT, *TORN})
@@ -218,12 +224,12 @@ class RaftSystem:
     """A cluster of *servers* servers (s1, s2 ...), with the rules in *states*.
 
     Its client c1 sends *operations*, in turn. With *requests*, each of them may come at any time instead, as a kind of
-    event of its own; one that only reads may come at any server if reads need no log entry. All of them spend the
-    budget `commands`. *orders*, and those that the options allow, may come at any time too.
+    event of its own; one that only reads may come at any server if reads need no log entry. Each spends its
+    budget. *orders*, and those that the options allow, may come at any time too.
 
     Servers that are *joining* run from the beginning, but belong to the cluster only after they were added. *learners*
     are servers without a vote. *own_states* has the rules of servers that differ from *states*, which should then allow
-    everything that any of them does.
+    everything that any of them does. With *lost_disks*, a server can lose its disk, which spends `wipes`.
     """
 
     def __init__(
@@ -237,6 +243,7 @@ class RaftSystem:
         joining: Collection[str] = (),
         learners: Collection[str] = (),
         own_states: Mapping[str, StandardStateMap] | None = None,
+        lost_disks: bool = False,
     ) -> None:
         if servers < 1:
             raise ValueError(f"a cluster has at least one server, not {servers}")
@@ -249,6 +256,7 @@ class RaftSystem:
         voters = tuple(name for name in members if name not in learners)
         self.configuration = Configuration(voters, learners=tuple(learners))
         self.operations = tuple(operations)
+        self.lost_disks = lost_disks
         self.requests = {request.kind: request for request in requests}
         every_order = (*standard_operator_events(states.options, self.actors), *orders)
         self.orders = {order.kind: order for order in every_order}
@@ -256,12 +264,20 @@ class RaftSystem:
             EventKind("timeout", budget="timeouts"),
             EventKind("heartbeat", budget="heartbeats"),
             *((EventKind("expire", budget="leases"),) if states.options.check_quorum else ()),
-            *(EventKind(kind, budget="commands", numbered=True) for kind in self.requests or ("command",)),
+            *(EventKind(kind, budget=request.budget, numbered=True) for kind, request in self.requests.items()),
+            *(() if requests else (EventKind("command", budget="commands", numbered=True),)),
             *(EventKind(order.kind, budget=order.budget) for order in every_order),
             *(DEFERRED_KINDS if states.options.async_storage else ()),
             EventKind("crash", budget="crashes"),
             EventKind("restart", budget="restarts"),
+            *((EventKind(WIPE, budget="wipes"),) if lost_disks else ()),
         )
+
+    def guide(self) -> Guide:
+        """Return what steers the search without bounds."""
+        from checker.raft.unbounded.builtin import BuiltinGuide  # which imports this module
+
+        return BuiltinGuide(self)
 
     def states_of(self, server: str) -> StandardStateMap:
         """Return the rules of *server*."""
@@ -282,6 +298,8 @@ class RaftSystem:
             return None  # Raft relies on timeouts, not on connections
         if event.kind == "crash":
             return None if state.state is None else Step(self.crashed(state, losing_unsynced=True), marks=("crashed",))
+        if event.kind == WIPE:
+            return None if state.state is None else Step(RaftServer(None, ServerDisk()), marks=("wiped",))
         if event.kind == "restart":
             return None if state.state is not None else Step(self.restarted(str(actor), state), marks=("restarted",))
         return self._local(state, event.kind, event.number)

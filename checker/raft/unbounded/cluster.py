@@ -1,0 +1,120 @@
+"""The built-in Raft with every event that its options allow, and with every property that they promise."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from functools import partial
+
+from checker.model.properties import Property, Reason, StepRule
+from checker.model.system import ActorId, Event, Local, State, Step
+from checker.raft import properties as standard
+from checker.raft.client_history import linearizable
+from checker.raft.mutants.elections import leads_by_a_majority
+from checker.raft.mutants.liveness import leader_gives_no_pre_vote, transfer_is_quiet
+from checker.raft.mutants.membership import configuration_is_of_the_log, only_voters_campaign, removed_depose_nobody
+from checker.raft.mutants.snapshots import members_are_of_the_snapshot
+from checker.raft.system import WIPE, OperatorEvent, RaftSystem, Request
+from checker.raft.timers import votes_restart_the_timer
+from raftframe import Command, Options, Role, StandardStateMap
+from raftframe import events as ev
+from raftframe.membership import Change
+
+SPARES = 2
+_LEADER = frozenset({Role.LEADER})
+
+
+def open_cluster(
+    states: StandardStateMap, *, servers: int = 3, operations: Mapping[str, Hashable], lost_disks: bool = False
+) -> RaftSystem:
+    """Return a cluster of *servers* with the rules in *states*, in which everything can happen that its options allow.
+
+    *operations* are those of its clients, by their text. With the option `membership`, two spare servers wait to be
+    added. With *lost_disks*, a server can come back with an empty disk.
+    """
+    members = [f"s{number}" for number in range(1, servers + 1)]
+    spares = [f"s{servers + number}" for number in range(1, SPARES + 1)] if states.options.membership else []
+    return RaftSystem(
+        states,
+        servers=servers,
+        operations=tuple(operations.values()),
+        requests=tuple(_requests(states, operations)),
+        orders=tuple(_orders(states.options, members, spares)),
+        joining=spares,
+        lost_disks=lost_disks,
+    )
+
+
+def _requests(states: StandardStateMap, operations: Mapping[str, Hashable]) -> Iterator[Request]:
+    """Yield the requests: c1 sends any operation, c2 only reads, and c3 sends one command again and again."""
+    reads = [text for text, one in operations.items() if _is_read(states, one)]
+    writes = [text for text in operations if text not in reads]
+    yield from (Request("c1", operations[text], text) for text in (*writes, *reads))
+    yield from (Request("c2", operations[text], text, budget="reads") for text in reads)
+    if states.options.sessions and writes:
+        # Serial 1 opens a session again after it was closed, so a client may repeat it only if none ever is.
+        serial = 1 if states.options.most_sessions >= 3 else 2
+        yield Request("c3", operations[writes[0]], writes[0], serial, budget="retries")
+
+
+def _is_read(states: StandardStateMap, operation: Hashable) -> bool:
+    return states.options.linearizable_reads and isinstance(
+        states.event_for(Command("c1", 1, operation)), ev.ClientRead
+    )
+
+
+def _orders(options: Options, members: Sequence[str], spares: Sequence[str]) -> Iterator[OperatorEvent]:
+    """Yield the orders beside those that every search has."""
+    for server in (*members, *spares) if options.snapshots else ():
+        text = f"snapshot {{actor}} -> {server}"
+        yield OperatorEvent(f"snapshot to {server}", ev.SendSnapshot(server), "snapshots", _LEADER, text)
+    for server in members if options.progress or options.pipelining else ():
+        text = f"unreachable {{actor}} -> {server}"
+        yield OperatorEvent(f"unreachable {server}", ev.ReportUnreachable(server), "reports", _LEADER, text)
+    for change in _changes(members, spares) if options.membership else ():
+        event, text = ev.Reconfigure("operator", 1, change), f"reconfigure {change} to {{actor}}"
+        yield OperatorEvent(f"reconfigure {change}", event, "changes", _LEADER, text)
+
+
+def _changes(members: Sequence[str], spares: Sequence[str]) -> Iterator[Change]:
+    """Yield every change of one server, and joint changes that add, replace or remove several."""
+    for server in (*members, *spares):
+        yield from (Change(voters=(server,)), Change(learners=(server,)), Change(removed=(server,)))
+    yield Change(voters=tuple(spares))
+    for place, server in enumerate(members):
+        yield Change(voters=(spares[0],), removed=(server,))
+        if len(members) > 2:
+            yield Change(voters=tuple(spares), removed=(server, members[place - 1]))
+
+
+def promised_properties(system: RaftSystem) -> tuple[Property, ...]:
+    """Return the default properties, and those that hold with the options of *system* and show a bug earlier."""
+    options = system.states.options
+    further: list[tuple[object, Property]] = [
+        (True, leads_by_a_majority),
+        (True, votes_restart_the_timer(system)),
+        (True, standard.match_index_is_true),
+        (options.linearizable_reads or options.sessions, linearizable(system)),
+        (options.prevote, leader_gives_no_pre_vote),
+        (options.transfer, transfer_is_quiet),
+        (options.membership, configuration_is_of_the_log),
+        (options.membership, only_voters_campaign),
+        (options.membership, removed_depose_nobody),
+        (options.membership and options.snapshots, members_are_of_the_snapshot),
+        (options.async_storage, standard.stable_is_true),
+        (options.async_storage, standard.applied_is_stored),
+    ]
+    every = (*standard.RAFT_PROPERTIES, *(one for is_on, one in further if is_on))
+    return tuple(_despite_lost_disks(every)) if system.lost_disks else every
+
+
+def _despite_lost_disks(properties: Sequence[Property]) -> Iterator[Property]:
+    """Yield what still holds if a server forgets its term, its vote, and what it has acknowledged."""
+    for one in properties:
+        if one is standard.monotonic_term:
+            yield StepRule(one.name, partial(_unless_wiped, standard.monotonic_term))
+        elif one not in (standard.one_vote_per_term, standard.match_index_is_true, standard.monotonic_match):
+            yield one
+
+
+def _unless_wiped(rule: StepRule, actor: ActorId, before: State, event: Event, step: Step) -> Reason:
+    return None if event == Local(WIPE) else rule.check(actor, before, event, step)

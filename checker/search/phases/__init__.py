@@ -1,0 +1,1 @@
+"""The search without bounds: complete searches of growing bounds, and sampled runs that take whole phases at a time."""

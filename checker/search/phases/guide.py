@@ -1,0 +1,85 @@
+"""What a system can tell the search without bounds about itself. All of it is optional."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Hashable, Mapping, Sequence
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
+
+from checker.model.properties import Monitor
+from checker.model.system import ActorId, EventKind, State, System
+
+if TYPE_CHECKING:
+    from checker.search.phases.run import Run
+
+RECOVERS = "recovers"
+"""The property that a system works again when the faults have ended."""
+
+
+class Inconclusive(Exception):
+    """A test of recovery has no result, for instance because messages never cease."""
+
+
+class Guide:
+    """Steers the search without bounds. This class knows nothing of the system; a subclass may know more.
+
+    weights: how often the events of each budget begin a phase, compared with 1 for all others.
+    background: the budgets of events that happen by themselves soon, such as the completion of a write.
+    assumptions: monitors that exclude runs. A step that breaks one cannot happen.
+    sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
+    endings: the number of ways in which `recovery_problem` can end the faults; 0 if recovery is not checked.
+    """
+
+    weights: Mapping[str, float] = {"crashes": 0.3}
+    background: Collection[str] = ()
+    assumptions: tuple[Monitor, ...] = ()
+    sampled_only: Collection[str] = ()
+    endings: int = 0
+
+    def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
+        """Return the local events that clear the way for an event of *kind*. Each comes with True if it should happen
+        at all actors, and with False if only at those that take part in the phase.
+        """
+        return ()
+
+    def follow_up(self, kind: EventKind) -> str | None:
+        """Return the local event that often follows one of *kind* at the same actor, as a restart follows a crash."""
+        return "restart" if kind.name == "crash" else None
+
+    def permits(self, run: Run, kind: EventKind, actor: int) -> bool:
+        """Check whether an event of *kind*, whose budget is `sampled_only`, may happen now at the actor number *actor*.
+        No message that was sent before such an event arrives after it.
+        """
+        return True
+
+    def shape(self, actor: ActorId, state: State) -> Hashable:
+        """Return the part of *state* that tells kinds of states apart."""
+        return state
+
+    def classify(self, shapes: Sequence[Hashable]) -> tuple[Hashable, float]:
+        """Return the kind of a global state whose actors have *shapes*, and its size. Small kinds are continued first."""
+        return tuple(shapes), 0.0
+
+    def recovery_problem(self, run: Run, ending: int) -> str | None:
+        """End the faults of *run* in the way number *ending*, and continue it. Return why it does not recover, or None."""
+        return None
+
+    def needed_to_recover(self, kinds: Sequence[EventKind]) -> Collection[str]:
+        """Return the budgets that must have no bound, if recovery is to be checked. The system has *kinds*."""
+        return ()
+
+    def expected_marks(self) -> Collection[str]:
+        """Return the marks that the system can make. The report names those that no step has made."""
+        return ()
+
+
+@runtime_checkable
+class SupportsGuide(Protocol):
+    """Optional: a system that steers the search without bounds."""
+
+    def guide(self) -> Guide:
+        """Return the guide for this system."""
+
+
+def guide_of(system: System) -> Guide:
+    """Return the guide of *system*, or one that knows nothing of it."""
+    return system.guide() if isinstance(system, SupportsGuide) else Guide()

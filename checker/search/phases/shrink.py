@@ -1,0 +1,86 @@
+"""Minimises a sampled run, on the table that knows most of its steps already."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Final
+
+from attrs import frozen
+
+from checker.model.state_space import Action
+from checker.search.phases.guide import RECOVERS, Inconclusive
+from checker.search.phases.run import LOSS, Found, Move, Run
+from checker.search.phases.steps import StepTable
+from checker.traces.minimise import minimise
+
+MOST_WORK: Final = 600_000  # some seconds
+NEAR: Final = 6  # moves that are removed in pairs are at most so far apart
+
+
+@frozen
+class Finding:
+    """A run that violates the property *name*, or reaches the goal of this name.
+
+    If the system does not recover, the faults end after the first `calm_from` of the `actions`.
+    """
+
+    name: str
+    reason: str
+    actions: tuple[Action, ...]
+    calm_from: int | None = None
+
+
+def shrunk(run: Run, name: str, reason: str, ending: int | None, stop: Callable[[], bool]) -> Finding:
+    """Return *run* without needless moves. With an *ending*, the system does not recover after *run*."""
+    table, muted = run.table, run.table.muted
+    space, last_work = table.space, table.work + MOST_WORK
+    others = {one.name for one in (*table.conditions, *space.monitors, *space.step_rules)}
+    table.muted = others - {name, *(prune.name for prune in table.predicates.prune)}
+
+    def attempt(moves: Sequence[Move]) -> tuple[Move, ...] | None:
+        again = _replay(table, moves, name, ending)
+        return None if again is None else tuple(move for move in again[0].moves if move.verb != LOSS)
+
+    try:
+        moves = attempt(run.moves)
+        if moves is None:  # the step that was tested is not tested again
+            return Finding(name, reason, tuple(run.actions()))
+        result = _replay(table, _smallest(moves, attempt, lambda: table.work > last_work or stop()), name, ending)
+    finally:
+        table.muted = muted
+    assert result is not None, "the table gives the same answers again"
+    start, whole, reason = result
+    return Finding(name, reason, tuple(whole.actions()), None if ending is None else len(start.actions()))
+
+
+def _smallest(
+    moves: tuple[Move, ...], attempt: Callable[[Sequence[Move]], tuple[Move, ...] | None], stop: Callable[[], bool]
+) -> tuple[Move, ...]:
+    """Remove chunks, then pairs, which a crash and its restart need, until neither helps."""
+    while True:
+        moves = minimise(moves, attempt, stop).events
+        pairs = ((one, other) for one in range(len(moves)) for other in range(one + 2, min(len(moves), one + NEAR)))
+        candidates = ((*moves[:one], *moves[one + 1 : other], *moves[other + 1 :]) for one, other in pairs)
+        shorter = next(filter(None, (None if stop() else attempt(one) for one in candidates)), None)
+        if shorter is None:
+            return moves
+        moves = shorter
+
+
+def _replay(table: StepTable, moves: Sequence[Move], name: str, ending: int | None) -> tuple[Run, Run, str] | None:
+    """Return the run of *moves*, the same with its ending, and the reason; or None if it does not violate *name*."""
+    run = Run(table)
+    run.is_patient = True
+    try:
+        run.check()
+        for move in moves:
+            run.repeat(move)
+    except Found as found:
+        return (run, run, found.reason) if found.name == name else None
+    if ending is not None and name == RECOVERS:
+        with suppress(Found, Inconclusive):
+            whole = run.fork()
+            reason = table.guide.recovery_problem(whole, ending)
+            return None if reason is None else (run, whole, reason)
+    return None
