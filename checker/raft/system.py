@@ -348,8 +348,8 @@ class RaftSystem:
                 return self.states_of(state.identity).options.check_quorum or successor is not None
             case LeaderData(), _:
                 return kind != "expire"
-            case FollowerData(leader), "expire":
-                return leader is not None
+            case FollowerData(leader, _, may_back_lease), "expire":
+                return leader is not None or may_back_lease
         return kind == "timeout"
 
     def command(self, number: int) -> Command:

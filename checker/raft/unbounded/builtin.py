@@ -27,8 +27,10 @@ class BuiltinGuide(RaftGuide):
     def __init__(self, system: RaftSystem) -> None:
         super().__init__(system.actors)
         self._system, self._options = system, system.states.options
-        first_of_budget = {request.budget: kind for kind, request in reversed(system.requests.items())}
-        self.demands = [*reversed(first_of_budget.values())] or ["command"]
+        first_of_budget: dict[str, str] = {}
+        for kind, request in system.requests.items():
+            first_of_budget.setdefault(request.budget, kind)
+        self.demands = [*first_of_budget.values()] or ["command"]
 
     def shape(self, actor: ActorId, state: State) -> ServerShape:
         """Return what the guide knows of a server."""
@@ -46,10 +48,11 @@ class BuiltinGuide(RaftGuide):
     def _rest(self, server: ServerState) -> str:
         data, parts = server.data, []
         if self._options.membership:
-            sizes = (*map(len, server.configuration.electorates), len(server.configuration.learners))
-            parts.append(f"{sizes} {server.configuration.is_voter(server.identity)} {server.configuration_index}")
+            sizes = [len(half) for half in server.configuration.electorates]
+            is_committed = server.configuration_index <= server.commit_index
+            parts.append(f"{sizes} {server.configuration.is_voter(server.identity)} {is_committed}")
         if isinstance(data, FollowerData) and data.incoming_snapshot is not None:
-            parts.append(f"part {len(data.incoming_snapshot.parts)}")
+            parts.append(f"part {min(2, len(data.incoming_snapshot.parts))}")
         if isinstance(data, LeaderData) and data.successor is not None:
             parts.append("transfer")
         return " ".join(parts)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Hashable, Sequence
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from checker.model.system import ActorId, EventKind, State
@@ -14,7 +15,15 @@ if TYPE_CHECKING:
     from checker.search.phases.run import Run
 
 LEADER, CANDIDATE, DOWN = "leader", "candidate", "down"
-WEIGHTS: Final = {"timeouts": 2.0, "commands": 2.0, "reads": 1.5, "crashes": 0.4, "tears": 0.2, "leases": 0.3}
+WEIGHTS: Final = {
+    "timeouts": 2.0,
+    "commands": 2.0,
+    "reads": 1.5,
+    "crashes": 0.4,
+    "tears": 0.2,
+    "leases": 0.3,
+    "heartbeats": 0.7,
+}
 """Most bugs need some elections and some entries. A server that is down does nothing, so crashes are rarer."""
 
 
@@ -79,6 +88,27 @@ class RaftGuide(Guide, ABC):
         waiting = sum((shape.role in (CANDIDATE, DOWN)) + shape.waiting for shape in shapes)
         return repr(kind), len(terms) + max(shape.last_index for shape in shapes) + 2 * waiting
 
+    def situations(self, own: ServerShape, other: ServerShape) -> Sequence[Hashable]:
+        """Compare the logs of two servers, their commit indexes, their snapshots, and the rest."""
+        first = max(own.base, other.base)
+        pairs = zip(own.log[first - own.base :], other.log[first - other.base :], strict=False)
+        common = min(first + sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs)), own.last_index)
+        ahead, behind = min(2, own.last_index - common), _clipped(other.last_index - common, 0)
+        roles, age = (own.role, other.role == LEADER), _clipped(other.term - own.term, -1, 1)
+        return (
+            ("logs", roles, age, ahead, behind, own.log[-1:] < other.log[-1:]),
+            (
+                "commits",
+                roles,
+                age,
+                _clipped(other.commit - own.commit, 0),
+                own.commit < own.last_index,
+                own.waiting > 0,
+            ),
+            ("snapshots", roles, own.base > 0, _clipped(other.base - common, -1) if other.base else None, ahead),
+            ("rest", roles, own.rest, own.members == other.members, behind > 0),
+        )
+
     def recovery_problem(self, run: Run, ending: int) -> str | None:
         """Demand a leader, answers and equal logs. Old messages still arrive in the ending 0, and are lost in all
         others. From the ending 2 on, one server is gone for good.
@@ -94,3 +124,7 @@ class RaftGuide(Guide, ABC):
     def can_do_without(self, run: Run, actor: int) -> bool:
         """Check whether all servers but the one at the place *actor* are a majority, whatever the cluster does next."""
         return len(run.states) >= 3
+
+
+def _clipped(number: int, least: int, most: int = 2) -> int:
+    return max(least, min(most, number))

@@ -33,6 +33,7 @@ class Calm:
         self._turn = 0
         self._demands = list(guide.demands)
         self._asked: tuple[int, int, int] | None = None  # the leader, its term, and the number of the request
+        self._served = -1  # the term in which a command was answered
         self._last_move = len(run.moves) + MOST_MOVES
 
     def problem(self, *, loses_messages: bool) -> str | None:
@@ -113,6 +114,8 @@ class Calm:
     def _ask(self) -> None:
         """Send the next request to the leader. A client sends it again after a refusal, or to a new leader."""
         run = self._run
+        if not self._demands and (leader := self._leader()) is not None and self._shape(leader).term != self._served:
+            self._demands = list(self._guide.demands[:1])  # a leader commits only with an entry of its own term
         while self._demands and (leader := self._leader()) is not None:
             demand, term = self._demands[0], self._shape(leader).term
             if self._asked is None or self._asked[:2] != (leader, term):
@@ -127,7 +130,8 @@ class Calm:
                 self._asked = None
             if not answer:
                 return
-            del self._demands[0]
+            if self._demands.pop(0) == self._guide.demands[0]:
+                self._served = term
 
     def _lacking(self) -> str | None:
         leader = self._leader()

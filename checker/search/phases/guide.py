@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from checker.model.properties import Monitor
 from checker.model.system import ActorId, EventKind, State, System
@@ -58,6 +58,13 @@ class Guide:
     def classify(self, shapes: Sequence[Hashable]) -> tuple[Hashable, float]:
         """Return the kind of a global state whose actors have *shapes*, and its size. Small kinds are continued first."""
         return tuple(shapes), 0.0
+
+    def situations(self, own: Any, other: Any) -> Sequence[Hashable]:
+        """Return coarse descriptions of how an actor with the shape *own* stands towards one with the shape *other*.
+
+        Each gets the same share of the time, so there should be some hundreds in all.
+        """
+        return (own,)
 
     def recovery_problem(self, run: Run, ending: int) -> str | None:
         """End the faults of *run* in the way number *ending*, and continue it. Return why it does not recover, or None."""

@@ -16,7 +16,7 @@ from typing import Final
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
 from checker.search.phases.run import Run
-from checker.search.phases.steps import StepTable
+from checker.search.phases.steps import Outcome, StepTable
 
 MOST_WAVES: Final = 12
 MOST_CHOICES: Final = 1 << 16  # a move takes its choice modulo the number of outcomes
@@ -31,9 +31,9 @@ class Style:
     has weights of its own (Groce and others, "Swarm Testing", 2012).
     """
 
-    def __init__(self, table: StepTable, random: Random) -> None:
+    def __init__(self, table: StepTable, random: Random, focus: int = 0) -> None:
         self.random, self.table = random, table
-        guide, actors = table.guide, range(len(table.actors))
+        guide = table.guide
         self.budgets: dict[str, list[int]] = {}
         for place, kind in enumerate(table.kinds):
             self.budgets.setdefault(kind.budget or kind.name, []).append(place)
@@ -43,23 +43,28 @@ class Style:
         self.weights = list(accumulate(self._weight(guide.weights.get(name, 1.0)) for name in self.names))
         self.late = random.choice((0.05, 0.2, 0.4))
         self.complete = random.choice((0.3, 0.6, 0.9))
-        self.loyal = random.choice((0.0, 0.7, 0.9))
+        self.loyal = random.choice((0.0, 0.5, 0.8))
         self.background = [kind.name for kind in table.kinds if kind.budget in guide.background]
-        self.slowness = random.choice((0.0, 0.1, 0.3))
-        self.slow = {(actor, name) for actor in actors for name in self.background if random.random() < self.slowness}
-        self.unreached: dict[int, set[int]] = {}  # by the actor that began a phase
-        self.latest = random.choice(actors)
+        self.echo = random.choice((0.0, 0.0, 0.0, 0.2))
+        self.slow = self._draw_slow()
+        self.apart: set[int] | None = None  # one side of the partition
+        self.latest = focus
 
     def _weight(self, usual: float) -> float:
         is_off = self.random.random() < 0.25 / max(1.0, usual) ** 2
         return usual * (0.01 if is_off else math.exp(self.random.gauss(0, 0.6)))
 
+    def _draw_slow(self) -> set[tuple[int, str]]:
+        """Return the background events that lag behind: none, or some or all of one or two actors."""
+        random, count = self.random, len(self.table.actors)
+        actors = random.choices(range(count), k=random.choice((0, 1, 1, 2))) if self.background else ()
+        return {(actor, name) for actor in actors for name in self.background if random.random() < 0.7}
+
     def phase(self, run: Run) -> bool:
         """Continue *run* by one phase. Return False if nothing was found that can happen."""
         run.sent.clear()
-        if self.background and self.random.random() < 0.3:
-            one = self.random.randrange(len(run.states)), self.random.choice(self.background)
-            (self.slow.add if self.random.random() < self.slowness else self.slow.discard)(one)
+        if self.background and self.random.random() < 0.15:
+            self.slow = self._draw_slow()
         if self.random.random() < self.late:
             return self._late_message(run) or self._local_event(run)
         return self._local_event(run) or self._late_message(run) or self._any_message(run)
@@ -83,10 +88,9 @@ class Style:
     def _begin(self, run: Run, actor: int, place: int) -> bool:
         """Take the phase that begins with the local event at *place*, if it has an effect at *actor*."""
         stimulus, kind = run.local_stimulus(actor, place), self.table.kinds[place]
-        if stimulus is None or not self._has_effect(run, stimulus, sends_count=True):
+        if stimulus is None or not has_effect(run, stimulus, sends_count=True):
             return False
-        if self.table.guide.preparations(kind):
-            self._prepare(run, actor, kind)
+        prepare(run, actor, kind, [other for other in range(len(run.states)) if self.random.random() < 0.85])
         if not run.happen(actor, kind.name, self._choice()):
             return False
         follow_up = self.table.guide.follow_up(kind)
@@ -94,20 +98,6 @@ class Style:
             run.happen(actor, follow_up, self._choice())
         self._spread(run, actor)
         return True
-
-    def _prepare(self, run: Run, actor: int, kind: EventKind) -> None:
-        for name, _everywhere in self.table.guide.preparations(kind):
-            for other in range(len(run.states)):
-                if other != actor and (_everywhere or self.random.random() < 0.85):
-                    run.happen(other, name)
-        run.sent.clear()
-
-    def _has_effect(self, run: Run, stimulus: int, *, sends_count: bool) -> bool:
-        state = run.states[self.table.stimuli[stimulus].target]
-        return any(
-            one.state != state or one.violations or (sends_count and one.sends) or (one.seen and one.step.outputs)
-            for one in run.outcomes(stimulus)
-        ) or (sends_count and any(one.step.outputs and one.seen for one in run.outcomes(stimulus)))
 
     def _late_message(self, run: Run) -> bool:
         """Deliver an old message. Most have no effect, so try some, and prefer those to the actor that acted last."""
@@ -117,7 +107,7 @@ class Style:
             messages = [message for message in messages if stimuli[message].target == self.latest]
         sends_count = random.random() < 0.25
         for message in random.sample(messages, min(TRIES, len(messages))):
-            if run.can_arrive(message) and self._has_effect(run, message, sends_count=sends_count):
+            if run.can_arrive(message) and has_effect(run, message, sends_count=sends_count):
                 return self._begin_with(run, message)
         return False
 
@@ -134,7 +124,7 @@ class Style:
         """Deliver what follows from the event at *actor*, wave by wave."""
         random, stimuli = self.random, self.table.stimuli
         self.latest = actor
-        self._work_off(run, (actor,))
+        work_off(run, (actor,), self.background, self.slow)
         unreached = self._unreached(actor, {stimuli[message].target for message in run.sent})
         group = [other for other in range(len(run.states)) if other not in unreached]
         waves = MOST_WAVES if random.random() < self.complete else random.choice((0, 1, 1, 2, 2, 2, 3, 3, 4, 5, 6))
@@ -144,26 +134,55 @@ class Style:
                 return
             run.sent.clear()
             for message in wave:
-                deliver_in_turn(run, message, self._choice())
-            self._work_off(run, group)
+                if deliver_in_turn(run, message, self._choice()) and self.echo and random.random() < self.echo:
+                    run.deliver(message, self._choice())
+            work_off(run, group, self.background, self.slow)
 
     def _unreached(self, actor: int, addressed: set[int]) -> Collection[int]:
         """Return the actors that take no part in this phase. A partition often lasts, so they are often the same."""
         random, others = self.random, sorted(addressed - {actor})
         if not others:
             return ()
-        if actor not in self.unreached or random.random() >= self.loyal:
+        if self.apart is None or random.random() >= self.loyal:
             minority = len(others) // 2
             count = random.choice((0, minority, minority, minority, random.randint(0, len(others))))
-            self.unreached[actor] = set(random.sample(others, count))
-        return self.unreached[actor]
+            apart = set(random.sample(others, count))
+            if self.apart is not None and random.random() < 0.3:
+                return apart
+            self.apart = apart
+        return self.apart if actor not in self.apart else {*range(len(self.table.actors))} - self.apart
 
-    def _work_off(self, run: Run, actors: Collection[int]) -> None:
-        """Let the background events of *actors* happen, except for the slow ones."""
-        for _ in range(BACKLOG if self.background else 0):
-            due = [(actor, name) for actor in actors for name in self.background if (actor, name) not in self.slow]
-            if not [one for one in due if run.happen(*one)]:
-                return
+
+def prepare(run: Run, actor: int, kind: EventKind, group: Collection[int]) -> None:
+    """Clear the way for an event of *kind* at *actor*, in a phase of *group*. What that sends stays in flight."""
+    for name, is_everywhere in run.table.guide.preparations(kind):
+        for other in range(len(run.states)):
+            if other != actor and (is_everywhere or other in group):
+                run.happen(other, name)
+    run.sent.clear()
+
+
+def has_effect(run: Run, stimulus: int, *, sends_count: bool = False) -> bool:
+    """Check whether *stimulus* would change its actor, violate a property, or give an answer that a monitor sees."""
+    state = run.states[run.table.stimuli[stimulus].target]
+    for one in run.outcomes(stimulus):
+        if one.state != state or one.violations or (sends_count and one.sends) or _tells_client(run, one):
+            return True
+    return False
+
+
+def _tells_client(run: Run, outcome: Outcome) -> bool:
+    """Check whether *outcome* has an answer that changes a monitor. A request that is refused at once changes none."""
+    moves = ((run.monitors[at], run.table.advance(at, run.monitors[at], seen)) for at, seen in outcome.seen)
+    return bool(outcome.step.outputs) and any(move != (before, None) for before, move in moves)
+
+
+def work_off(run: Run, actors: Collection[int], names: Collection[str], slow: Collection[tuple[int, str]] = ()) -> None:
+    """Let the background events *names* happen at *actors*, except for the *slow* pairs of actor and name."""
+    for actor in actors if names else ():
+        for _ in range(BACKLOG):
+            if not [name for name in names if (actor, name) not in slow and run.happen(actor, name)]:
+                break
 
 
 def deliver_in_turn(run: Run, message: int, choice: int = 0) -> bool:

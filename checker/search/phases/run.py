@@ -9,7 +9,6 @@ duplications are implied, so that they need not be chosen in advance:
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
@@ -109,7 +108,8 @@ class Run:
 
     def fork(self) -> Run:
         """Return a copy that can go another way."""
-        other = copy.copy(self)
+        other = Run.__new__(Run)
+        vars(other).update(vars(self))
         other.states, other.monitors, other.used = [*self.states], [*self.monitors], {**self.used}
         other.flight, other.arrived, other.moves = [*self.flight], [*self.arrived], [*self.moves]
         other.sent, other.outputs = [], []

@@ -13,14 +13,14 @@ from checker.model.sample import Sample
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import EventFilter, StateSpace
 from checker.search.phases.guide import RECOVERS, Inconclusive, guide_of
-from checker.search.phases.methods import archive_runs, random_runs
+from checker.search.phases.methods import every_phase, random_runs, rare_situations
 from checker.search.phases.run import NO_BOUND, Found, Run
 from checker.search.phases.shrink import Finding, shrunk
 from checker.search.phases.steps import StepTable
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 
-METHODS: Final = (random_runs, archive_runs)
+METHODS: Final = (random_runs, rare_situations, every_phase)
 RECOVERY_SHARE: Final = 0.12  # of the work
 STEP_BYTES: Final = 1_500  # a step in the table, with its share of states and views
 MOST_STEPS: Final = 400_000  # in a table; then the worker begins anew, so that its memory stops growing

@@ -7,7 +7,8 @@ new messages all the time, so these tables are plain dictionaries.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from itertools import permutations
 from typing import Any, Final, NamedTuple
 
 from checker.history import PossibleOrders
@@ -88,6 +89,7 @@ class StepTable:
         self._moves: dict[tuple[int, int, int], tuple[int, str | None]] = {}
         self._views: dict[int, tuple[int, ...]] = {}
         self._shapes: dict[int, Hashable] = {}
+        self._situations: dict[tuple[Hashable, Hashable], Sequence[Hashable]] = {}
         self._verdicts: dict[tuple[int, tuple[int, ...], int], str | None] = {}
         self._assumed = {monitor.name for monitor in guide.assumptions}
         self._read = [-1 if one.monitor is None else space.monitors.index(one.monitor) for one in self.conditions]
@@ -208,6 +210,17 @@ class StepTable:
         if shape is None:
             shape = self._shapes[state] = self.guide.shape(self.actors[self._owners[state]], self.states[state])
         return shape
+
+    def situations(self, states: Sequence[int]) -> Iterator[tuple[int, Hashable]]:
+        """Yield the place of each actor with each situation that it is in towards another one."""
+        shapes = [self.shape(state) for state in states]
+        for actor, other in permutations(range(len(states)), 2) if len(states) > 1 else ((0, 0),):
+            pair = shapes[actor], shapes[other]
+            known = self._situations.get(pair)
+            if known is None:
+                known = self._situations[pair] = self.guide.situations(*pair)
+            for situation in known:
+                yield actor, situation
 
     def findings(self, states: Sequence[int], monitors: Sequence[int]) -> list[StepViolation]:
         """Return the invariants that do not hold, with their reasons, and the predicates that hold."""
