@@ -75,4 +75,36 @@ class Distributed:
     address: str | None = None
 
 
-Strategy: TypeAlias = "Reduced | Full | RandomWalks | Distributed"
+def _is_seed(_strategy: object, _field: Attribute[int], seed: int) -> None:
+    if not isinstance(seed, int) or isinstance(seed, bool) or seed < 0:
+        raise UsageError(f"seed is {seed!r}; write a whole number, 0 or more")
+
+
+def _is_count(_strategy: object, _field: Attribute[int | None], runs: int | None) -> None:
+    if runs is not None and (not isinstance(runs, int) or isinstance(runs, bool) or runs < 1):
+        raise UsageError(f"runs is {runs!r}; write a number above 0, or None to sample until the time is up")
+
+
+@frozen(kw_only=True)
+class Unbounded:
+    """Search without bounds until `Limits.time_s`, by default for 30 s (docs/search.md).
+
+    Complete searches of growing bounds take turns with deep runs that are sampled. A budget that `bounds` names keeps
+    its bound; all others have none.
+
+    seed: decides which runs are sampled. Further workers take the seeds that follow.
+    runs: ends the search after so many sampled runs of each worker, and leaves out the complete searches. The result
+        then depends on no clock.
+    recovery: whether to demand that the system recovers when the faults end, if its guide knows how to tell.
+    workers: processes.
+    ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
+    """
+
+    seed: int = field(default=0, validator=_is_seed)
+    runs: int | None = field(default=None, validator=_is_count)
+    recovery: bool = True
+    workers: int = field(default=1, validator=_is_positive)
+    ray: bool | str = False
+
+
+Strategy: TypeAlias = "Reduced | Full | RandomWalks | Distributed | Unbounded"

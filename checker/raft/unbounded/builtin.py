@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Hashable, Sequence
 from typing import TYPE_CHECKING
 
 from checker.model.system import ActorId, EventKind, State
+from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
 from checker.raft.system import TORN, RaftSystem
 from checker.raft.unbounded.guide import DOWN, LEADER, RaftGuide, ServerShape
@@ -66,9 +67,17 @@ class BuiltinGuide(RaftGuide):
         return any(isinstance(outcome, fx.Done | fx.Expired) for outcome in outcomes) if outcomes else None
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
-        """Let time pass before a timeout: the heartbeat that ends a leader's lease is due first, then the followers'."""
+        """Let time pass before a timeout: a leader's lease ends with its heartbeat, and then those of its followers."""
         leases = (("heartbeat", True),) if self._options.lease_reads and kind.name in ("timeout", "expire") else ()
         return (*leases, ("expire", False)) if self._options.check_quorum and kind.name == "timeout" else leases
+
+    def is_void(self, history: Hashable) -> bool:
+        """Check whether a timer has fired too early for good clocks."""
+        return history == BAD_CLOCKS
+
+    def open_calls(self, history: Hashable) -> int:
+        """Look behind the timers of leases."""
+        return super().open_calls(history.inner if isinstance(history, WithHeartbeats) else history)
 
     def follow_up(self, kind: EventKind) -> str | None:
         """Return the restart for every kind of crash."""
@@ -81,20 +90,20 @@ class BuiltinGuide(RaftGuide):
         """
         shapes = [self.shape(name, run.table.states[at]) for name, at in zip(run.table.actors, run.states, strict=True)]
         leader = next((shape for shape in shapes if shape.role == LEADER), None)
-        if leader is None or shapes[actor] is leader or not leader.commit or not self.can_do_without(run, actor):
+        if leader is None or shapes[actor] is leader or not leader.commit or not self.can_do_without(run, [actor]):
             return False
         at_rest = leader.term, leader.last_index, leader.last_index, 0
         return all((shape.term, shape.last_index, shape.commit, shape.waiting) == at_rest for shape in shapes)
 
-    def can_do_without(self, run: Run, actor: int) -> bool:
+    def can_do_without(self, run: Run, gone: Collection[int]) -> bool:
         """Check whether the others are a majority of every configuration that a server uses or may come to use."""
-        name = run.table.actors[actor]
+        names = {run.table.actors[server] for server in gone}
         configurations = {self._system.configuration}
         for server in (server_of(run.table.states[state]) for state in run.states):
             for durable in (server.durable, server.disk.written, server.disk.synced):
                 configurations |= {one.command for one in durable.log if isinstance(one.command, Configuration)}
                 configurations |= set() if durable.snapshot is None else {durable.snapshot.configuration}
-        return all(name not in half or len(half) >= 3 for one in configurations for half in one.electorates)
+        return all(2 * len(names.intersection(half)) < len(half) for one in configurations for half in one.electorates)
 
     def expected_marks(self) -> Collection[str]:
         """Return the marks of the rules that the options turn on."""

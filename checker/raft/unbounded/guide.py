@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from checker.model.system import ActorId, EventKind, State
 from checker.raft.unbounded.recovery import Calm
-from checker.search.phases.guide import Guide
+from checker.search.phases.guide import Guide, Inconclusive
 
 if TYPE_CHECKING:
     from checker.search.phases.run import Run
@@ -56,11 +56,15 @@ class RaftGuide(Guide, ABC):
 
     timeout, heartbeat, expire, crash, restart: the names of these local events.
     demands: the requests of clients that a cluster must answer when the faults have ended.
+    leader_timer: the event with which a leader checks its quorum and gives up a transfer.
+    turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
     """
 
     weights = WEIGHTS
     timeout, heartbeat, expire, crash, restart = "timeout", "heartbeat", "expire", "crash", "restart"
     demands: Sequence[str] = ()
+    turns = 6
+    leader_timer: str | None = "timeout"
 
     def __init__(self, actors: Sequence[ActorId]) -> None:
         self.endings = 2 + len(actors)
@@ -113,17 +117,25 @@ class RaftGuide(Guide, ABC):
         """Demand a leader, answers and equal logs. Old messages still arrive in the ending 0, and are lost in all
         others. From the ending 2 on, one server is gone for good.
         """
-        gone = ending - 2 if ending >= 2 and self.can_do_without(run, ending - 2) else None
+        gone = [ending - 2] if ending >= 2 and self.can_do_without(run, [ending - 2]) else []
+        if self.restart not in run.rules.places or not run.may_spend("restarts"):
+            gone = [place for place, state in enumerate(run.states) if self._is_down(run, state)]
+            if gone and not self.can_do_without(run, gone):
+                raise Inconclusive
         return Calm(self, run, gone).problem(loses_messages=ending > 0)
+
+    def _is_down(self, run: Run, state: int) -> bool:
+        shape: Any = run.table.shape(state)
+        return bool(shape.role == DOWN)
 
     def needed_to_recover(self, kinds: Sequence[EventKind]) -> Collection[str]:
         """Return the budgets of timers, of background work and of the demands."""
         names = {self.timeout, self.heartbeat, self.expire, *self.demands}
         return {kind.budget for kind in kinds if kind.budget and (kind.name in names or kind.budget in self.background)}
 
-    def can_do_without(self, run: Run, actor: int) -> bool:
-        """Check whether all servers but the one at the place *actor* are a majority, whatever the cluster does next."""
-        return len(run.states) >= 3
+    def can_do_without(self, run: Run, gone: Collection[int]) -> bool:
+        """Check whether the servers but those at the places *gone* are a majority, whatever the cluster does next."""
+        return 2 * len(gone) < len(run.states)
 
 
 def _clipped(number: int, least: int, most: int = 2) -> int:

@@ -8,6 +8,7 @@ ever bring about. So a cluster that does not recover in this way does not recove
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import TYPE_CHECKING, Any, Final
 
 from checker.search.phases.guide import Inconclusive
@@ -17,18 +18,17 @@ if TYPE_CHECKING:
     from checker.raft.unbounded.guide import RaftGuide
     from checker.search.phases.run import Run
 
-TURNS: Final = 6  # elections that each server may try while no log changes
 MOST_ROUNDS: Final = 200
 MOST_MOVES: Final = 5_000
 
 
 class Calm:
-    """The end of *run* without faults. The server at the place *gone* takes no part in it."""
+    """The end of *run* without faults. The servers at the places *gone* take no part in it."""
 
-    def __init__(self, guide: RaftGuide, run: Run, gone: int | None) -> None:
+    def __init__(self, guide: RaftGuide, run: Run, gone: Collection[int]) -> None:
         self._guide, self._run, self._gone = guide, run, gone
-        self._servers = [server for server in range(len(run.states)) if server != gone]
-        self._background = [kind.name for kind in run.table.kinds if kind.budget in guide.background]
+        self._servers = [server for server in range(len(run.states)) if server not in gone]
+        self._background = [kind.name for kind in run.table.kinds if guide.is_background(kind)]
         self._heard: set[int] = set()
         self._turn = 0
         self._demands = list(guide.demands)
@@ -48,16 +48,16 @@ class Calm:
                 return None
             self._fire_timers()
             idle, logs = idle + 1 if logs == self._logs() else 0, self._logs()
-            if idle > TURNS * len(self._servers):
-                without = "" if self._gone is None else f", with {self._name(self._gone)} gone"
+            if idle > self._guide.turns * len(self._servers):
+                without = f", with {' and '.join(map(self._name, self._gone))} gone" if self._gone else ""
                 return f"after the faults have ended{without}, {problem}"
         raise Inconclusive
 
     def _end_faults(self, *, loses_messages: bool) -> None:
         run = self._run
         run.is_patient = True
-        if self._gone is not None:
-            run.happen(self._gone, self._guide.crash)
+        for server in self._gone:
+            run.happen(server, self._guide.crash)
         if loses_messages:
             run.lose_all()
         for server in self._servers:
@@ -90,7 +90,7 @@ class Calm:
         run, stimuli = self._run, self._run.table.stimuli
         while len(run.moves) < self._last_move:
             before = len(run.moves)
-            for message in [one for one in run.flight if stimuli[one].target != self._gone]:
+            for message in [one for one in run.flight if stimuli[one].target not in self._gone]:
                 if deliver_in_turn(run, message):
                     self._note(stimuli[message].source, stimuli[message].target)
             for server in self._servers:
@@ -102,7 +102,7 @@ class Calm:
 
     def _note(self, source: int, target: int) -> None:
         sender = self._shape(source)
-        if source != self._gone and sender.role == "leader" and sender.term == self._shape(target).term:
+        if source not in self._gone and sender.role == "leader" and sender.term == self._shape(target).term:
             self._heard.add(target)
 
     def _beat(self) -> None:
@@ -154,7 +154,7 @@ class Calm:
         leaders = self._leaders()
         silent = [one for one in self._members(self._leader()) if one not in self._heard and one not in leaders]
         for leader in leaders:  # it checks its quorum, or gives up a transfer
-            run.happen(leader, guide.timeout)
+            run.happen(leader, guide.leader_timer or "")
         for server in silent:
             run.happen(server, guide.expire)
         for server in sorted(silent, key=lambda one: (one - self._turn) % len(run.states)):

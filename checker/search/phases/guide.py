@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
-from checker.model.properties import Monitor
+from checker.history import PossibleOrders
 from checker.model.system import ActorId, EventKind, State, System
 
 if TYPE_CHECKING:
@@ -23,17 +23,19 @@ class Guide:
     """Steers the search without bounds. This class knows nothing of the system; a subclass may know more.
 
     weights: how often the events of each budget begin a phase, compared with 1 for all others.
-    background: the budgets of events that happen by themselves soon, such as the completion of a write.
-    assumptions: monitors that exclude runs. A step that breaks one cannot happen.
+    background: the budgets, or else the names, of events that happen by themselves soon, such as the completion of a write.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     endings: the number of ways in which `recovery_problem` can end the faults; 0 if recovery is not checked.
     """
 
     weights: Mapping[str, float] = {"crashes": 0.3}
     background: Collection[str] = ()
-    assumptions: tuple[Monitor, ...] = ()
     sampled_only: Collection[str] = ()
     endings: int = 0
+
+    def is_background(self, kind: EventKind) -> bool:
+        """Check whether events of *kind* happen by themselves soon."""
+        return (kind.budget or kind.name) in self.background
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
         """Return the local events that clear the way for an event of *kind*. Each comes with True if it should happen
@@ -51,12 +53,20 @@ class Guide:
         """
         return True
 
+    def is_void(self, history: Hashable) -> bool:
+        """Check whether a monitor in the state *history* has given up, because no real system has this run."""
+        return False
+
+    def open_calls(self, history: Hashable) -> int:
+        """Return the number of calls for whose results a monitor in the state *history* waits."""
+        return len(history.open_calls) if isinstance(history, PossibleOrders) else 0
+
     def shape(self, actor: ActorId, state: State) -> Hashable:
         """Return the part of *state* that tells kinds of states apart."""
         return state
 
     def classify(self, shapes: Sequence[Hashable]) -> tuple[Hashable, float]:
-        """Return the kind of a global state whose actors have *shapes*, and its size. Small kinds are continued first."""
+        """Return the kind of a global state whose actors have *shapes*, and its size. Small kinds come first."""
         return tuple(shapes), 0.0
 
     def situations(self, own: Any, other: Any) -> Sequence[Hashable]:
@@ -67,7 +77,7 @@ class Guide:
         return (own,)
 
     def recovery_problem(self, run: Run, ending: int) -> str | None:
-        """End the faults of *run* in the way number *ending*, and continue it. Return why it does not recover, or None."""
+        """End the faults of *run* in the way number *ending*. Return why it does not recover then, or None."""
         return None
 
     def needed_to_recover(self, kinds: Sequence[EventKind]) -> Collection[str]:

@@ -100,7 +100,7 @@ def every_phase(table: StepTable, random: Random) -> Iterator[Run]:
 
 def _phases(start: Run) -> Iterator[Run]:
     table, actors = start.table, range(len(start.states))
-    background = [kind.name for kind in table.kinds if kind.budget in table.guide.background]
+    background = [kind.name for kind in table.kinds if table.guide.is_background(kind)]
     for run, actor in _beginnings(start):
         yield run
         work_off(run, (actor,), background)

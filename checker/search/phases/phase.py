@@ -44,7 +44,7 @@ class Style:
         self.late = random.choice((0.05, 0.2, 0.4))
         self.complete = random.choice((0.3, 0.6, 0.9))
         self.loyal = random.choice((0.0, 0.5, 0.8))
-        self.background = [kind.name for kind in table.kinds if kind.budget in guide.background]
+        self.background = [kind.name for kind in table.kinds if guide.is_background(kind)]
         self.echo = random.choice((0.0, 0.0, 0.0, 0.2))
         self.slow = self._draw_slow()
         self.apart: set[int] | None = None  # one side of the partition

@@ -35,7 +35,7 @@ NO_BOUND: Final = 1_000_000
 
 
 class Move(NamedTuple):
-    """One action. `subject` is a stimulus, or for `CUT` a pair of actors as one number. `choice` is an outcome's place."""
+    """One action. `subject` is a stimulus, or for `CUT` two actors in one number. `choice` picks an outcome."""
 
     verb: int
     subject: int
@@ -80,7 +80,7 @@ class _Rules:
 
 
 class Run:
-    """The moves from the initial state, and the state that they lead to. A move that violates a property raises `Found`.
+    """The moves from the initial state, and the state after them. A move that violates a property raises `Found`.
 
     flight: the messages in flight, oldest first.
     arrived: the messages that can arrive once more.

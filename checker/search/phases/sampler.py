@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from random import Random
 from typing import Final
 
-from attrs import Factory, define, frozen
+from attrs import Factory, define, evolve, frozen
 
+from checker.engine.watchdog import never_stop
 from checker.model.sample import Sample
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import EventFilter, StateSpace
@@ -33,7 +35,7 @@ class Task:
     space: StateSpace
     properties: Properties
     predicates: Predicates
-    seed: int
+    runs: int | None = None
     stop_at_first: bool = True
     checks_recovery: bool = True
     tests_every_step: bool = False
@@ -76,11 +78,12 @@ class Tally:
 
 
 class Sampler:
-    """The worker number *worker* of *task*. Its runs depend on the seed and on this number, and not on any clock."""
+    """A worker of *task*. Its runs depend on its *seed*, and not on any clock."""
 
-    def __init__(self, task: Task, worker: int = 0) -> None:
+    def __init__(self, task: Task, seed: int) -> None:
         self._task, self._guide = task, guide_of(task.space.system)
-        self._random = Random(f"{task.seed} {worker}")
+        self._random = Random(seed)
+        self._seed = seed
         self._sample = Sample(every=task.tests_every_step, least=task.least_tested)
         self._own = Tally()  # without what the present table counts
         self._endings = self._guide.endings if task.checks_recovery and can_end_faults(task.space) else 0
@@ -101,6 +104,11 @@ class Sampler:
         return any(self._task.stop_at_first or (goal and one.name == goal.name) for one in self._own.findings)
 
     @property
+    def findings(self) -> list[Finding]:
+        """The violations so far, one for each property, and the run to the goal."""
+        return self._own.findings
+
+    @property
     def recorded(self) -> list[RecordedStep]:
         """Some steps with their results."""
         return self._table.recorded
@@ -113,9 +121,20 @@ class Sampler:
         counted.tested_every_step = self._sample.has_all
         return self._own + counted
 
-    def work(self, is_over: Callable[[], bool], is_interrupted: Callable[[], bool], runs: int | None = None) -> None:
-        """Take runs until *is_over*, or up to *runs* in all. Only *is_interrupted* cuts the minimising of one short."""
-        while not self.is_done and not is_over() and (runs is None or self._own.runs < runs):
+    @property
+    def is_spent(self) -> bool:
+        """True if this worker has taken all its runs."""
+        return self._task.runs is not None and self._own.runs >= self._task.runs
+
+    def work_for(self, seconds: float) -> Tally:
+        """Take runs for *seconds*, and return what was done in all."""
+        until = time.perf_counter() + seconds
+        self.work(lambda: time.perf_counter() > until, never_stop)
+        return self.tally()
+
+    def work(self, is_over: Callable[[], bool], is_interrupted: Callable[[], bool]) -> None:
+        """Take runs until *is_over*. Only *is_interrupted* cuts the minimising of one short."""
+        while not self.is_done and not self.is_spent and not is_over():
             try:
                 self._take_run(is_interrupted)
             except Found as found:
@@ -126,7 +145,7 @@ class Sampler:
                 self._begin()
 
     def _keep(self, finding: Finding) -> None:
-        self._own.findings.append(finding)
+        self._own.findings.append(evolve(finding, seed=self._seed))
         self._table.muted.add(finding.name)
 
     def _take_run(self, is_interrupted: Callable[[], bool]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Final
@@ -15,6 +16,7 @@ from checker.search.phases.steps import StepTable
 from checker.traces.minimise import minimise
 
 MOST_WORK: Final = 600_000  # some seconds
+MOST_S: Final = 20.0  # for systems whose steps are slow
 NEAR: Final = 6  # moves that are removed in pairs are at most so far apart
 
 
@@ -29,12 +31,14 @@ class Finding:
     reason: str
     actions: tuple[Action, ...]
     calm_from: int | None = None
+    seed: int = 0
 
 
 def shrunk(run: Run, name: str, reason: str, ending: int | None, stop: Callable[[], bool]) -> Finding:
     """Return *run* without needless moves. With an *ending*, the system does not recover after *run*."""
     table, muted = run.table, run.table.muted
     space, last_work = table.space, table.work + MOST_WORK
+    last_s = time.perf_counter() + MOST_S
     others = {one.name for one in (*table.conditions, *space.monitors, *space.step_rules)}
     table.muted = others - {name, *(prune.name for prune in table.predicates.prune)}
 
@@ -42,11 +46,14 @@ def shrunk(run: Run, name: str, reason: str, ending: int | None, stop: Callable[
         again = _replay(table, moves, name, ending)
         return None if again is None else tuple(move for move in again[0].moves if move.verb != LOSS)
 
+    def is_over() -> bool:
+        return table.work > last_work or time.perf_counter() > last_s or stop()
+
     try:
         moves = attempt(run.moves)
         if moves is None:  # the step that was tested is not tested again
             return Finding(name, reason, tuple(run.actions()))
-        result = _replay(table, _smallest(moves, attempt, lambda: table.work > last_work or stop()), name, ending)
+        result = _replay(table, _smallest(moves, attempt, is_over), name, ending)
     finally:
         table.muted = muted
     assert result is not None, "the table gives the same answers again"

@@ -11,7 +11,6 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import permutations
 from typing import Any, Final, NamedTuple
 
-from checker.history import PossibleOrders
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
 from checker.model.properties import Invariant, Predicate, as_reason
@@ -26,12 +25,14 @@ from checker.traces.replay import Properties
 
 MOST_OPEN_CALLS: Final = 4  # the monitor `linearizable` takes time exponential in the calls that wait
 STEP_WORK: Final = 12  # a step that runs the system's code takes about as long as so many that are looked up
-RECORDED_STEPS: Final = 2_000  # that another process takes again
+RECORDED_STEPS: Final = 1_000  # that another process takes again
 
 REFUSED: Final = -1
-"""The state of a monitor after a step that an assumption excludes."""
+"""The state of a monitor after a step that no real system takes."""
 CROWDED: Final = -2
 """The state of the monitor `linearizable` with too many open calls. It sees no further step."""
+HOLDS: Final = "it holds"
+"""The reason with which `findings` lists a predicate."""
 
 
 class Outcome(NamedTuple):
@@ -45,7 +46,7 @@ class Outcome(NamedTuple):
 
 
 class Stimulus(NamedTuple):
-    """An event at one actor. `source` is the sender of a message, or -1. `label` names the kind or the message's type."""
+    """An event at one actor. `source` is the sender of a message, or -1. `label` is its kind or message type."""
 
     target: int
     source: int
@@ -91,7 +92,6 @@ class StepTable:
         self._shapes: dict[int, Hashable] = {}
         self._situations: dict[tuple[Hashable, Hashable], Sequence[Hashable]] = {}
         self._verdicts: dict[tuple[int, tuple[int, ...], int], str | None] = {}
-        self._assumed = {monitor.name for monitor in guide.assumptions}
         self._read = [-1 if one.monitor is None else space.monitors.index(one.monitor) for one in self.conditions]
 
     def state_number(self, actor: int, state: Any) -> int:
@@ -198,9 +198,9 @@ class StepTable:
     def _advance(self, place: int, state: int, seen: int) -> tuple[int, str | None]:
         monitor = self.space.monitors[place]
         move = advance_monitor(monitor, self.values[state], self.values[seen])
-        if move.broken is not None and monitor.name in self._assumed:
+        if self.guide.is_void(move.state):
             return REFUSED, None
-        if isinstance(move.state, PossibleOrders) and len(move.state.open_calls) > MOST_OPEN_CALLS:
+        if self.guide.open_calls(move.state) > MOST_OPEN_CALLS:
             return CROWDED, move.broken
         return self.value_number(move.state), move.broken
 
@@ -265,10 +265,6 @@ class StepTable:
 
     def _given(self, view: int) -> Any:
         return copy_of(self.values[view]) if view & MUTABLE else self.values[view]
-
-
-HOLDS: Final = "it holds"
-"""The reason with which `findings` lists a predicate."""
 
 
 class _Raised(NamedTuple):

@@ -1,0 +1,48 @@
+"""The guide of a Raft behind a `RaftAdapter`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING
+
+from checker.model.system import ActorId, EventKind, State
+from checker.raft.adapter.properties import server_of
+from checker.raft.adapter.views import Answer
+from checker.raft.unbounded.guide import RaftGuide, ServerShape
+
+if TYPE_CHECKING:
+    from checker.raft.adapter.system import RaftAdapter
+    from checker.search.phases.run import Run
+
+
+class AdapterGuide(RaftGuide):
+    """Reads the servers of *raft* through their views."""
+
+    background = ("timer",)
+    demands = ("command",)
+    turns = 15  # an implementation may count heartbeats to tell that an election timeout has passed
+    leader_timer = None  # its heartbeats let its time pass
+
+    def __init__(self, raft: RaftAdapter) -> None:
+        super().__init__(raft.actors)
+        self._has_members = "membership" in raft.features
+
+    def shape(self, actor: ActorId, state: State) -> ServerShape:
+        """Return what the view shows of a server."""
+        server = server_of(state)
+        view, log = server.view, server.view.log
+        rest = f"{len(view.members)} {actor in view.members}" if self._has_members and view.members else ""
+        members = view.members if self._has_members else None
+        return ServerShape(server.role, view.term, log.terms, view.commit, log.base_index, members, 0, rest)
+
+    def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
+        """Look for the confirmation of the command. An adapter does not tell refusals."""
+        return any(isinstance(one, Answer) and (one.kind, one.number) == (demand, number) for one in outputs) or None
+
+    def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
+        """Let the voters forget their leader before a timeout."""
+        return ((self.expire, False),) if kind.name == self.timeout else ()
+
+    def can_do_without(self, run: Run, gone: Collection[int]) -> bool:
+        """Check whether the others are a majority. A view does not show the members that a log has yet to bring."""
+        return not self._has_members and super().can_do_without(run, gone)

@@ -1,0 +1,102 @@
+"""Complete searches of growing bounds, beside the sampled runs. They give the part of the answer that is certain."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from typing import Final, TypeAlias
+
+from attrs import evolve
+
+from checker.engine.watchdog import Limits, Watchdog
+from checker.model.state_space import DROPS
+from checker.model.system import Bounds
+from checker.search.phases.guide import Guide
+from checker.search.problem import SearchProblem
+from checker.search.report import Report
+
+FIRST_SLICE_S: Final = 0.5
+MOST_MEMORY_BYTES: Final = 1 << 30
+
+Explore: TypeAlias = Callable[[SearchProblem], Report]
+
+
+class Rounds:
+    """Raises one bound after the other, as long as *explore* can search the space in the time of a slice.
+
+    A bound that takes longer stays where it was. When all do, the slice doubles. The events that the guide gives more
+    weight get higher bounds.
+    """
+
+    def __init__(self, problem: SearchProblem, guide: Guide, explore: Explore) -> None:
+        self._problem, self._guide, self._explore = problem, guide, explore
+        space = problem.space
+        self.bounds: dict[str, int] = {}
+        self.report: Report | None = None  # of the search within `bounds`
+        self.slice_s = FIRST_SLICE_S
+        self.spent_s = 0.0
+        self._stalled: set[str] = set()
+        self._companions = self._find_companions()
+        followers = {name for names in self._companions.values() for name in names}
+        # A message that never arrives is as good as lost, unless others wait behind it.
+        idle = {DROPS} if space.network != "fifo" else set()
+        self._open = [name for name in space.budgets if name not in {*guide.sampled_only, *idle, *followers}]
+
+    def _find_companions(self) -> Mapping[str, list[str]]:
+        """Return the budgets that rise with another one: restarts with crashes, background events with all others."""
+        kinds = self._problem.space.system.local_kinds
+        budgets = {kind.name: kind.budget for kind in kinds}
+        background = [name for name in self._problem.space.budgets if name in self._guide.background]
+        companions = {}
+        for kind in kinds:
+            follower = budgets.get(self._guide.follow_up(kind) or "")
+            if kind.budget is not None and kind.budget not in background:
+                companions[kind.budget] = [*background * 2, *([follower] if follower not in (None, kind.budget) else ())]
+        return companions  # type: ignore[return-value]  # None was left out
+
+    def _raisable(self) -> list[str]:
+        return [name for name in self._open if self.bounds.get(name, 0) < self._problem.space.bounds.of(name)]
+
+    @property
+    def is_whole(self) -> bool:
+        """True if the last search has covered every run, because all budgets have bounds."""
+        limit = self._problem.space.bounds.of
+        rest = {*self._guide.sampled_only, *(name for names in self._companions.values() for name in names)}
+        has_rest = any(self.bounds.get(name, 0) < limit(name) for name in rest)
+        return self.report is not None and not self._raisable() and not has_rest
+
+    @property
+    def has_more(self) -> bool:
+        """True if a larger space is left to search."""
+        return self.report is None or bool(self._raisable())
+
+    def take_next(self, is_over: Callable[[], bool]) -> Report:
+        """Search the next space for at most a slice, or until *is_over*. Return its report."""
+        candidates = [name for name in self._raisable() if name not in self._stalled]
+        name = min(candidates, key=self._cost, default=None)
+        bounds, limit = dict(self.bounds), self._problem.space.bounds.of
+        for raised in () if name is None else (name, *self._companions.get(name, ())):
+            bounds[raised] = min(limit(raised), bounds.get(raised, 0) + 1)
+        report = self._search(bounds, is_over)
+        if report.complete:
+            self.bounds, self.report = {name: count for name, count in bounds.items() if count}, report
+        elif name is not None:
+            self._stalled.add(name)
+        if not report.complete and self._stalled >= set(self._raisable()):
+            self._stalled.clear()
+            self.slice_s *= 2
+        elif self._stalled >= set(self._raisable()):
+            self._stalled.clear()
+        return report
+
+    def _cost(self, name: str) -> float:
+        return (self.bounds.get(name, 0) + 1) / self._guide.weights.get(name, 1.0)
+
+    def _search(self, bounds: Mapping[str, int], is_over: Callable[[], bool]) -> Report:
+        problem, begin_s = self._problem, time.perf_counter()
+        memory = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES
+        watch = Watchdog(Limits(time_s=self.slice_s, memory_bytes=memory), should_stop=is_over)
+        space = evolve(problem.space, bounds=Bounds(dict(bounds)))
+        report = self._explore(evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[]))
+        self.spent_s += time.perf_counter() - begin_s
+        return report

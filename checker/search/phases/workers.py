@@ -1,0 +1,188 @@
+"""Further workers of a search without bounds, as processes of this machine or of a Ray cluster.
+
+Workers share nothing but their task. Each samples with a seed of its own, and reports twice a second.
+"""
+
+from __future__ import annotations
+
+import os
+import pickle
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any, Final, Protocol
+
+from checker.engine.garbage import relaxed_gc
+from checker.errors import CheckerError, UsageError
+from checker.model.step_runner import describe_error
+from checker.search.phases.sampler import Sampler, Tally, Task
+
+SLICE_S: Final = 0.5
+LAST_REPORT_S: Final = 1.0  # for which the end of the search waits
+
+
+class RemoteSampler:
+    """A sampler in another process. *packed* is its task, and *path* has the folders of the user's modules."""
+
+    def __init__(self, packed: bytes, path: Sequence[str], seed: int) -> None:
+        sys.path += [folder for folder in path if folder not in sys.path]
+        self._packed, self._seed = packed, seed
+        self._sampler: Sampler | None = None
+
+    def work(self) -> tuple[Tally, bool, str] | str:
+        """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails."""
+        try:
+            if self._sampler is None:
+                self._sampler = Sampler(pickle.loads(self._packed), self._seed)
+            with relaxed_gc():
+                tally = self._sampler.work_for(SLICE_S)
+        except (Exception, SystemExit) as error:
+            return f"it raised {describe_error(error)}"
+        return tally, not self._sampler.is_done and not self._sampler.is_spent, _machine()
+
+
+def _machine() -> str:
+    ray = sys.modules.get("ray")
+    return str(ray.get_runtime_context().get_node_id()) if ray and ray.is_initialized() else socket.gethostname()
+
+
+class Connection(Protocol):
+    """The way to one `RemoteSampler`."""
+
+    def work(self) -> tuple[Tally, bool, str] | str:
+        """Call its method `work`."""
+
+    def close(self) -> None:
+        """End it, even while it works."""
+
+
+class _Process:
+    def __init__(self, packed: bytes, seed: int) -> None:
+        program = f"import sys; sys.path[:] = {sys.path!r}; from {__name__} import serve; serve()"
+        self._process = subprocess.Popen(  # in a session of its own, because Ctrl-C is for this process
+            [sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
+        )
+        self._request: object = packed, (), seed
+
+    def work(self) -> Any:
+        assert self._process.stdin is not None, "it is a pipe"
+        assert self._process.stdout is not None, "it is a pipe"
+        pickle.dump(self._request, self._process.stdin)
+        self._process.stdin.flush()
+        self._request = None
+        return pickle.load(self._process.stdout)
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
+        for pipe in filter(None, (self._process.stdin, self._process.stdout)):
+            with suppress(OSError):
+                pipe.close()
+
+
+def serve() -> None:
+    """Work as long as requests come. The user's code gets an empty standard input and output."""
+    requests, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
+    nothing = os.open(os.devnull, os.O_RDWR)
+    os.dup2(nothing, 0)
+    os.dup2(nothing, 1)
+    with suppress(EOFError, BrokenPipeError):
+        sampler = RemoteSampler(*pickle.load(requests))
+        while True:
+            answers.write(pack(sampler.work()))
+            answers.flush()
+            pickle.load(requests)
+
+
+class _RayActor:
+    def __init__(self, ray: Any, packed: bytes, seed: int) -> None:
+        self._ray = ray
+        actor = ray.remote(RemoteSampler).options(num_cpus=1, scheduling_strategy="SPREAD")
+        self._actor = actor.remote(packed, sys.path, seed)
+
+    def work(self) -> Any:
+        return self._ray.get(self._actor.work.remote())
+
+    def close(self) -> None:
+        self._ray.kill(self._actor)
+
+
+def pack(value: object) -> bytes:
+    """Return *value* as a pickle. Properties are often closures, which the module `pickle` refuses."""
+    import cloudpickle  # only workers need it
+
+    packed: bytes = cloudpickle.dumps(value)
+    return packed
+
+
+class Workers:
+    """One worker of *task* for each of *seeds*. *ray* is as in `Unbounded`. Raise UsageError if they cannot start."""
+
+    def __init__(self, task: Task, seeds: Sequence[int], ray: bool | str) -> None:
+        self.tallies = {seed: Tally() for seed in seeds}
+        self.machines: set[str] = set()
+        self._is_over, self._failure = False, ""
+        self._cluster: Any = None
+        self._connections = self._connect(task, seeds, ray) if seeds else []
+        pairs = zip(seeds, self._connections, strict=True)
+        self._threads = [threading.Thread(target=self._follow, args=pair, daemon=True) for pair in pairs]
+        for thread in self._threads:
+            thread.start()
+
+    def _connect(self, task: Task, seeds: Sequence[int], ray: bool | str) -> list[Connection]:
+        try:
+            packed = pack(task)
+        except Exception as error:
+            cause = f"the system or a property cannot be sent to a worker: {describe_error(error)}"
+            raise UsageError(f"{cause}; define it in a module, or search with one worker") from error
+        if not ray:
+            return [_Process(packed, seed) for seed in seeds]
+        from checker.distributed.ray_pool import RayCluster
+
+        self._cluster = RayCluster(None if ray is True else ray, len(seeds))
+        try:
+            self._cluster.wait_for(len(seeds))
+        except BaseException:
+            self._cluster.close()
+            raise
+        return [_RayActor(self._cluster.ray, packed, seed) for seed in seeds]
+
+    def _follow(self, seed: int, connection: Connection) -> None:
+        has_more = True
+        while has_more and not self._is_over:
+            try:
+                answer = connection.work()
+            except Exception as error:
+                answer = f"it has ended ({describe_error(error):.200})"
+            if isinstance(answer, str):
+                self._failure = f"the worker with the seed {seed} is lost, so the search has no result: {answer}"
+                return
+            self.tallies[seed], has_more, machine = answer
+            self.machines.add(machine)
+
+    @property
+    def are_busy(self) -> bool:
+        """True while a worker has more to do."""
+        return any(thread.is_alive() for thread in self._threads)
+
+    def raise_failure(self) -> None:
+        """Raise CheckerError if a worker has failed. A `pass` without it would promise runs that were never taken."""
+        if self._failure:
+            raise CheckerError(f"{self._failure}. Every machine needs raftframe and the modules of the system")
+
+    def finish(self, *, waits: bool) -> None:
+        """Ask for no more work. If it *waits*, take the reports of the slices that have begun."""
+        self._is_over = True
+        for thread in self._threads if waits else ():
+            thread.join(LAST_REPORT_S)
+
+    def close(self) -> None:
+        """End all workers."""
+        self._is_over = True
+        for connection in self._connections:
+            connection.close()
+        if self._cluster is not None:
+            self._cluster.close()
