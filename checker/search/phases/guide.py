@@ -23,7 +23,7 @@ class Guide:
     """Steers the search without bounds. This class knows nothing of the system; a subclass may know more.
 
     weights: how often the events of each budget begin a phase, compared with 1 for all others.
-    background: the budgets, or else the names, of events that happen by themselves soon, such as the completion of a write.
+    background: the budgets, or else the names, of events that happen by themselves soon, such as a deferred write.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     endings: the number of ways in which `recovery_problem` can end the faults; 0 if recovery is not checked.
     """

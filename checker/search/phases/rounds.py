@@ -51,7 +51,10 @@ class Rounds:
         for kind in kinds:
             follower = budgets.get(self._guide.follow_up(kind) or "")
             if kind.budget is not None and kind.budget not in background:
-                companions[kind.budget] = [*background * 2, *([follower] if follower not in (None, kind.budget) else ())]
+                companions[kind.budget] = [
+                    *background * 2,
+                    *([follower] if follower not in (None, kind.budget) else ()),
+                ]
         return companions  # type: ignore[return-value]  # None was left out
 
     def _raisable(self) -> list[str]:

@@ -1,4 +1,4 @@
-"""Runs a search without bounds: it shares the time between sampled runs and complete searches, and builds the report."""
+"""Runs a search without bounds: shares its time between sampled runs and complete searches, and builds the report."""
 
 from __future__ import annotations
 
