@@ -18,7 +18,7 @@ MAX_PICKLED: Final = 20_000
 class PackedObject:
     """An object of a user's class inside a message. It equals others with the same contents; attributes can be read."""
 
-    IS_IMMUTABLE = True
+    IS_IMMUTABLE = IS_STAND_IN = True
     __slots__ = ("_data", "_hash", "_key", "_thing")
 
     def __init__(self, data: bytes) -> None:

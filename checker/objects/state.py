@@ -4,23 +4,30 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterable
-from typing import Any, Protocol, TypeAlias
+from functools import partial
+from typing import Any, Final, Protocol, TypeAlias
 
 from attrs import frozen
 
 from checker.model.description import describe
+from checker.model.real_types import builtin_type
 from checker.model.system import ActorId
 from checker.objects.attributes import UNKNOWN, attribute_in, class_in
 from checker.objects.choices import NodeEvent, Taken
 from checker.objects.paths import contents
-from checker.objects.runner import History, Reaction
-from checker.objects.views import view
+from checker.objects.pictures import KeptObjects, Picture, Viewer
+from checker.objects.runner import History, ObjectRunner, Reaction
+from checker.objects.views import ObjectView
 
 
 class StateReader(Protocol):
     """The part of `ObjectSystem` that a state uses."""
 
     read_names: set[str]  # of attributes that a property has read
+
+    @property
+    def runner(self) -> ObjectRunner:
+        """Return the runner of the objects."""
 
     def read(self, state: NodeState, question: Callable[[Any], Any]) -> Any:
         """Return question(object), while the object is as it was in *state*."""
@@ -49,6 +56,7 @@ class Record:
         "options",
         "outcomes",
         "system",
+        "viewer",
     )
 
     def __init__(self, system: StateReader, number: int, history: History) -> None:
@@ -60,6 +68,7 @@ class Record:
         self.fingerprint = b""
         self.alike: set[Record] = set()  # states that differ in the order of dicts only
         self.kind: type | None = None  # of the object
+        self.viewer: Viewer | None = None
 
     def add(self, history: History) -> bool:
         """Keep *history* as the second way into this state, if it can show more than those that are known.
@@ -95,17 +104,22 @@ Result: TypeAlias = "tuple[NodeState, Reaction] | Exception | None"  # None: the
 Outcome: TypeAlias = "tuple[NodeState, Reaction] | RaisedError | None"  # the same, as it is kept
 
 
-class NodeState:
+class _State:
+    __slots__ = ("_NodeState__record", "__dict__")
+
+
+class NodeState(_State):
     """A node at one moment. It has the attributes of the user's object, as frozen copies that can be kept.
 
     Lists, dicts and sets equal the originals but cannot be changed. Other mutable objects are `ObjectView`s. Methods
-    can be called; what they change is undone. Every attribute is read once and then kept. `isinstance` and `match` take
-    the state for the object.
+    can be called; what they change is undone. Every attribute is read once and then kept. `isinstance`, `match` and the
+    operators take the state for the object.
 
-    Two states are equal only if they are the same object: `ObjectSystem` makes one for each distinct state.
+    Two states of one node are equal only if they are the same object: `ObjectSystem` makes one for each distinct state.
     """
 
-    __slots__ = ("_NodeState__record", "__dict__")
+    __slots__ = ()
+    IS_STAND_IN = True
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
     IS_IMMUTABLE = True
 
@@ -116,26 +130,53 @@ class NodeState:
         if name.startswith("__") and name.endswith("__"):
             raise AttributeError(name)
 
-        record, read = self.__record, StateReading(self)
+        record = self.__record
         record.system.read_names.add(name)
         value = attribute_in(record.histories[0].snapshot, name)
-        if value is not UNKNOWN:
-            self.__dict__[name] = value
-            return value
-
-        def look(thing: Any) -> Any:
-            return view(read, thing, getattr(thing, name))
-
-        value = record.system.read(self, look)
-        self.__dict__[name] = value
+        if value is UNKNOWN:
+            value = getattr(self._as_view(), name)
+        _own_attributes(self)[name] = value
         return value
+
+    def _as_view(self) -> ObjectView:
+        """Return the view of the node's object."""
+        record = self.__record
+        if record.viewer is None:
+            history, read = record.histories[0], partial(_read, self)
+            if history.snapshot.can_put_back:
+                record.viewer = KeptObjects(read, self)
+            else:
+                record.system.runner.pictures.are_wanted = True
+                record.viewer = history.picture or read(Picture)
+                record.viewer.read = read
+        return record.viewer.root
+
+    @property
+    def __dict__(self) -> Any:  # type: ignore[override]  # `vars` shows the object, not what was read so far
+        found = vars(self._as_view())
+        self.__record.system.read_names.update(found)
+        return found
+
+    def __bool__(self) -> bool:
+        return not (hasattr(self.__class__, "__bool__") or hasattr(self.__class__, "__len__")) or bool(self._as_view())
+
+    def _equals(self, other: object) -> Any:
+        if type(other) is NodeState and other.__record.actor == self.__record.actor:
+            return self is other
+        if type(other) is ObjectView and other is self._as_view():
+            return True
+        return NotImplemented if self.__class__.__eq__ is object.__eq__ else self._as_view().__eq__(other)
+
+    # The search takes a value with a method `__eq__` apart to number it. A state needs no more than its identity.
+    __eq__ = property(lambda self: self._equals)  # type: ignore[assignment]
+    __hash__ = object.__hash__
 
     @property  # type: ignore[misc]  # unittest.mock does the same
     def __class__(self) -> Any:
         record = self.__record
         if record.kind is None:
             kind = class_in(record.histories[0].snapshot)
-            record.kind = record.system.read(self, type) if kind is UNKNOWN else kind
+            record.kind = self._as_view().__class__ if kind is UNKNOWN else kind
         return record.kind
 
     def __deepcopy__(self, _memo: object) -> NodeState:
@@ -150,20 +191,20 @@ class NodeState:
         return text
 
 
-@frozen
-class StateReading:
-    """Reads the object of a node while it is in *state*."""
+_own_attributes: Final = _State.__dict__["__dict__"].__get__
 
-    state: NodeState
 
-    def __call__(self, question: Callable[[Any], Any]) -> Any:
-        """Return question(object)."""
-        return record_of(self.state).system.read(self.state, question)
+def _forward(name: str) -> Callable[..., Any]:
+    return lambda state, *given: getattr(state._as_view(), name)(*given)
 
-    @property
-    def makes_anew(self) -> bool:
-        """Check whether the state is reached by repeating events, which makes new objects."""
-        return not record_of(self.state).histories[0].snapshot.can_put_back
+
+for _name in ("len", "iter", "contains", "getitem", "lt", "le", "gt", "ge"):
+    setattr(NodeState, f"__{_name}__", _forward(f"__{_name}__"))
+
+
+def _read(state: NodeState, question: Callable[[Any], Any]) -> Any:
+    with builtin_type():
+        return record_of(state).system.read(state, question)
 
 
 def record_of(state: NodeState) -> Record:

@@ -9,17 +9,30 @@ from __future__ import annotations
 
 import sys
 import types
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Iterable, Iterator
+from typing import Any, Final, Protocol
 
 from attrs import frozen
 
+from checker.model.real_types import codes_in
 from checker.objects.clock import Instant
 from checker.objects.libraries import is_service_module
 from checker.objects.paths import MAX_OBJECTS, attributes, identity, parts
 
-if TYPE_CHECKING:
-    from checker.objects.node import Node
+
+class NodeWithClock(Protocol):
+    """The part of `Node` that a jump uses."""
+
+    memory: dict[str, Any]
+    now: float
+    gaps: set[str]
+
+    def choose(self, options: Iterable[Amount]) -> Amount:
+        """Return one of *options*."""
+
+    def sleep(self, seconds: float) -> None:
+        """Advance the clock."""
+
 
 TIME_JUMP: Final = "time_jump"
 TIME_JUMPS: Final = "time_jumps"
@@ -53,7 +66,7 @@ def is_read_by_service() -> bool:
     return frame is not None and is_service_module(frame.f_globals.get("__name__"))
 
 
-def jump(node: Node) -> None:
+def jump(node: NodeWithClock) -> None:
     """Advance the clock of *node* by an amount that the search chooses."""
     things = list(_reachable([node.memory["object"], node.memory.get("variables")]))
     distances = {float(thing) - node.now for thing in things if isinstance(thing, Instant)}
@@ -83,19 +96,12 @@ def _durations_of(thing: Any) -> Iterator[float]:
     for member in [member for kind in classes for member in vars(kind).values()]:
         function = getattr(member, "fget", member)
         if isinstance(function, types.FunctionType):
-            codes = list(_codes_in(function.__code__))
+            codes = list(codes_in(function.__code__))
             names = {name for code in codes for name in code.co_names}
             if not _CLOCK_NAMES.isdisjoint(names):
                 spaces = [function.__globals__, attributes(thing), *map(vars, classes)]
                 values = [space[name] for space in spaces for name in names if name in space]
                 yield from _seconds([*values, *(value for code in codes for value in code.co_consts)])
-
-
-def _codes_in(code: types.CodeType) -> Iterator[types.CodeType]:
-    yield code
-    for value in code.co_consts:
-        if isinstance(value, types.CodeType):
-            yield from _codes_in(value)
 
 
 def _seconds(values: list[Any]) -> Iterator[float]:

@@ -15,22 +15,47 @@ import errno
 import socket
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Protocol
 
 from attrs import evolve
 
 from checker.model.system import ActorId
 from checker.objects.addresses import Address
+from checker.objects.node import Node
 from checker.objects.packets import Datagram, Segment
 from checker.objects.payloads import HTTP_REQUEST
 from checker.objects.raw_sockets import VirtualSocket
 
-if TYPE_CHECKING:
-    from checker.objects.sockets import Sockets
-
 MAX_DATAGRAM: Final = 65_507  # bytes, over IPv4
 HIGH_WATER: Final = 64 * 1024  # as in asyncio
 FLOW_GAP: Final = "a write was larger than the buffer of its connection, but `drain()` never had to wait for the peer"
+
+
+class SocketTable(Protocol):
+    """The part of `Sockets` that transports and servers use."""
+
+    node: Node
+    endpoints: dict[int, Endpoint]
+    servers: dict[int, StreamServer]
+    connections: dict[tuple[ActorId, bool, int], StreamConnection]
+
+    def node_at(self, address: Any) -> ActorId | None:
+        """Return the node that has *address*."""
+
+    def send(self, target: Any, message: Datagram) -> None:
+        """Send a datagram."""
+
+    def send_segment(self, connection: StreamConnection, kind: str) -> None:
+        """Send a segment without data."""
+
+    def send_data(self, connection: StreamConnection, data: bytes) -> None:
+        """Send data."""
+
+    def free_number(self, connection: StreamConnection) -> None:
+        """Forget *connection* if it is over on both sides."""
+
+    def retire(self, connection: StreamConnection) -> None:
+        """Never use the number of *connection* again."""
 
 
 def _as_bytes(data: Any) -> bytes:
@@ -78,7 +103,7 @@ class _TransportBase:
 class Endpoint(_TransportBase, asyncio.DatagramTransport):
     """Sends and receives the datagrams of one local port."""
 
-    def __init__(self, sockets: Sockets, address: Address, remote: Address | None) -> None:
+    def __init__(self, sockets: SocketTable, address: Address, remote: Address | None) -> None:
         self.socket = VirtualSocket(type=socket.SOCK_DGRAM).at(address, remote)
         super().__init__({"sockname": address, "peername": remote, "socket": self.socket})
         self.sockets, self.address, self.remote = sockets, address, remote
@@ -129,7 +154,7 @@ class StreamConnection(_TransportBase, asyncio.Transport):
     is_broken = False  # a reset has come after the end of the data; only a write can notice it
     server: StreamServer | None = None  # that has accepted it
 
-    def __init__(self, sockets: Sockets, peer: ActorId, number: int, is_client: bool, info: dict[str, Any]) -> None:
+    def __init__(self, sockets: SocketTable, peer: ActorId, number: int, is_client: bool, info: dict[str, Any]) -> None:
         self.socket = VirtualSocket().at(info["sockname"], info["peername"])
         super().__init__({**info, "socket": self.socket})
         self.socket.connection = self
@@ -329,7 +354,7 @@ class StreamConnection(_TransportBase, asyncio.Transport):
 class StreamServer(asyncio.AbstractServer):
     """Accepts connections to one port, once it serves."""
 
-    def __init__(self, sockets: Sockets, factory: Callable[[], Any] | None, address: Address) -> None:
+    def __init__(self, sockets: SocketTable, factory: Callable[[], Any] | None, address: Address) -> None:
         self.factory, self.address, self._sockets = factory, address, sockets
         self.socket = VirtualSocket().at(address, None)
         self.extra: dict[str, Any] = {}  # for `get_extra_info` of its connections

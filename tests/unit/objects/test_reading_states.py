@@ -15,8 +15,8 @@ from checker import Bounds, Invariant, check
 from checker.explore import Report
 from checker.objects import Node, ObjectSystem
 from checker.objects.attributes import UNKNOWN, attribute_in, class_in
-from checker.objects.state import NodeState, StateReading, record_of
-from checker.objects.views import view
+from checker.objects.frozen_copies import copy_data
+from checker.objects.state import record_of
 from checker.traces.replay import replay
 
 from .scribbler import random_system
@@ -149,7 +149,7 @@ def test_what_is_read_from_a_snapshot_is_what_the_object_has(seed: int) -> None:
         snapshot = record_of(state).histories[0].snapshot
         assert class_in(snapshot) is system.read(state, type)
         for name in system.read(state, lambda thing: [*vars(thing)]):
-            value = system.read(state, partial(_attribute, state, name))
+            value = system.read(state, partial(_attribute, name))
             read = attribute_in(snapshot, name)
             if read is not UNKNOWN:
                 found += 1
@@ -158,5 +158,5 @@ def test_what_is_read_from_a_snapshot_is_what_the_object_has(seed: int) -> None:
     assert found > 20
 
 
-def _attribute(state: NodeState, name: str, thing: Any) -> Any:
-    return view(StateReading(state), thing, getattr(thing, name))
+def _attribute(name: str, thing: Any) -> Any:
+    return copy_data(getattr(thing, name), type)

@@ -1,0 +1,148 @@
+"""Lets `type(value)` in a property return the class of the user's object, although the property gets a stand-in.
+
+`isinstance` asks a stand-in for its `__class__`, but `type` cannot be overridden. So while a function runs that calls
+`type`, that name means `RealType` in its module. Without this, `type(node.role) is Leader` would never be true, and a
+property that counts leaders would pass.
+"""
+
+from __future__ import annotations
+
+import dis
+import functools
+import sys
+import types
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final, TypeVar, cast
+
+F = TypeVar("F")
+_OWN_PACKAGES: Final = frozenset({"checker", "raftframe", "scenarios", *sys.stdlib_module_names})
+_replaced_in: list[dict[str, Any]] = []  # the namespaces in which `type` means RealType now
+
+
+class _LikeType(type):
+    def __call__(cls, *given: Any, **named: Any) -> Any:
+        kind = type(*given, **named)
+        if not getattr(kind, "IS_STAND_IN", False):
+            return kind if kind.__module__ != "checker.objects.values" else _ORIGINALS[kind.__base__]
+        return given[0].__class__
+
+    def __instancecheck__(cls, thing: object) -> bool:
+        return isinstance(thing, type)
+
+
+_ORIGINALS: Final[dict[Any, type]] = {list: list, dict: dict, frozenset: set}
+
+
+class RealType(metaclass=_LikeType):
+    """Does what `type` does, but looks through stand-ins: frozen copies, and classes with IS_STAND_IN."""
+
+
+class _WithRealTypes:
+    """Calls a function while `type` means RealType in the modules of the function and of its helpers."""
+
+    def __init__(self, function: Any, spaces: list[dict[str, Any]]) -> None:
+        functools.update_wrapper(self, function, updated=())
+        self.__wrapped__, self._spaces = function, spaces
+
+    def __call__(self, *given: Any, **named: Any) -> Any:
+        count = len(_replaced_in)
+        for space in self._spaces:
+            if "type" not in space:
+                space["type"] = RealType
+                _replaced_in.append(space)
+        try:
+            return self.__wrapped__(*given, **named)
+        finally:
+            while len(_replaced_in) > count:
+                del _replaced_in.pop()["type"]
+
+    def __eq__(self, other: object) -> bool:
+        return bool(self.__wrapped__ == without_real_types(other))
+
+    def __hash__(self) -> int:
+        return hash(self.__wrapped__)
+
+    def __reduce__(self) -> Any:
+        return with_real_types, (self.__wrapped__,)
+
+
+def with_real_types(function: F) -> F:
+    """Return *function*, wrapped if it or one of its helpers calls `type`."""
+    if isinstance(function, _WithRealTypes):
+        return function
+    spaces = {id(one.__globals__): one.__globals__ for one in _functions_behind(function) if _calls_type(one.__code__)}
+    return cast(F, _WithRealTypes(function, list(spaces.values()))) if spaces else function
+
+
+def without_real_types(function: Any) -> Any:
+    """Return the function that `with_real_types` has got."""
+    return function.__wrapped__ if isinstance(function, _WithRealTypes) else function
+
+
+@contextmanager
+def builtin_type() -> Iterator[None]:
+    """Give the name `type` back for a while, since the user's objects are about to run."""
+    for space in _replaced_in:
+        del space["type"]
+    try:
+        yield
+    finally:
+        for space in _replaced_in:
+            space["type"] = RealType
+
+
+def codes_in(code: types.CodeType) -> Iterator[types.CodeType]:
+    """Yield *code*, and that of the functions and comprehensions inside of it."""
+    yield code
+    for value in code.co_consts:
+        if isinstance(value, types.CodeType):
+            yield from codes_in(value)
+
+
+def _calls_type(code: types.CodeType) -> bool:
+    steps = (step for one in codes_in(code) if "type" in one.co_names for step in dis.get_instructions(one))
+    return any(step.opname == "LOAD_GLOBAL" and step.argval == "type" for step in steps)
+
+
+def _functions_behind(first: Any) -> Iterator[types.FunctionType]:
+    """Yield the user's functions that a call of *first* may reach."""
+    found, known = [first], {id(first)}
+    for thing in found:
+        if isinstance(thing, types.FunctionType) and not _is_own(thing.__globals__.get("__name__")):
+            yield thing
+        for part in _callables_in(thing):
+            if id(part) not in known and callable(part):
+                known.add(id(part))
+                found.append(part)
+
+
+def _callables_in(thing: Any) -> Iterator[Any]:
+    """Yield what *thing* may call: its closure, the globals that it names, or the methods of its class."""
+    if isinstance(thing, functools.partial):
+        yield from (thing.func, *thing.args, *thing.keywords.values())
+    elif isinstance(thing, types.MethodType):
+        yield from (thing.__func__, type(thing.__self__))
+    elif isinstance(thing, types.FunctionType):
+        yield from (cell.cell_contents for cell in thing.__closure__ or () if cell != types.CellType())
+        yield from thing.__defaults__ or ()
+        if not _is_own(thing.__globals__.get("__name__")):
+            yield from _globals_of(thing)
+    elif isinstance(thing, type):
+        members = [one for kind in thing.__mro__ if not _is_own(kind.__module__) for one in vars(kind).values()]
+        yield from (one.__func__ if isinstance(one, staticmethod | classmethod) else one for one in members)
+    else:
+        yield from (type(thing), getattr(thing, "__dict__", {}).get("__wrapped__"))
+
+
+def _globals_of(function: types.FunctionType) -> Iterator[Callable[..., Any]]:
+    names = {name for code in codes_in(function.__code__) for name in code.co_names}
+    for value in (function.__globals__[name] for name in names & function.__globals__.keys()):
+        if isinstance(value, types.ModuleType) and not _is_own(value.__name__):
+            yield from (vars(value)[name] for name in names & vars(value).keys())
+        else:
+            yield value
+
+
+def _is_own(module: object) -> bool:
+    return str(module).partition(".")[0] in _OWN_PACKAGES
