@@ -2,20 +2,11 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
-from checker.pipes import PipeSystem
-
-
-def build() -> Path:
-    """Compile the server, unless that has been done, and return its path."""
-    program = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftframe" / "etcd_raft"
-    subprocess.run(["go", "build", "-o", program, "."], cwd=Path(__file__).parent, check=True)
-    return program
+from checker import PipeSystem
+from examples.etcd_raft.adapter import build
 
 
 def etcd_raft() -> PipeSystem:
@@ -25,7 +16,7 @@ def etcd_raft() -> PipeSystem:
 
 def sending_early() -> PipeSystem:
     """Return servers that send messages while they store the entries of the same batch."""
-    return PipeSystem([build(), "send-early"])
+    return PipeSystem([build(), "-send-early"])
 
 
 def election_safety(servers: Mapping[Any, Any]) -> str | None:
@@ -34,9 +25,14 @@ def election_safety(servers: Mapping[Any, Any]) -> str | None:
     return None if len(set(terms)) == len(terms) else "two servers lead the same term"
 
 
+def _applied(server: Any) -> list[str]:
+    """Return the term and the command of each applied entry: t1, or t1.0. The log must have no snapshot."""
+    return [f"t{term}.{command}".rstrip(".") for term, command in server["log"][: server["applied"]]]
+
+
 def same_log(servers: Mapping[Any, Any]) -> str | None:
     """No two servers apply different entries at the same index."""
-    logs = {name: server["applied"] for name, server in servers.items()}
+    logs = {name: _applied(server) for name, server in servers.items()}
     for index in range(max(map(len, logs.values()))):
         applied = {name: log[index] for name, log in logs.items() if index < len(log)}
         if len(set(applied.values())) > 1:

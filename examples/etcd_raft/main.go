@@ -7,6 +7,7 @@ package main
 import (
 	"bufio"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 )
@@ -17,62 +18,87 @@ type Request struct {
 	Events []Event `json:"events"`
 }
 
-// Event is something that happens to a server. Name is "message" for a message, which has a sender.
+// Event is something that happens to a server. Name is "message" for a message.
 type Event struct {
-	Name    string   `json:"name"`
-	Number  int      `json:"number"`
-	From    string   `json:"from"`
-	Message *Message `json:"message"`
+	Name    string `json:"name"`
+	Number  int    `json:"number"`
+	Message struct {
+		Data []byte `json:"data"`
+	} `json:"message"`
 }
 
 // Answer is what a server did on an event, and the state that it is in then.
 type Answer struct {
-	State      *State `json:"state,omitempty"`
-	Sends      []Send `json:"sends,omitempty"`
-	Impossible bool   `json:"impossible,omitempty"`
-	Error      string `json:"error,omitempty"`
+	State      *State   `json:"state,omitempty"`
+	Sends      []Send   `json:"sends,omitempty"`
+	Outputs    []Fields `json:"outputs,omitempty"`
+	Impossible bool     `json:"impossible,omitempty"`
+	Error      string   `json:"error,omitempty"`
 }
 
 // Send is a message for another server.
 type Send struct {
-	To      string  `json:"to"`
-	Message Message `json:"message"`
+	To      string `json:"to"`
+	Message Fields `json:"message"`
 }
 
-// Message is a message of the library. Traces show its text.
-type Message struct {
-	Text string `json:"text"`
-	Data []byte `json:"data"`
+// Fields is a JSON object.
+type Fields map[string]any
+
+// Settings are the same for all servers.
+type Settings struct {
+	servers   int
+	preVote   bool
+	sendEarly bool // sends messages while the entries of the same batch are being written
 }
 
 func main() {
-	early := len(os.Args) > 1 && os.Args[1] == "send-early"
-	fmt.Println(`{"nodes": ["s1", "s2", "s3"], "replay": true, "events": [{"name": "timeout", "budget": "timeouts"}, ` +
-		`{"name": "command", "budget": "commands", "numbered": true}, {"name": "restart", "budget": "restarts"}]}`)
+	var settings Settings
+	flag.IntVar(&settings.servers, "servers", 3, "the number of servers")
+	flag.BoolVar(&settings.preVote, "prevote", false, "ask for pre-votes")
+	flag.BoolVar(&settings.sendEarly, "send-early", false, "send messages while entries are being written")
+	flag.Parse()
+
 	requests, answers := json.NewDecoder(bufio.NewReader(os.Stdin)), json.NewEncoder(os.Stdout)
+	answers.Encode(announcement(settings))
 	for {
 		var request Request
 		if requests.Decode(&request) != nil {
 			return
 		}
-		answers.Encode(answer(request, early))
+		answers.Encode(answer(request, settings))
 	}
 }
 
-func answer(request Request, early bool) (answer Answer) {
+func announcement(settings Settings) Fields {
+	var nodes []string
+	for id := 1; id <= settings.servers; id++ {
+		nodes = append(nodes, name(uint64(id)))
+	}
+	var events []Fields
+	for _, name := range []string{"timeout", "heartbeat", "restart", "compact"} {
+		events = append(events, Fields{"name": name, "budget": name + "s"})
+	}
+	for _, name := range []string{"command", "read", "transfer", "add", "remove"} {
+		events = append(events, Fields{"name": name, "budget": name + "s", "numbered": true})
+	}
+	return Fields{"nodes": nodes, "replay": true, "events": events}
+}
+
+func answer(request Request, settings Settings) (answer Answer) {
 	defer func() {
 		if problem := recover(); problem != nil {
 			answer = Answer{Error: fmt.Sprint(problem)}
 		}
 	}()
-	server := NewServer(request.Node, early)
+	server := NewServer(request.Node, settings)
 	possible := true
 	for _, event := range request.Events {
-		server.sends = nil
+		server.sent, server.outputs = nil, nil
 		possible = server.Handle(event)
 	}
 	if !possible {
 		return Answer{Impossible: true}
 	}
-	return Answer{State: server.State(), Sends: server.sends}
+	return Answer{State: server.State(), Sends: server.Sends(), Outputs: server.outputs}
 }

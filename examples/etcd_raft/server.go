@@ -1,63 +1,52 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"log"
-	"reflect"
-	"strings"
+	"math"
+	"slices"
+	"strconv"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Server drives the library as its README says: write, send, apply, advance.
+// Server drives the library as its README says: write, send, apply, advance. Its application is a list of numbers.
 type Server struct {
+	Settings
 	id    uint64
-	early bool // sends messages while the entries of the same batch are being written
 	node  *raft.RawNode
 	cache *raft.MemoryStorage // what the library reads
 
 	disk    Disk
 	writing []raftpb.Entry // is lost in a restart
 
-	applied []string
-	sends   []Send
+	applied uint64
+	members raftpb.ConfState
+	values  []int
+	waiting []int // the commands that clients have given to this server
+	reads   []raft.ReadState
+
+	sent    []raftpb.Message
+	outputs []Fields
 }
 
-// Disk is what a restart leaves.
+// Disk is what a restart leaves. Its entries follow the snapshot.
 type Disk struct {
-	state   raftpb.HardState
-	entries []raftpb.Entry
-}
-
-// State is everything that the reaction to the next event can depend on.
-type State struct {
-	Role     string              `json:"role"`
-	Term     uint64              `json:"term"`
-	Vote     uint64              `json:"vote"`
-	Leader   uint64              `json:"leader"`
-	Log      []string            `json:"log"`
-	Disk     []string            `json:"disk"`
-	Commit   uint64              `json:"commit"`
-	Applied  []string            `json:"applied"`
-	Votes    map[string]bool     `json:"votes"`
-	Progress map[string]Progress `json:"progress"`
-}
-
-// Progress is what a leader knows of a server.
-type Progress struct {
-	State      string `json:"state"`
-	Match      uint64 `json:"match"`
-	Next       uint64 `json:"next"`
-	Paused     bool   `json:"paused"`
-	SentCommit uint64 `json:"sentCommit"`
+	state    raftpb.HardState
+	snapshot raftpb.Snapshot
+	entries  []raftpb.Entry
 }
 
 // NewServer returns a server that has not started yet.
-func NewServer(name string, early bool) *Server {
-	server := &Server{early: early}
+func NewServer(name string, settings Settings) *Server {
+	server := &Server{Settings: settings}
 	fmt.Sscanf(name, "s%d", &server.id)
+	for id := 1; id <= settings.servers; id++ {
+		server.disk.snapshot.Metadata.ConfState.Voters = append(server.disk.snapshot.Metadata.ConfState.Voters, uint64(id))
+	}
 	return server
 }
 
@@ -67,6 +56,7 @@ func (s *Server) Handle(event Event) bool {
 		s.finishWriting()
 	}
 	isLeader := s.node != nil && s.node.BasicStatus().RaftState == raft.StateLeader
+	number, peer := []byte(strconv.Itoa(event.Number)), uint64(event.Number+1)
 	switch event.Name {
 	case "start", "restart":
 		s.start()
@@ -75,16 +65,35 @@ func (s *Server) Handle(event Event) bool {
 			return false
 		}
 		s.node.Campaign()
-	case "command":
+	case "heartbeat":
 		if !isLeader {
 			return false
 		}
-		s.node.Propose([]byte(fmt.Sprintf("x%d", event.Number)))
+		s.node.Tick()
+	case "command":
+		if !isLeader || s.node.Propose(number) != nil {
+			return false
+		}
+		s.waiting = append(s.waiting, event.Number)
+	case "read":
+		s.node.ReadIndex(number)
+	case "compact":
+		if s.applied == s.disk.snapshot.Metadata.Index {
+			return false
+		}
+		s.compact()
+	case "transfer":
+		s.node.TransferLeader(peer)
+	case "add":
+		s.node.ProposeConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeID: peer})
+	case "remove":
+		if len(s.members.Voters) == 1 {
+			return false // the library panics without voters
+		}
+		s.node.ProposeConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeID: peer})
 	case "message":
 		var message raftpb.Message
-		if err := message.Unmarshal(event.Message.Data); err != nil {
-			panic(err)
-		}
+		must(message.Unmarshal(event.Message.Data))
 		s.node.Step(message)
 	}
 	for s.node.HasReady() {
@@ -95,17 +104,18 @@ func (s *Server) Handle(event Event) bool {
 
 // start makes the node from what is on disk.
 func (s *Server) start() {
-	s.writing, s.applied = nil, []string{}
+	s.writing, s.waiting, s.reads = nil, nil, nil
 	s.cache = raft.NewMemoryStorage()
+	s.restore(s.disk.snapshot)
 	s.cache.SetHardState(s.disk.state)
 	s.cache.Append(s.disk.entries)
 	node, err := raft.NewRawNode(&raft.Config{
-		ID: s.id, ElectionTick: 10, HeartbeatTick: 1, Storage: members{s.cache}, MaxSizePerMsg: 4096,
-		MaxInflightMsgs: 256, Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		ID: s.id, Storage: storage{s.cache, s.members}, Applied: s.applied, PreVote: s.preVote, StepDownOnRemoval: true,
+		ElectionTick:  math.MaxInt32, // only the event timeout starts an election
+		HeartbeatTick: 1, MaxSizePerMsg: 4096, MaxInflightMsgs: 256,
+		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
-	if err != nil {
-		panic(err)
-	}
+	must(err)
 	s.node = node
 }
 
@@ -113,9 +123,13 @@ func (s *Server) start() {
 func (s *Server) work(ready raft.Ready) {
 	s.finishWriting() // of the batch before
 
-	// 1. Write entries and HardState.
+	// 1. Write the snapshot, entries and HardState.
+	if !raft.IsEmptySnap(ready.Snapshot) {
+		s.disk.snapshot, s.disk.entries = ready.Snapshot, nil
+		s.restore(ready.Snapshot)
+	}
 	s.writing = ready.Entries
-	if !s.early {
+	if !s.sendEarly {
 		s.finishWriting()
 	}
 	if !raft.IsEmptyHardState(ready.HardState) {
@@ -125,83 +139,96 @@ func (s *Server) work(ready raft.Ready) {
 	s.cache.Append(ready.Entries)
 
 	// 2. Send messages. "Messages may be sent while entries from the same batch are being persisted."
-	for _, message := range ready.Messages {
-		data, err := message.Marshal()
-		if err != nil {
-			panic(err)
-		}
-		_, text, _ := strings.Cut(raft.DescribeMessage(message, nil), " ")
-		s.sends = append(s.sends, Send{name(message.To), Message{text, data}})
-	}
+	s.sent = append(s.sent, ready.Messages...)
 
 	// 3. Apply committed entries.
-	s.applied = append(s.applied, describe(ready.CommittedEntries)...)
+	for _, entry := range ready.CommittedEntries {
+		s.apply(entry)
+	}
+	s.reads = slices.DeleteFunc(append(s.reads, ready.ReadStates...), s.answerRead)
 
 	// 4. Ask for the next batch.
 	s.node.Advance(ready)
+	for _, message := range ready.Messages {
+		if message.Type == raftpb.MsgSnap {
+			s.node.ReportSnapshot(message.To, raft.SnapshotFinish)
+		}
+	}
+}
+
+func (s *Server) apply(entry raftpb.Entry) {
+	s.applied = entry.Index
+	if entry.Type == raftpb.EntryConfChange {
+		var change raftpb.ConfChange
+		must(change.Unmarshal(entry.Data))
+		s.members = *s.node.ApplyConfChange(change)
+	} else if number, err := strconv.Atoi(string(entry.Data)); err == nil {
+		s.values = append(s.values, number)
+		if place := slices.Index(s.waiting, number); place >= 0 {
+			s.waiting = slices.Delete(s.waiting, place, place+1)
+			s.outputs = append(s.outputs, Fields{"command": number})
+		}
+	}
+}
+
+// answerRead answers a read with the last value, and returns true, if its index is applied.
+func (s *Server) answerRead(read raft.ReadState) bool {
+	if read.Index > s.applied {
+		return false
+	}
+	number, _ := strconv.Atoi(string(read.RequestCtx))
+	reply := Fields{"read": number}
+	if len(s.values) > 0 {
+		reply["value"] = s.values[len(s.values)-1]
+	}
+	s.outputs = append(s.outputs, reply)
+	return true
+}
+
+// compact replaces the applied entries by a snapshot.
+func (s *Server) compact() {
+	data, err := json.Marshal(s.values)
+	must(err)
+	snapshot, err := s.cache.CreateSnapshot(s.applied, &s.members, data)
+	must(err)
+	must(s.cache.Compact(s.applied))
+	s.disk.entries = s.disk.entries[s.applied-s.disk.snapshot.Metadata.Index:]
+	s.disk.snapshot = snapshot
+}
+
+// restore takes the application and the members from a snapshot.
+func (s *Server) restore(snapshot raftpb.Snapshot) {
+	if !raft.IsEmptySnap(snapshot) {
+		must(s.cache.ApplySnapshot(snapshot))
+	}
+	s.applied, s.members, s.values = snapshot.Metadata.Index, snapshot.Metadata.ConfState, []int{}
+	if len(snapshot.Data) > 0 {
+		must(json.Unmarshal(snapshot.Data, &s.values))
+	}
 }
 
 // finishWriting puts the entries that are being written onto the disk. They replace those from the same index on.
 func (s *Server) finishWriting() {
 	if len(s.writing) > 0 {
-		kept := s.writing[0].Index - 1
+		kept := s.writing[0].Index - 1 - s.disk.snapshot.Metadata.Index
 		s.disk.entries = append(s.disk.entries[:kept:kept], s.writing...)
 		s.writing = nil
 	}
 }
 
-// State returns the state that the server is in.
-func (s *Server) State() *State {
-	status := s.node.Status()
-	last, _ := s.cache.LastIndex()
-	state := &State{
-		Role: strings.TrimPrefix(status.RaftState.String(), "State"), Term: status.Term, Vote: status.Vote,
-		Leader: status.Lead, Log: []string{}, Disk: describe(s.disk.entries), Commit: status.Commit, Applied: s.applied,
-		Votes: map[string]bool{}, Progress: map[string]Progress{},
-	}
-	if last > 0 {
-		entries, err := s.cache.Entries(1, last+1, 1<<40)
-		if err != nil {
-			panic(err)
-		}
-		state.Log = describe(entries)
-	}
-	for votes := private(s.node, "raft", "trk", "Votes").MapRange(); votes.Next(); {
-		state.Votes[name(votes.Key().Uint())] = votes.Value().Bool()
-	}
-	for id, progress := range status.Progress {
-		state.Progress[name(id)] = Progress{
-			strings.TrimPrefix(progress.State.String(), "State"), progress.Match, progress.Next, progress.IsPaused(),
-			private(progress, "sentCommit").Uint(),
-		}
-	}
-	return state
+// storage knows the members from the beginning, before there is a snapshot.
+type storage struct {
+	*raft.MemoryStorage
+	members raftpb.ConfState
 }
 
-// private returns a field that the library does not show.
-func private(thing any, path ...string) reflect.Value {
-	value := reflect.ValueOf(thing)
-	for _, name := range path {
-		value = reflect.Indirect(value).FieldByName(name)
-	}
-	return value
+func (s storage) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
+	state, _, err := s.MemoryStorage.InitialState()
+	return state, s.members, err
 }
 
-func name(id uint64) string { return fmt.Sprintf("s%d", id) }
-
-// describe returns the term and the command of each entry: t1, or t1.x0.
-func describe(entries []raftpb.Entry) []string {
-	texts := []string{}
-	for _, entry := range entries {
-		texts = append(texts, strings.TrimSuffix(fmt.Sprintf("t%d.%s", entry.Term, entry.Data), "."))
+func must(err error) {
+	if err != nil {
+		panic(err)
 	}
-	return texts
-}
-
-// members is a storage that knows all servers from the beginning.
-type members struct{ *raft.MemoryStorage }
-
-func (m members) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
-	state, _, err := m.MemoryStorage.InitialState()
-	return state, raftpb.ConfState{Voters: []uint64{1, 2, 3}}, err
 }

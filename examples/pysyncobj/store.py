@@ -108,10 +108,21 @@ class Store(SyncObj):  # type: ignore[misc]  # PySyncObj has no types
         return self._isLeader()
 
 
+def compact(server: Store) -> None:
+    """Replace the log by a snapshot."""
+    server.forceLogCompaction()
+    server.doTick()
+    server.doTick()
+
+
 def cluster(
-    names: Iterable[str], events: Mapping[Any, Any], program: type[Store] = Store, **settings: Any
+    names: Iterable[str],
+    events: Mapping[Any, Any],
+    program: type[Store] = Store,
+    ignore: Iterable[str] = IRRELEVANT,
+    **settings: Any,
 ) -> ObjectSystem:
-    """Return servers that run *program* with *settings* of `SyncObjConf`."""
+    """Return servers that run *program* with *settings* of `SyncObjConf`. *ignore* is as in `ObjectSystem`."""
     return ObjectSystem(
         names,
         make=lambda name, node: program(node, [peer for peer in names if peer != name], settings),
@@ -119,7 +130,7 @@ def cluster(
         on_disconnect=Store.reconnect,
         events=events,
         control=["pysyncobj", "gzip"],
-        ignore=[f"_SyncObj__{name}" for name in IRRELEVANT],
+        ignore=[f"_SyncObj__{name}" for name in ignore],
     )
 
 

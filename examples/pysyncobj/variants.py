@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from examples.pysyncobj.store import EVENTS, Peer, Store, cluster
+from examples.pysyncobj.store import EVENTS, Peer, Store, cluster, compact
 
 THREE = ("s1", "s2", "s3")
 
@@ -16,13 +16,6 @@ def remove(server: Store, number: int) -> bool:
         server.removeNodeFromCluster(Peer(THREE[1 + number]))
         server.doTick()
     return bool(server._isLeader())
-
-
-def compact(server: Store) -> None:
-    """Replace the log by a snapshot."""
-    server.forceLogCompaction()
-    server.doTick()
-    server.doTick()
 
 
 members = cluster(THREE, {**EVENTS, "remove": remove}, dynamicMembershipChange=True)

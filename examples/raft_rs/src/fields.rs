@@ -1,0 +1,85 @@
+//! Prints servers and messages with the fields that `RaftAdapter` reads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use protobuf::Message as _;
+use raft::prelude::*;
+use serde_json::{json, Value};
+
+use crate::server::{entries_behind, Server};
+
+pub fn name(id: u64) -> String {
+    if id == raft::INVALID_ID {
+        String::new()
+    } else {
+        format!("s{id}")
+    }
+}
+
+/// Returns the adapter's fields, and everything else that the reaction to the next event can depend on.
+pub fn state(server: &Server) -> Value {
+    let (raft, disk) = (&server.node.raft, server.node.store());
+    let base = disk.snapshot.get_metadata();
+    let progress: BTreeMap<_, _> = (raft.prs().iter())
+        .map(|(id, p)| {
+            let fields = (p.state, p.matched, p.next_idx, p.paused, p.pending_snapshot, p.recent_active);
+            (name(*id), format!("{fields:?}"))
+        })
+        .collect();
+    let votes: BTreeMap<_, _> = raft.prs().votes().iter().collect();
+    let open_reads: Vec<_> = (raft.read_only.read_index_queue.iter())
+        .map(|key| (key, &raft.read_only.pending_read_index[key]))
+        .map(|(key, read)| (key, read.index, read.req.from, read.acks.iter().collect::<BTreeSet<_>>()))
+        .collect();
+    let changes = (raft.lead_transferee, raft.pending_conf_index, &base.get_conf_state().voters);
+    json!({
+        "role": format!("{:?}", raft.state),
+        "term": raft.term,
+        "vote": name(raft.vote),
+        "commit": raft.raft_log.committed,
+        "applied": server.applied,
+        "log": pairs(&entries_behind(&disk.log, base.index)),
+        "snapshot": [base.index, base.term],
+        "members": server.members.voters.iter().copied().map(name).collect::<Vec<_>>(),
+        "data": server.values,
+        "leader": name(raft.leader_id),
+        "progress": progress,
+        "inner": format!("{:?}", (&server.waiting, &server.reads, votes, open_reads, changes)),
+    })
+}
+
+/// Returns a message for the checker's network.
+pub fn send(m: &Message) -> Value {
+    let mut fields = match m.msg_type {
+        MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => {
+            json!({"index": m.index, "log_term": m.log_term})
+        }
+        MessageType::MsgRequestVoteResponse | MessageType::MsgRequestPreVoteResponse => json!({"grant": !m.reject}),
+        MessageType::MsgAppend => {
+            json!({"index": m.index, "log_term": m.log_term, "entries": pairs(&m.entries), "commit": m.commit})
+        }
+        MessageType::MsgAppendResponse => json!({"index": m.index, "grant": !m.reject}),
+        MessageType::MsgSnapshot => json!({"index": m.get_snapshot().get_metadata().index}),
+        _ => json!({}),
+    };
+    fields["type"] = json!(format!("{:?}", m.msg_type).trim_start_matches("Msg"));
+    fields["term"] = json!(m.term);
+    fields["data"] = json!(m.write_to_bytes().unwrap().iter().map(|byte| format!("{byte:02x}")).collect::<String>());
+    json!({"to": name(m.to), "message": fields})
+}
+
+pub fn from_hex(text: &str) -> Vec<u8> {
+    (0..text.len()).step_by(2).map(|place| u8::from_str_radix(&text[place..place + 2], 16).unwrap()).collect()
+}
+
+/// Returns the term and the command of each entry.
+fn pairs(entries: &[Entry]) -> Vec<(u64, String)> {
+    let command = |entry: &Entry| match entry.entry_type {
+        EntryType::EntryNormal => String::from_utf8_lossy(&entry.data).into_owned(),
+        _ => {
+            let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
+            format!("{:?} {}", change.change_type, name(change.node_id))
+        }
+    };
+    entries.iter().map(|entry| (entry.term, command(entry))).collect()
+}

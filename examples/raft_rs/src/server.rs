@@ -1,0 +1,209 @@
+//! Drives the crate as its documentation says. The application is a list of numbers.
+
+use protobuf::Message as _;
+use raft::prelude::*;
+use raft::storage::MemStorage;
+use raft::{GetEntriesContext, ReadState, SnapshotStatus, StateRole};
+use serde_json::{json, Value};
+
+use crate::fields::from_hex;
+
+/// What a restart leaves. `MemStorage` keeps no data of snapshots, so the last snapshot is beside it.
+#[derive(Clone)]
+pub struct Disk {
+    pub log: MemStorage,
+    pub snapshot: Snapshot,
+}
+
+impl Storage for Disk {
+    fn initial_state(&self) -> raft::Result<RaftState> {
+        let hard_state = self.log.initial_state()?.hard_state;
+        Ok(RaftState::new(hard_state, self.snapshot.get_metadata().get_conf_state().clone()))
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        size: impl Into<Option<u64>>,
+        context: GetEntriesContext,
+    ) -> raft::Result<Vec<Entry>> {
+        self.log.entries(low, high, size, context)
+    }
+
+    fn term(&self, index: u64) -> raft::Result<u64> {
+        self.log.term(index)
+    }
+
+    fn first_index(&self) -> raft::Result<u64> {
+        self.log.first_index()
+    }
+
+    fn last_index(&self) -> raft::Result<u64> {
+        self.log.last_index()
+    }
+
+    fn snapshot(&self, _request_index: u64, _to: u64) -> raft::Result<Snapshot> {
+        Ok(self.snapshot.clone())
+    }
+}
+
+pub struct Server {
+    pub node: RawNode<Disk>,
+    pub applied: u64,
+    pub members: ConfState,
+    pub values: Vec<u64>,
+    /// The commands that clients have given to this server.
+    pub waiting: Vec<u64>,
+    pub reads: Vec<ReadState>,
+    pub sent: Vec<Message>,
+    pub outputs: Vec<Value>,
+}
+
+impl Server {
+    /// Returns a server with an empty disk.
+    pub fn new(id: u64, servers: u64, pre_vote: bool) -> Server {
+        let mut snapshot = Snapshot::default();
+        snapshot.mut_metadata().mut_conf_state().voters = (1..=servers).collect();
+        Server::start(id, pre_vote, Disk { log: MemStorage::new(), snapshot })
+    }
+
+    fn start(id: u64, pre_vote: bool, disk: Disk) -> Server {
+        let snapshot = disk.snapshot.clone();
+        let config = Config {
+            id,
+            pre_vote,
+            applied: snapshot.get_metadata().index,
+            election_tick: 1 << 30, // only the event timeout starts an election
+            heartbeat_tick: 1,
+            max_size_per_msg: 4096,
+            ..Default::default()
+        };
+        let node = RawNode::new(&config, disk, &slog::Logger::root(slog::Discard, slog::o!())).unwrap();
+        let (members, values, waiting, reads, sent, outputs) = Default::default();
+        let mut server = Server { node, applied: 0, members, values, waiting, reads, sent, outputs };
+        server.restore(&snapshot);
+        server
+    }
+
+    /// Reacts to an event. Returns false if the event is impossible now.
+    pub fn handle(&mut self, event: &Value) -> bool {
+        self.sent.clear();
+        self.outputs.clear();
+        let is_leader = self.node.raft.state == StateRole::Leader;
+        let number = event["number"].as_u64().unwrap_or(0);
+        let text = number.to_string().into_bytes();
+        match event["name"].as_str().unwrap() {
+            "restart" => *self = Server::start(self.node.raft.id, self.node.raft.pre_vote, self.node.store().clone()),
+            // The crate's own timer asks `promotable` too; `campaign` does not.
+            "timeout" if !is_leader && self.node.raft.promotable() => self.node.campaign().unwrap(),
+            "heartbeat" if is_leader => drop(self.node.tick()),
+            "command" if is_leader && self.node.propose(vec![], text.clone()).is_ok() => self.waiting.push(number),
+            "read" => self.node.read_index(text),
+            "compact" if self.applied > self.node.store().snapshot.get_metadata().index => self.compact(),
+            "transfer" => self.node.transfer_leader(number + 1),
+            "add" => self.change(ConfChangeType::AddNode, number + 1),
+            "remove" if self.members.voters.len() > 1 => self.change(ConfChangeType::RemoveNode, number + 1),
+            "message" => {
+                let bytes = from_hex(event["message"]["data"].as_str().unwrap());
+                let _ = self.node.step(Message::parse_from_bytes(&bytes).unwrap());
+                // a stranger's answer is refused
+            }
+            _ => return false,
+        }
+        while self.node.has_ready() {
+            self.work();
+        }
+        true
+    }
+
+    fn change(&mut self, change_type: ConfChangeType, node_id: u64) {
+        let _ = self.node.propose_conf_change(vec![], ConfChange { change_type, node_id, ..Default::default() });
+    }
+
+    /// Handles one batch: stores, sends, applies, and advances.
+    fn work(&mut self) {
+        let mut ready = self.node.ready();
+        let already_sent = self.sent.len();
+        self.sent.extend(ready.take_messages());
+        if !ready.snapshot().is_empty() {
+            self.node.store().log.wl().apply_snapshot(ready.snapshot().clone()).unwrap();
+            self.node.mut_store().snapshot = ready.snapshot().clone();
+            self.restore(ready.snapshot());
+        }
+        self.apply(ready.take_committed_entries());
+        self.node.store().log.wl().append(ready.entries()).unwrap();
+        if let Some(hard_state) = ready.hs() {
+            self.node.store().log.wl().set_hardstate(hard_state.clone());
+        }
+        self.sent.extend(ready.take_persisted_messages());
+        self.reads.extend(ready.take_read_states());
+
+        let mut rest = self.node.advance(ready);
+        if let Some(commit) = rest.commit_index() {
+            self.node.store().log.wl().mut_hard_state().commit = commit;
+        }
+        self.sent.extend(rest.take_messages());
+        self.apply(rest.take_committed_entries());
+        self.node.advance_apply();
+        self.answer_reads();
+        for message in self.sent[already_sent..].iter().filter(|message| message.msg_type == MessageType::MsgSnapshot) {
+            self.node.report_snapshot(message.to, SnapshotStatus::Finish);
+        }
+    }
+
+    fn apply(&mut self, entries: Vec<Entry>) {
+        for entry in entries {
+            self.applied = entry.index;
+            if entry.entry_type == EntryType::EntryConfChange {
+                let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
+                self.members = self.node.apply_conf_change(&change).unwrap();
+                self.members.voters.sort();
+            } else if let Ok(number) = String::from_utf8_lossy(&entry.data).parse() {
+                self.values.push(number);
+                if self.waiting.contains(&number) {
+                    self.waiting.retain(|other| *other != number);
+                    self.outputs.push(json!({"command": number}));
+                }
+            }
+        }
+    }
+
+    fn answer_reads(&mut self) {
+        for read in self.reads.iter().filter(|read| read.index <= self.applied) {
+            let number: u64 = String::from_utf8_lossy(&read.request_ctx).parse().unwrap();
+            self.outputs.push(json!({"read": number, "value": self.values.last()}));
+        }
+        self.reads.retain(|read| read.index > self.applied);
+    }
+
+    /// Replaces the applied entries by a snapshot.
+    fn compact(&mut self) {
+        let (old, mut snapshot) = (self.node.store().log.clone(), Snapshot::default());
+        snapshot.data = serde_json::to_vec(&self.values).unwrap().into();
+        let metadata = snapshot.mut_metadata();
+        (metadata.index, metadata.term) = (self.applied, old.term(self.applied).unwrap());
+        metadata.set_conf_state(self.members.clone());
+
+        // `MemStorage::compact` forgets the term of the last entry that it removes, so the log is made anew.
+        let log = MemStorage::new();
+        log.wl().apply_snapshot(snapshot.clone()).unwrap();
+        log.wl().append(&entries_behind(&old, self.applied)).unwrap();
+        log.wl().set_hardstate(old.initial_state().unwrap().hard_state);
+        *self.node.mut_store() = Disk { log, snapshot };
+    }
+
+    fn restore(&mut self, snapshot: &Snapshot) {
+        self.applied = snapshot.get_metadata().index;
+        self.members = snapshot.get_metadata().get_conf_state().clone();
+        self.values = serde_json::from_slice(&snapshot.data).unwrap_or_default();
+    }
+}
+
+/// Returns the entries of `log` that follow `index`.
+pub fn entries_behind(log: &MemStorage, index: u64) -> Vec<Entry> {
+    match log.last_index().unwrap() {
+        last if last > index => log.entries(index + 1, last + 1, None, GetEntriesContext::empty(false)).unwrap(),
+        _ => vec![],
+    }
+}
