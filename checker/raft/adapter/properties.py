@@ -14,7 +14,7 @@ from attrs import evolve, frozen
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as builtin
-from checker.raft.adapter.views import LEADER, REQUEST_VOTE, VOTE, AdaptedServer, Answer, Reader
+from checker.raft.adapter.views import LEADER, REQUEST_VOTE, VOTE, AdaptedServer, Confirmation, Reader
 from raftframe import Entry, Log
 
 
@@ -181,7 +181,7 @@ class _Seen:
 
 def _client_news(actor: ActorId, _before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     call = event if isinstance(event, Local) and event.kind in ("command", "read") else None
-    answers = tuple(output for output in step.outputs if isinstance(output, Answer))
+    answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     view = server_of(step.state).view
     return (actor, call, answers, view.log, view.commit) if call or answers else None
 

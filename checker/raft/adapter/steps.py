@@ -20,7 +20,7 @@ from checker.raft.adapter.views import (
     VOTE,
     AdaptedServer,
     AdapterError,
-    Answer,
+    Confirmation,
     Reader,
     ServerView,
 )
@@ -46,9 +46,14 @@ class Stepper:
     @property
     def expires(self) -> bool:
         """Whether a server can be made to forget its leader."""
-        return "expire" in self.events or (
-            self.timer is not None and any(name in self._features for name in ("prevote", "check_quorum"))
-        )
+        return "expire" in self.events or self.timer is not None
+
+    @property
+    def free_kinds(self) -> tuple[str, ...]:
+        """The events that spend no budget: a server's own work, such as a write to its disk. `timer` is the last."""
+        taken = {*self.events.values(), "timer"}
+        own = (kind.name for kind in self.system.local_kinds if kind.budget is None and kind.name not in taken)
+        return (*own, *([] if self.timer is None else ["timer"]))
 
     def initial(self, name: str) -> AdaptedServer:
         """Return the server *name* before its first event."""
@@ -226,7 +231,7 @@ class Stepper:
                 waiting += ((event.number, view.log.last_index, view.log.last_term),)
             done = view.commit if view.applied is None else view.applied
             outputs += [
-                Answer("command", n) for n, index, term in waiting if index <= done and view.log.has(index, term)
+                Confirmation("command", n) for n, index, term in waiting if index <= done and view.log.has(index, term)
             ]
             waiting = tuple(one for one in waiting if one[1] > done and view.role == LEADER)
         after = AdaptedServer(step.state, view, True, self._support(server, event, view), waiting)

@@ -27,7 +27,7 @@ from checker.raft.adapter.views import (
     REQUEST_VOTE,
     VOTE,
     AdapterError,
-    Answer,
+    Confirmation,
     MessageView,
     ServerView,
 )
@@ -64,10 +64,8 @@ class _Trial:
             raise AdapterError(f"making a server raised {describe_error(error)}") from error
         self.wire: deque[tuple[str, str, Message]] = deque()
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
-        self.answers: list[Answer] = []
+        self.answers: list[Confirmation] = []
         self.cut_off = ""
-        own = [kind.name for kind in stepper.system.local_kinds if kind.name == "start" and kind.budget is None]
-        self.free = [*own, *(["timer"] if stepper.timer else [])]
 
     # --- the run ------------------------------------------------------------------------------------------------------
 
@@ -87,8 +85,12 @@ class _Trial:
             self.servers[name] = server_of(step.state)
             self.wire += [(name, str(send.target), send.message) for send in step.sends]
             self.sent += [(self.stepper.reader.message(s.message), before.view, self.view(name)) for s in step.sends]
-            self.answers += [output for output in step.outputs if isinstance(output, Answer)]
+            self.answers += [output for output in step.outputs if isinstance(output, Confirmation)]
         return bool(steps)
+
+    def works(self, name: str, kind: str) -> bool:
+        before = self.servers[name]
+        return self.take(name, Local(kind)) and self.servers[name] != before
 
     def settle(self) -> None:
         for _ in range(MOST_MESSAGES):
@@ -96,7 +98,7 @@ class _Trial:
                 source, target, message = self.wire.popleft()
                 if self.cut_off not in (source, target):
                     self.take(target, Deliver(source, message))
-            elif not any(self.take(name, Local(kind)) for name in self.servers for kind in self.free):
+            elif not any(self.works(name, kind) for name in self.servers for kind in self.stepper.free_kinds):
                 return
         raise self.wrong(f"the servers are still sending after {MOST_MESSAGES} messages, without any timer")
 
@@ -138,11 +140,11 @@ class _Trial:
             f"s1 starts no election on the event {event!r}, even after {MOST_TICKS} of them. The event must let the "
             f"election timer fire; `role` and `term` in server= must then show a candidate in a later term",
         )
+        self.settle()
         self.expect(
-            self.wire or len(self.servers) == 1,
+            self.sent or len(self.servers) == 1,
             "s1 sends nothing when its election begins; the system must hand its messages to the checker",
         )
-        self.settle()
         types = {view.type for view, _, _ in self.sent}
         self.expect(
             self.view("s1").role == LEADER,
@@ -275,7 +277,7 @@ class _Trial:
             self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
             reads = [answer for answer in self.answers if answer.kind == "read"]
             self.expect(
-                reads[:1] == [Answer("read", 0, 1)],
+                reads[:1] == [Confirmation("read", 0, 1)],
                 f'read 0 must be answered by {{"read": 0, "value": 1}}, since command 1 is the last one, but the '
                 f"answers are {[*map(str, reads)]}; check the event 'read' and reply=",
             )
@@ -308,8 +310,8 @@ class _Trial:
                 return
         self.expect(
             self.view("s3").role != FOLLOWER or self.view("s3").term >= self.view("s2").term > self.view("s1").term,
-            "s1 is gone, but s3 ignores the candidate s2. If a follower sticks to its leader, add 'check_quorum' to "
-            "features, and give the system an event 'expire' in which the follower forgets its leader",
+            "s1 is gone, but s3 ignores the candidate s2. If a follower sticks to its leader, give the system an event "
+            "'expire', in which so much time passes that the follower forgets its leader",
         )
 
     def check_restart(self) -> None:

@@ -17,6 +17,7 @@ from checker.model.description import describe_as_message, show
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.messages import pack, unpack
+from checker.objects.sockets import Datagram, Segment
 from raftframe import Entry, Log
 
 LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER, DOWN = "leader", "candidate", "precandidate", "follower", "down"
@@ -85,7 +86,7 @@ class MessageView:
 
 
 @frozen
-class Answer:
+class Confirmation:
     """A client learns that its command *number* is committed, or that its read *number* has returned *value*."""
 
     kind: str
@@ -218,7 +219,9 @@ class Reader:
         if view is None:
             if len(self._messages) == _MOST_CACHED:
                 self._messages.clear()
-            view = self._messages[message] = self._read_message(unpack(message))
+            is_handshake = isinstance(message, Segment) and not message.data
+            content = message.data if isinstance(message, Segment | Datagram) else unpack(message)
+            view = self._messages[message] = MessageView(OTHER) if is_handshake else self._read_message(content)
         return view
 
     def describe(self, message: Message) -> str:
@@ -226,7 +229,7 @@ class Reader:
         view = self.message(message)
         return f"{OTHER} {describe_as_message(unpack(message))}" if view.type == OTHER else str(view)
 
-    def answer(self, output: Hashable) -> Answer | None:
+    def answer(self, output: Hashable) -> Confirmation | None:
         """Return what *output* tells a client, or None if it reports no success."""
         fields = _Fields("reply", self._reply, unpack(output), REPLY_FIELDS)
         for kind in ("command", "read"):
@@ -234,7 +237,7 @@ class Reader:
                 value = fields.get("value") if kind == "read" else None
                 if value is not None and not isinstance(value, int):
                     raise fields.wrong(f"value = {show(value)}", "give the number of the last command, or None")
-                return Answer(kind, fields.number(kind, fields.get(kind)), value)
+                return Confirmation(kind, fields.number(kind, fields.get(kind)), value)
         if self._reply is not None and fields.given is not None:
             raise fields.wrong(show(fields.given), 'return {"command": n}, {"read": n, "value": v} or None')
         return None
