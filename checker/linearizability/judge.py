@@ -10,14 +10,15 @@ from __future__ import annotations
 import math
 import time
 from collections import defaultdict
-from collections.abc import Collection, Hashable, Sequence, Set
+from collections.abc import Collection, Hashable, Mapping, Sequence, Set
 from operator import attrgetter
 from typing import Final, Literal
 
 from attrs import evolve, field, frozen
 
-from checker.linearizability.calls import ClientCall
+from checker.linearizability.calls import ClientCall, history_until, without_outcome
 from checker.linearizability.guessed_keys import is_explained_by_keys
+from checker.linearizability.long import is_long, suffix_before, time_reached
 from checker.linearizability.models import Prepare, SequentialModel
 from checker.linearizability.search import NO_LIMITS, FoundOrder, NoOrder, OrderSearch, SearchLimits, StepTable
 from checker.linearizability.short import last_return_reached
@@ -25,6 +26,7 @@ from raftframe.values import key_of
 
 _FIRST_TURN: Final = 1_000  # new steps of the specification; the next turn has four times as many
 _VISITED_PER_STEP: Final = 64
+_MOST_SHARED: Final = 1 << 17  # steps in a table that further parts use
 _EXPLAINING: Final = SearchLimits(visited=1 << 22, steps=1 << 18)  # for each beginning of a part
 _MINIMISING: Final = SearchLimits(visited=1 << 14, steps=1 << 13, tries=1 << 21)  # for each attempt to leave out calls
 FEW_CALLS: Final = 100  # so few are all tried; of more calls, only those that `_contradicting` guesses
@@ -58,30 +60,43 @@ class FailedHistory:
     table: StepTable = field(eq=False, repr=False)
     prepared: Sequence[ClientCall] = field(repr=False)  # all calls, as the specification wants them
     recorded: Sequence[ClientCall] = field(repr=False)  # the same calls, as the history has them
+    start: float | None = None  # if this is a time, the first part lacks calls that had returned by then
 
     def explain(self) -> UnexplainedCalls:
         """Return the shortest beginning that no order explains, and the smallest part of it."""
         wrong, *others = self.parts
         end, is_first = _first_wrong_return(wrong, self.last_return, self.table)
+        table, earliest = self.table, self.start
+        is_first = is_first and earliest is None
         while others:
-            part = others.pop()
-            result = begin_search(history_until(part, end), self.table).run(_EXPLAINING)
+            part, table = others.pop(), _with_room(table)
+            result = (
+                None if is_long(part, table.model) else begin_search(history_until(part, end), table).run(_EXPLAINING)
+            )
             is_first = is_first and result is not None
             if isinstance(result, NoOrder):
-                wrong = part
-                end, is_known = _first_wrong_return(part, result.last_return, self.table, end)
+                wrong, earliest = part, None
+                end, is_known = _first_wrong_return(part, result.last_return, table, end)
                 is_first = is_first and is_known
         beginning = history_until(wrong, end)
         number, last = next((number, call) for number, call in enumerate(beginning) if call.returned == end)
         smallest, start = _smallest(beginning, number, self.table)
-        recorded = {_name_of(call): as_given for call, as_given in zip(self.prepared, self.recorded, strict=True)}
+        start = max((time for time in (start, earliest) if time is not None), default=None)
+        times = {call.called for call in beginning}
+        both = zip(self.prepared, self.recorded, strict=True)
+        recorded = {_name_of(call): as_given for call, as_given in both if call.called in times}
         part, calls = (tuple([recorded[_name_of(call)] for call in some]) for some in (beginning, smallest))
         return UnexplainedCalls(recorded[_name_of(last)], is_first, part, calls, start)
 
 
+def _with_room(table: StepTable) -> StepTable:
+    """Return *table*, or an empty one if it is large. Parts with values of their own share no steps."""
+    return table if table.count < _MOST_SHARED else StepTable(table.model)
+
+
 def _name_of(call: ClientCall) -> Hashable:
     """Return what tells a call from others, whether or not its outcome is known."""
-    return call.client, call.called, key_of(call.operation)
+    return call.client, call.called, key_of(call.operation), call.object
 
 
 def _first_wrong_return(
@@ -122,35 +137,57 @@ def judge(calls: Sequence[ClientCall], prepare: Prepare, limits: SearchLimits = 
     prepared, model = prepare(calls)
     parts, table = split_by_key(prepared, model), StepTable(model)
 
-    def failed(key: Hashable, last_return: float) -> Judgement:
+    def failed(key: Hashable, last_return: float, start: float | None = None) -> Judgement:
         ordered = [parts[key], *(part for other, part in parts.items() if other != key)]
-        return Judgement("fail", len(parts), FailedHistory(ordered, last_return, table, prepared, calls))
+        return Judgement("fail", len(parts), FailedHistory(ordered, last_return, table, prepared, calls, start))
 
-    hard = {}
+    searches: dict[Hashable, OrderSearch | None] = {}
     for key, part in parts.items():
         reached = last_return_reached(part, model)
         if reached is None:
-            hard[key] = part
+            searches[key] = None  # it takes memory only from its first turn on
         elif reached < math.inf:
             return failed(key, reached)
-    if not hard or (model.may_have_keys and is_explained_by_keys(prepared, model, limits.end_s)):
+    if not searches or (model.may_have_keys and is_explained_by_keys(prepared, model, limits.end_s)):
         return Judgement("pass", len(parts))
-    searches = {key: begin_search(part, table) for key, part in hard.items()}
+    for key in [key for key in searches if is_long(parts[key], model)]:
+        reached = time_reached(parts[key], model, limits)
+        if reached == math.inf:
+            del searches[key]
+        elif suffix := suffix_before(parts[key], reached, model):
+            result = begin_search(suffix[0], table).run(limits)
+            if isinstance(result, NoOrder):
+                parts[key] = suffix[0]
+                return failed(key, result.last_return, suffix[1])
+    wrong = _take_turns(searches, parts, table, limits)
+    return failed(*wrong) if wrong else Judgement("unknown" if searches else "pass", len(parts))
+
+
+def _take_turns(
+    searches: dict[Hashable, OrderSearch | None],
+    parts: Mapping[Hashable, Sequence[ClientCall]],
+    table: StepTable,
+    limits: SearchLimits,
+) -> tuple[Hashable, float] | None:
+    """Run *searches*, and remove those that find an order. Return the key and the last return of one that has none."""
     turn = _FIRST_TURN
     while searches:
-        for key, search in [*searches.items()]:
+        for key in [*searches]:
+            table = _with_room(table)
+            search = searches[key] = searches[key] or begin_search(parts[key], table)
+            steps = max(turn, 2 * len(parts[key]))
             result = search.run(
-                evolve(limits, steps=min(limits.steps, turn), visited=min(limits.visited, turn * _VISITED_PER_STEP))
+                evolve(limits, steps=min(limits.steps, steps), visited=min(limits.visited, steps * _VISITED_PER_STEP))
             )
             if isinstance(result, NoOrder):
-                return failed(key, result.last_return)
+                return key, result.last_return
             if result is not None:
                 del searches[key]
         is_over = limits.end_s is not None and time.monotonic() > limits.end_s
         if is_over or (turn * _VISITED_PER_STEP >= limits.visited and turn >= limits.steps):
             break
         turn *= 4
-    return Judgement("unknown" if searches else "pass", len(parts))
+    return None
 
 
 def begin_search(calls: Sequence[ClientCall], table: StepTable) -> OrderSearch:
@@ -168,20 +205,6 @@ def split_by_key(calls: Sequence[ClientCall], model: SequentialModel) -> dict[Ha
     for call in calls:
         parts[call.object, key_of and key_of(call.operation)].append(call)
     return parts
-
-
-def without_outcome(call: ClientCall) -> ClientCall:
-    """Return *call* as if it had not returned."""
-    return evolve(call, returned=None, answer=None)
-
-
-def history_until(calls: Sequence[ClientCall], end: float) -> list[ClientCall]:
-    """Return the history as it was at the time *end*: operations that return later are still open."""
-    return [
-        call if call.returned is not None and call.returned <= end else without_outcome(call)
-        for call in calls
-        if call.called <= end
-    ]
 
 
 def _smallest(calls: Sequence[ClientCall], last: int, table: StepTable) -> tuple[list[ClientCall], float | None]:

@@ -5,19 +5,23 @@ An operation is a tuple of a name and its arguments, such as `("put", "x", 1)`.
 
 from __future__ import annotations
 
+import inspect
 import math
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence, Set
+from contextlib import suppress
 from functools import lru_cache
 from itertools import chain
-from typing import Any, Final, NoReturn, TypeAlias
+from operator import itemgetter
+from typing import Any, Final, TypeAlias
 
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError, UsageError, did_you_mean
 from checker.history import as_specification
 from checker.linearizability.calls import ClientCall
+from checker.linearizability.edn import EdnValue
 from checker.model.step_runner import describe_error
 from raftframe.values import is_value, key_of, text_of
 
@@ -29,6 +33,8 @@ cannot take effect there.
 
 MOST_COMPARED: Final = 1_000  # calls, to test whether keys are independent
 MOST_REMEMBERED: Final = 1 << 14  # steps of a user's class
+_REFUSAL: Final = "refused: the balance is only "
+_ANY_NUMBER: Final = (0, 1 << 30)  # of arguments
 _SCALARS: Final = frozenset({type(None), bool, int, float, str})
 
 
@@ -66,10 +72,16 @@ class SequentialModel:
 
 
 def register(_calls: Sequence[ClientCall]) -> SequentialModel:
-    """A value, at first null: `read`, `write VALUE`, and `cas OLD NEW`, which returns whether the value was OLD."""
+    """A value: `read`, `write VALUE`, and `cas OLD NEW`, which returns whether the value was OLD."""
     return SequentialModel(
         None, _use_register, only_reads=_only_reads_register, overwrites=_is_write, fixes_state=_fixes_register
     )
+
+
+def _problem_in_register(call: Any) -> str | None:
+    if call.operation[0] == "cas" and call.returned is not None and call.answer not in (True, False):
+        return f"{call.client}'s cas returned {call.answer!r:.40}, but cas returns true or false in this model"
+    return None
 
 
 def _use_register(value: object, operation: tuple[Any, ...]) -> tuple[object, object]:
@@ -105,6 +117,12 @@ def key_value_map(calls: Sequence[ClientCall]) -> SequentialModel:
     """
     read = {call.answer for call in calls if isinstance(call.answer, str) and _only_gets(call)}
     return SequentialModel((0, 0), ReadTexts(sorted(read | {""})).apply, _key_of_map, _only_gets, _is_write)
+
+
+def _problem_in_map(call: Any) -> str | None:
+    if call.operation[0] == "append" and not isinstance(call.operation[2], str):
+        return f"append takes a text in this model, and {call.client} appends {call.operation[2]!r:.40}"
+    return None
 
 
 def _key_of_map(operation: tuple[Any, ...]) -> Hashable:
@@ -222,6 +240,15 @@ def _use_lock(owner: str | None, operation: tuple[Any, ...]) -> tuple[str | None
     return (client if name == "acquire" else None), None
 
 
+def mutex(_calls: Sequence[ClientCall]) -> SequentialModel:
+    """A lock that any client can `release`."""
+    return SequentialModel(False, _use_mutex)
+
+
+def _use_mutex(is_held: bool, operation: tuple[Any, ...]) -> tuple[bool, object]:
+    return (not is_held, None) if is_held == (operation[0] == "release") else (is_held, Impossible)
+
+
 def bank(_calls: Sequence[ClientCall]) -> SequentialModel:
     """An account: `query`, `credit AMOUNT` and `debit AMOUNT` return the new balance. A debit of more than the balance
     returns `refused: the balance is only 5` and changes nothing.
@@ -229,10 +256,21 @@ def bank(_calls: Sequence[ClientCall]) -> SequentialModel:
     return SequentialModel(0, _use_account, only_reads=_only_reads_account)
 
 
+def _problem_in_account(call: Any) -> str | None:
+    name, *amounts = call.operation
+    if any(type(amount) not in (int, float) for amount in amounts):
+        return f"{name} takes a number in this model, and {call.client} gives {amounts[0]!r:.40}"
+    is_refusal = name == "debit" and isinstance(call.answer, str) and call.answer.startswith(_REFUSAL)
+    if call.returned is not None and type(call.answer) not in (int, float) and not is_refusal:
+        refusal = f", or '{_REFUSAL}N'" if name == "debit" else ""
+        return f"{call.client}'s {name} returned {call.answer!r:.40}, but it returns the balance in this model{refusal}"
+    return None
+
+
 def _use_account(balance: int, operation: tuple[Any, ...]) -> tuple[int, object]:
     name, *amounts = operation
     if name == "debit" and amounts[0] > balance:
-        return balance, f"refused: the balance is only {balance}"
+        return balance, f"{_REFUSAL}{balance}"
     after = balance + (sum(amounts) if name == "credit" else -sum(amounts))
     return after, after
 
@@ -254,11 +292,15 @@ know one of them.
 class BuiltInModel:
     """A built-in specification, with the number of arguments of each operation. It is a `Prepare`."""
 
+    name: str
     make: Callable[[Sequence[ClientCall]], SequentialModel]
     operations: Mapping[str, int]
     names_client: bool = False  # the client is one more argument of each operation
     null: object = None  # what the answer null means, if the operation returns anything else
     without_answer: frozenset[str] = frozenset()  # operations that only return null
+    has_keys: bool = False  # the first argument of each operation is a key
+    problem_with_types: Callable[[ClientCall], str | None] | None = None
+    initial: Hashable = None  # replaces the first state, unless it is None
 
     def __call__(self, calls: Sequence[ClientCall]) -> tuple[list[ClientCall], SequentialModel]:
         """Check *calls*, and return them with their specification."""
@@ -273,17 +315,24 @@ class BuiltInModel:
                 call if (call.answer is None) == (call.operation[0] in silent) else self._prepared(call)
                 for call in known
             ]
-        return prepared, self.make(prepared)
+        model = self.make(prepared)
+        return prepared, model if self.initial is None else evolve(model, initial=self.initial)
 
-    def check_answers(self, calls: Iterable[ClientCall]) -> None:
-        """Raise UsageError if a call has an answer, and its operation none. It is unclear whether it took effect."""
-        for call in calls:
-            name = _name_of(call)
-            if name in self.without_answer and call.returned is not None and call.answer not in (None, self.null):
-                raise UsageError(
-                    f"{call.client}'s {name} returned {call.answer!r}, but {name} returns null in this model: "
-                    "write null if the call took effect, and no_effect if it did not"
-                )
+    def count_arguments(self, name: str) -> tuple[int, int]:
+        """Return the least and the most arguments of an operation."""
+        return (self.operations[name],) * 2 if name in self.operations else _ANY_NUMBER
+
+    def problem_with(self, call: ClientCall) -> str | None:
+        """Return why this model has no verdict on *call*, whatever the other calls are, or None."""
+        name, *arguments = as_tuple(call.operation)
+        if len(arguments) != self.operations.get(str(name)):
+            return self._describe_mismatch(str(name), arguments)
+        if name in self.without_answer and call.returned is not None and call.answer not in (None, self.null):
+            return (
+                f"{call.client}'s {name} returned {call.answer!r:.40}, but {name} returns null in this model: "
+                "write null if the call took effect, and no_effect if it did not"
+            )
+        return self.problem_with_types(call) if self.problem_with_types else None
 
     def _knows_all(self, calls: Sequence[ClientCall]) -> bool:
         """Return whether `_prepared` would change no operation. Many calls share theirs, so this takes less time."""
@@ -302,7 +351,7 @@ class BuiltInModel:
             operation = tuple([as_plain(part) for part in operation])
         name, *arguments = operation
         if len(arguments) != self.operations.get(str(name)):
-            self._refuse(str(name), arguments)
+            raise UsageError(self._describe_mismatch(str(name), arguments))
         if self.names_client:
             operation = (*operation, call.client)
         answer = call.answer
@@ -312,10 +361,10 @@ class BuiltInModel:
             return call
         return ClientCall(call.client, operation, call.called, call.returned, answer, call.server, call.object)
 
-    def _refuse(self, name: str, arguments: list[object]) -> NoReturn:
+    def _describe_mismatch(self, name: str, arguments: list[object]) -> str:
         if name not in self.operations:
-            raise UsageError(f"the model has no operation {name!r}; {did_you_mean(name, self.operations)}")
-        raise UsageError(f"{name} takes {self.operations[name]} arguments, and the history has {arguments!r}")
+            return f"the model has no operation {name!r:.40}; {did_you_mean(name, self.operations)}"
+        return f"{name} takes {self.operations[name]} arguments, and the history has {arguments!r:.80}"
 
 
 def as_tuple(operation: Any) -> tuple[Any, ...]:
@@ -329,7 +378,74 @@ def _name_of(call: ClientCall) -> str:
     return name
 
 
-def model_of_class(named: Any) -> Prepare:
+@frozen
+class ClassModel:
+    """The specification that a user's class or application is. It is a `Prepare`."""
+
+    named: Any  # Any: the class or application
+    model: SequentialModel
+
+    @property
+    def name(self) -> str:
+        """The name of the class."""
+        return _class_name(self.named)
+
+    def __call__(self, calls: Sequence[ClientCall]) -> tuple[list[ClientCall], SequentialModel]:
+        """Return *calls* with their specification."""
+        calls = self._with_sets(calls)
+        if not getattr(self.named, "independent_keys", False):
+            return calls, self.model
+        _compare_without_others(calls[:MOST_COMPARED], self.model)
+        return calls, evolve(self.model, key_of=_first_argument, may_have_keys=False)
+
+    def count_arguments(self, name: str) -> tuple[int, int]:
+        """Return the least and the most arguments of an operation."""
+        method = inspect.getattr_static(self.named, name, None)
+        return _count_parameters(method) if inspect.isfunction(method) else _ANY_NUMBER
+
+    def accepting_echoes(self, names: Set[str], calls: Sequence[ClientCall]) -> ClassModel:
+        """Return a model in which the methods with these *names* may return None for the answer that they got.
+
+        Jepsen repeats the argument of a write in its `:ok`. A class may return it too, or nothing.
+        """
+        echoes = {key_of(call.operation): call.answer for call in calls if _name_of(call) in names and call.returned}
+        plain = self.model.apply
+
+        def apply(state: Any, operation: Any) -> tuple[object, object]:
+            after, answer = plain(state, operation)
+            return after, echoes.get(key_of(operation)) if answer is None else answer
+
+        return evolve(self, model=evolve(self.model, apply=apply))
+
+    def _with_sets(self, calls: Sequence[ClientCall]) -> list[ClientCall]:
+        """Return *calls* with sets instead of arrays as the answers of methods that return sets. JSON has none."""
+        examples = {str(_name_of(call)): call.operation for call in calls if type(call.answer) is tuple}
+        names = set[str]()
+        for name, operation in examples.items():
+            with suppress(Exception):  # the search meets it again, and reports it
+                if isinstance(self.model.apply(self.model.initial, operation)[1], _SetText):
+                    names.add(name)
+        return [
+            evolve(call, answer=as_plain(set(call.answer)))
+            if type(call.answer) is tuple and str(_name_of(call)) in names
+            else call
+            for call in calls
+        ]
+
+
+@lru_cache(maxsize=1024)
+def _count_parameters(method: Callable[..., object]) -> tuple[int, int]:
+    parameters = [*inspect.signature(method).parameters.values()][1:]
+    positional = [one for one in parameters if one.kind in (one.POSITIONAL_ONLY, one.POSITIONAL_OR_KEYWORD)]
+    has_rest = any(one.kind is one.VAR_POSITIONAL for one in parameters)
+    return sum(one.default is one.empty for one in positional), _ANY_NUMBER[1] if has_rest else len(positional)
+
+
+def _class_name(named: object) -> str:
+    return str(getattr(named, "__name__", text_of(named)))
+
+
+def model_of_class(named: Any) -> ClassModel:
     """Return the specification that a user's class or application is (see `checker.history.as_specification`).
 
     If the class has `independent_keys = True`, operations with different first arguments never affect each other.
@@ -349,17 +465,8 @@ def model_of_class(named: Any) -> Prepare:
     except CheckerError:
         raise
     except (Exception, SystemExit) as error:
-        name = getattr(named, "__name__", text_of(named))
-        raise UsageError(f"{name} cannot be called without arguments: {describe_error(error)}") from error
-    model = SequentialModel(initial, apply, may_have_keys=True)
-    if not getattr(named, "independent_keys", False):
-        return lambda calls: ([*calls], model)
-
-    def with_keys(calls: Sequence[ClientCall]) -> tuple[list[ClientCall], SequentialModel]:
-        _compare_without_others(calls[:MOST_COMPARED], model)
-        return [*calls], evolve(model, key_of=_first_argument, may_have_keys=False)
-
-    return with_keys
+        raise UsageError(f"{_class_name(named)} cannot be called without arguments: {describe_error(error)}") from error
+    return ClassModel(named, SequentialModel(initial, apply, may_have_keys=True))
 
 
 def _compare_without_others(calls: Iterable[ClientCall], model: SequentialModel) -> None:
@@ -390,27 +497,46 @@ def _first_argument(operation: Any) -> Hashable:
     return key_of(arguments[0])
 
 
+class _SetText(str):
+    """The text of a set, with its elements in the order of their texts."""
+
+
 def as_plain(value: Any) -> object:
     """Return an answer as a history file has it: lists are tuples, keys of maps are texts in order, and objects are
     their texts.
     """
-    if value is None or isinstance(value, bool | int | float | str):
+    if value is None or isinstance(value, bool | int | float | str | EdnValue):
         return value
     if isinstance(value, list | tuple):
         return tuple(map(as_plain, value))
     if isinstance(value, dict):
-        return tuple(sorted((str(key), as_plain(each)) for key, each in value.items()))
+        return tuple(sorted([(str(key), as_plain(each)) for key, each in value.items()], key=itemgetter(0)))
+    if isinstance(value, set | frozenset):
+        return _SetText(text_of(set(value)))
     return text_of(value)
 
 
-MODELS: Final[Mapping[str, BuiltInModel]] = {
-    "register": BuiltInModel(register, {"read": 0, "write": 1, "cas": 2}, without_answer=frozenset({"write"})),
-    "map": BuiltInModel(
-        key_value_map, {"get": 1, "put": 2, "append": 2}, null="", without_answer=frozenset({"put", "append"})
+_LOCKING: Final = {"acquire": 0, "release": 0}
+_BUILT_IN: Final = (
+    BuiltInModel(
+        "register",
+        register,
+        {"read": 0, "write": 1, "cas": 2},
+        without_answer=frozenset({"write"}),
+        problem_with_types=_problem_in_register,
     ),
-    "queue": BuiltInModel(queue, {"enqueue": 1, "dequeue": 0}, without_answer=frozenset({"enqueue"})),
-    "lock": BuiltInModel(
-        lock, {"acquire": 0, "release": 0}, names_client=True, without_answer=frozenset({"acquire", "release"})
+    BuiltInModel(
+        "map",
+        key_value_map,
+        {"get": 1, "put": 2, "append": 2},
+        null="",
+        without_answer=frozenset({"put", "append"}),
+        has_keys=True,
+        problem_with_types=_problem_in_map,
     ),
-    "bank": BuiltInModel(bank, {"query": 0, "credit": 1, "debit": 1}),
-}
+    BuiltInModel("queue", queue, {"enqueue": 1, "dequeue": 0}, without_answer=frozenset({"enqueue"})),
+    BuiltInModel("lock", lock, _LOCKING, names_client=True, without_answer=frozenset(_LOCKING)),
+    BuiltInModel("mutex", mutex, _LOCKING, without_answer=frozenset(_LOCKING)),
+    BuiltInModel("bank", bank, {"query": 0, "credit": 1, "debit": 1}, problem_with_types=_problem_in_account),
+)
+MODELS: Final[Mapping[str, BuiltInModel]] = {model.name: model for model in _BUILT_IN}

@@ -15,7 +15,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Any, Final, TypeAlias
 
-from checker.linearizability.calls import ClientCall
+from checker.linearizability.calls import ClientCall, history_until
 from raftframe.values import key_of
 
 Apply: TypeAlias = Callable[[Any, Any], tuple[Any, Any]]
@@ -78,18 +78,7 @@ def _explained(history: Sequence[ClientCall], last: ClientCall, initial: object,
     If none does, none explains a longer part.
     """
     assert last.returned is not None
-    return explain(_until(history, last.returned), initial, apply) is not None
-
-
-def _until(history: Sequence[ClientCall], end: float) -> list[ClientCall]:
-    """Return *history* as it was at time *end*: operations that return later are still open."""
-    return [
-        call
-        if call.returned is not None and call.returned <= end
-        else ClientCall(call.client, call.operation, call.called)
-        for call in history
-        if call.called <= end
-    ]
+    return explain(history_until(history, last.returned), initial, apply) is not None
 
 
 def _choices(calls: Sequence[ClientCall], done: int, state: Any, apply: Apply) -> Iterator[tuple[int, Any]]:

@@ -220,39 +220,37 @@ class OrderSearch:
 
 def _history(calls: Sequence[ClientCall], table: StepTable) -> kernel.CallArrays:
     """Return *calls* as arrays. Of events at the same time, calls come first: they overlap what returns then."""
-    operations, answers = table.add_calls(calls)
-    only_reads = [call.returned is not None and table.model.only_reads(call) for call in calls]
-    events = [(call.called, 0, number) for number, call in enumerate(calls)]
-    events += [(call.returned, 1, number) for number, call in enumerate(calls) if call.returned is not None]
-    events.sort()
-    call_of, called_at, returned_at = [0], [0] * len(calls), [0] * len(calls)
-    for place, (_, is_return, number) in enumerate(events, 1):
-        call_of.append(-1 - number if is_return else number)
-        (returned_at if is_return else called_at)[number] = place
-    places = np.arange(len(events) + 2)
+    count, model = len(calls), table.model
+    operations, answers = (np.array(numbers, np.int64) for numbers in table.add_calls(calls))
+    returning = np.flatnonzero(answers != kernel.UNKNOWN_ANSWER)
+    moments = [call.called for call in calls] + [call.returned for call in calls if call.returned is not None]
+    order = np.argsort(np.array(moments, object), kind="stable")  # as floats, times in nanoseconds would lose digits
+    places = np.empty(len(order), np.int64)
+    places[order] = np.arange(1, len(order) + 1)
+    returned_at = np.zeros(count, np.int64)
+    returned_at[returning] = places[count:]
     return kernel.CallArrays(
-        call_of=np.array([*call_of, -1]),
-        following=places + 1,
-        previous=places - 1,
-        called_at=np.array(called_at, np.int64),
-        returned_at=np.array(returned_at, np.int64),
-        operation=np.array(operations, np.int64),
-        answer=np.array(answers, np.int64),
-        overwrites=np.array([table.model.overwrites(call.operation) for call in calls], np.int64),
-        twin=np.array(_twins([*zip(operations, answers, strict=True)], returned_at), np.int64),
-        only_reads=np.array(only_reads, np.int64),
-        word=table.words(len(calls), 2),
-        is_done=np.zeros(len(calls), np.int64),
+        call_of=np.concatenate(([0], np.concatenate((np.arange(count), -1 - returning))[order], [-1])),
+        following=np.arange(1, len(order) + 3),
+        previous=np.arange(-1, len(order) + 1),
+        called_at=places[:count].copy(),
+        returned_at=returned_at,
+        operation=operations,
+        answer=answers,
+        overwrites=np.array([model.overwrites(call.operation) for call in calls], np.int64),
+        twin=_twins(operations, answers, returned_at),
+        only_reads=np.array([call.returned is not None and model.only_reads(call) for call in calls], np.int64),
+        word=table.words(count, 2),
+        is_done=np.zeros(count, np.int64),
     )
 
 
-def _twins(kinds: Sequence[tuple[int, int]], returned_at: Sequence[int]) -> list[int]:
-    """Return for each call an equal one that was called and returned earlier, or -1."""
-    last: dict[tuple[int, int], int] = {}
-    twins = []
-    for call, kind in enumerate(kinds):
-        twin = last.get(kind, -1)
-        is_earlier = twin >= 0 and returned_at[twin] <= returned_at[call]  # both are 0 if the outcomes are unknown
-        twins.append(twin if is_earlier else -1)
-        last[kind] = call
+def _twins(operations: Int64s, answers: Int64s, returned_at: Int64s) -> Int64s:
+    """Return for each call the last equal one before it, if that also returned earlier, or -1."""
+    order = np.lexsort((answers, operations))  # equal calls become neighbours, and keep their order
+    before, after = order[:-1], order[1:]
+    is_twin = (operations[before] == operations[after]) & (answers[before] == answers[after])
+    is_twin &= returned_at[before] <= returned_at[after]  # both are 0 if the outcomes are unknown
+    twins = np.full(len(order), -1, np.int64)
+    twins[after[is_twin]] = before[is_twin]
     return twins

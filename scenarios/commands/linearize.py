@@ -7,19 +7,19 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeGuard
 
 import click
+from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from checker.traces.files import write_file
 from scenarios.commands.common import EXIT_CODES, counted, json_option, pairs, print_json
 
 if TYPE_CHECKING:
-    from checker.linearizability.calls import ClientCall
-    from checker.linearizability.formats import RecordedHistory
+    from checker.linearizability.calls import ClientCall, RecordedHistory
     from checker.linearizability.judge import Judgement, UnexplainedCalls
-    from checker.linearizability.models import Prepare
+    from checker.linearizability.models import BuiltInModel, ClassModel
 
 
 MOST_SHOWN = 20  # calls that contradict each other; the page and the JSON have all
@@ -30,48 +30,70 @@ MOST_SHOWN = 20  # calls that contradict each other; the page and the JSON have 
 @click.option(
     "--model",
     metavar="NAME",
-    help="What one object does alone: register, map, queue, lock, bank, or FILE.py:CLASS. Guessed by default.",
+    help="What one object does alone: register, map, queue, lock, mutex, bank, or FILE.py:CLASS. Guessed by default.",
+)
+@click.option("--initial", metavar="VALUE", help="The register's first value, as JSON or EDN (default: null).")
+@click.option(
+    "--independent/--no-independent",
+    default=None,
+    help="Whether Jepsen's values are pairs of a key and a value. By default, the calls must show it.",
 )
 @click.option("--limit", "limits", multiple=True, metavar="time=SECONDS", help="Stop the search after this time.")
 @click.option("--html", "page", type=click.Path(path_type=Path), metavar="FILE", help="Draw the calls on a web page.")
 @json_option
-def command(file: Path, model: str | None, limits: tuple[str, ...], page: Path | None, as_json: bool) -> None:
+def command(
+    file: Path,
+    model: str | None,
+    initial: str | None,
+    independent: bool | None,
+    limits: tuple[str, ...],
+    page: Path | None,
+    as_json: bool,
+) -> None:
     """Judge the recorded history in FILE: does some order of the calls explain every answer that clients got?
 
-    Reads JSON lines (docs/histories.md), Jepsen's EDN and Jepsen's log.
+    Reads raftframe's JSON lines, and Jepsen's history.edn, history.txt, jepsen.log and JSON (docs/recordings.md). FILE
+    may be compressed, a pipe, or - for the standard input.
 
     \b
     raftframe linearize calls.jsonl
+    raftframe linearize history.edn.gz --initial 0
     raftframe linearize history.edn --model my_store.py:Store
     """
-    from checker.linearizability.formats import read_history
+    from checker.linearizability.formats import fit_history, guess_model, load_history
     from checker.linearizability.judge import judge
-    from checker.linearizability.models import BuiltInModel
+    from checker.linearizability.models import MODELS
     from checker.linearizability.search import SearchLimits
 
-    end_s = _end_of_search(limits)
-    if not file.is_file():
-        raise UsageError(f"{file} is a folder: name one file" if file.is_dir() else f"there is no file {file}")
-    if page is not None and page.exists() and page.samefile(file):
+    search_limits = SearchLimits(end_s=_end_of_search(limits))
+    if page is not None and page.exists() and file.exists() and page.samefile(file):
         raise UsageError(f"--html {page} would overwrite the history: name another file")
+    history = load_history(file)
+    specification = fit_history(history, guess_model(history) if model is None else _find_model(model), independent)
+    if initial is not None:
+        specification = _beginning_with(initial, specification, history)
     try:
-        history = read_history(file.read_text(encoding="utf-8-sig"))
-    except UnicodeDecodeError as error:
-        raise UsageError(f"{file} is not UTF-8 text: {error}") from error
-    specification = _find_model(model, history)
-    if isinstance(specification, BuiltInModel):
-        specification.check_answers(history.calls)
-    judgement = judge(history.calls, specification, SearchLimits(end_s=end_s))
-    contradiction = None if judgement.failed is None else judgement.failed.explain()
+        judgement = judge(history.calls, specification, search_limits)
+        is_in_doubt = model is None and history.is_jepsen and specification is MODELS["lock"] and judgement.failed
+        if is_in_doubt and judge(history.calls, MODELS["mutex"], search_limits).verdict != "fail":
+            raise UsageError(
+                "the verdict depends on who may release the lock: add --model lock for its holder only, "
+                "or --model mutex for any process, as in Knossos"
+            )
+        contradiction = None if judgement.failed is None else judgement.failed.explain()
+    except MemoryError:
+        raise UsageError(f"the search of {file} does not fit into the memory: allow more") from None
     if page is not None:
         from checker.views.history_page import render_history
 
         write_file(page, render_history(history, contradiction, judgement.verdict))
         click.echo(f"wrote {page}", err=True)
     if as_json:
-        print_json(_as_json(history, judgement, contradiction))
+        print_json(_as_json(history, specification, judgement, contradiction))
     else:
-        click.echo("\n".join(_lines(history, judgement, contradiction)))
+        click.echo(
+            "\n".join([*_lines(history, judgement, contradiction), *_remarks(history, specification, contradiction)])
+        )
     raise click.exceptions.Exit(EXIT_CODES[judgement.verdict])
 
 
@@ -87,26 +109,35 @@ def _end_of_search(limits: tuple[str, ...]) -> float | None:
     return None
 
 
-def _find_model(name: str | None, history: RecordedHistory) -> Prepare:
-    """Return the model called *name*. Without a name, return the built-in one that knows the history's operations."""
-    from checker.linearizability.models import MODELS, as_tuple, model_of_class
+def _find_model(name: str) -> BuiltInModel | ClassModel:
+    """Return the model called *name*."""
+    from checker.linearizability.models import MODELS, model_of_class
 
-    if name is not None and name in MODELS:
+    if name in MODELS:
         return MODELS[name]
-    if name is not None and ":" in name:
+    if ":" in name:
         from scenarios.commands.systems import folders_of_files, load_name
         from scenarios.runner.importing import importing_from
 
         click.get_current_context().with_resource(importing_from(folders_of_files([name])))
         return model_of_class(load_name(name, "a class"))
-    if name is not None:
-        hint = did_you_mean(name, MODELS)
-        raise UsageError(f"there is no model {name!r}, and a class is named FILE.py:CLASS; {hint}")
-    used = {str(as_tuple(call.operation)[0]) for call in history.calls}
-    for model in MODELS.values():
-        if used <= model.operations.keys():
-            return model
-    raise UsageError(f"no built-in model has the operations {', '.join(sorted(used))}: add --model FILE.py:CLASS")
+    raise UsageError(f"there is no model {name!r}, and a class is named FILE.py:CLASS; {did_you_mean(name, MODELS)}")
+
+
+def _beginning_with(initial: str, model: BuiltInModel | ClassModel, history: RecordedHistory) -> BuiltInModel:
+    """Return the register with the first value in the text *initial*."""
+    from checker.linearizability.formats import read_initial
+    from checker.linearizability.models import MODELS
+
+    if model is not MODELS["register"]:
+        raise UsageError(f"--initial is for the model register, and this history has the model {model.name}")
+    return evolve(MODELS["register"], initial=read_initial(initial, history))
+
+
+def _is_register(model: BuiltInModel | ClassModel) -> TypeGuard[BuiltInModel]:
+    from checker.linearizability.models import BuiltInModel
+
+    return isinstance(model, BuiltInModel) and model.name == "register"
 
 
 # --- output -----------------------------------------------------------------------------------------------------------
@@ -150,6 +181,21 @@ def _lines(history: RecordedHistory, judgement: Judgement, contradiction: Unexpl
         yield f"In some states, this call raises {describe_error(error)}. There it cannot take effect."
 
 
+def _remarks(
+    history: RecordedHistory, model: BuiltInModel | ClassModel, contradiction: UnexplainedCalls | None
+) -> Iterator[str]:
+    """Yield what the verdict rests on, beyond the calls."""
+    from checker.linearizability.texts import describe_value
+
+    if all(call.returned is None for call in history.calls):
+        yield "No call has an answer, so nothing was checked."
+    elif _is_register(model):
+        yield f"The register begins with {describe_value(model.initial)}; --initial VALUE sets another first value."
+        last = None if contradiction is None else contradiction.last
+        if history.is_jepsen and last is not None and last.operation == ("read",) and last.answer is None:
+            yield "A read of nil has found no value here. Knossos accepts it in any state."
+
+
 def _count_unordered(history: RecordedHistory) -> int:
     """Return the number of calls that began at the time at which the last call of the same client returned."""
     count, returned = 0, dict[str, float | None]()
@@ -159,7 +205,14 @@ def _count_unordered(history: RecordedHistory) -> int:
     return count
 
 
-def _as_json(history: RecordedHistory, judgement: Judgement, contradiction: UnexplainedCalls | None) -> dict[str, Any]:
+def _as_json(
+    history: RecordedHistory,
+    model: BuiltInModel | ClassModel,
+    judgement: Judgement,
+    contradiction: UnexplainedCalls | None,
+) -> dict[str, Any]:
+    from checker.linearizability.texts import as_json
+
     found = contradiction and {
         "last": _call_as_json(contradiction.last),
         "is_first": contradiction.is_first,
@@ -169,6 +222,8 @@ def _as_json(history: RecordedHistory, judgement: Judgement, contradiction: Unex
     return {
         "format": 1,
         "verdict": judgement.verdict,
+        "model": model.name,
+        "initial": as_json(model.initial) if _is_register(model) else None,
         "calls": len(history.calls),
         "parts": judgement.parts,
         "contradiction": found,
@@ -176,12 +231,14 @@ def _as_json(history: RecordedHistory, judgement: Judgement, contradiction: Unex
 
 
 def _call_as_json(call: ClientCall) -> dict[str, object]:
+    from checker.linearizability.texts import as_json
+
     return {
         "client": call.client,
         "server": call.server,
-        "object": call.object,
-        "operation": call.operation,
+        "object": as_json(call.object),
+        "operation": as_json(call.operation),
         "called": call.called,
         "returned": call.returned,
-        "answer": call.answer,
+        "answer": as_json(call.answer),
     }

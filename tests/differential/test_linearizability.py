@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from attrs import evolve
 
-from checker.linearizability import short
-from checker.linearizability.calls import ClientCall
-from checker.linearizability.judge import history_until, judge, without_outcome
+from checker.linearizability import long, short
+from checker.linearizability.calls import ClientCall, history_until, without_outcome
+from checker.linearizability.judge import judge
 from checker.linearizability.models import MODELS, Impossible, SequentialModel, as_tuple
 from checker.linearizability.plain import explain
 from tests.example_counts import examples
@@ -26,6 +26,7 @@ OPERATIONS: dict[str, Callable[[Rng], tuple[object, ...]]] = {
     ),
     "queue": lambda rng: rng.choice([("enqueue", rng.randrange(3)), ("dequeue",)]),
     "lock": lambda rng: rng.choice([("acquire",), ("release",)]),
+    "mutex": lambda rng: rng.choice([("acquire",), ("release",)]),
     "bank": lambda rng: rng.choice([("query",), ("credit", rng.randrange(1, 4)), ("debit", rng.randrange(1, 4))]),
 }
 
@@ -65,7 +66,9 @@ def random_history(name: str, rng: Rng, clients: int, length: int) -> list[Clien
     for _ in range(rng.choice([0, 1, 1, 2])):
         place, other = rng.randrange(len(found)), rng.choice(found)
         wrong: dict[str, Any] = (
-            {"operation": other.operation} if name == "lock" or rng.random() < 0.3 else {"answer": other.answer}
+            {"operation": other.operation}
+            if name in ("lock", "mutex") or rng.random() < 0.3
+            else {"answer": other.answer}
         )
         found[place] = evolve(found[place], **wrong)
     return [evolve(call, returned=None, answer=None) if rng.random() < 0.15 else call for call in found]
@@ -103,6 +106,31 @@ def test_verdicts_are_those_of_the_plain_search(name: str, monkeypatch: pytest.M
             assert not is_explained_part(name, rest)
 
     assert 12 < verdicts.count("pass") < 108
+
+
+@pytest.mark.parametrize("name", ["register", "map", "bank"])
+def test_stretches_give_the_verdicts_of_the_whole_search(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A contradiction that was found in a suffix holds with all calls that had returned by its start."""
+    rng, in_suffix = Rng(name), 0
+    monkeypatch.setattr(short, "LONGEST", 0)
+    monkeypatch.setattr(long, "OVERLAP", 2)
+    for _ in range(examples(600)):
+        calls = random_history(name, rng, clients=rng.choice([2, 3]), length=30)
+        monkeypatch.setattr(long, "STRETCH", 1_000)
+        whole = judge(calls, MODELS[name])
+        monkeypatch.setattr(long, "STRETCH", rng.choice([4, 8]))
+        judgement = judge(calls, MODELS[name])
+
+        assert judgement.verdict == whole.verdict, calls
+        if judgement.failed is not None and judgement.failed.start is not None:
+            found, in_suffix = judgement.failed.explain(), in_suffix + 1
+            kept = {(call.client, call.called) for call in found.smallest}
+            kept |= {(call.client, call.called) for call in calls if (call.returned or 1e9) <= (found.start or 0)}
+            rest = [call if (call.client, call.called) in kept else without_outcome(call) for call in calls]
+            monkeypatch.setattr(long, "STRETCH", 1_000)
+            assert judge(rest, MODELS[name]).verdict == "fail", calls
+
+    assert (in_suffix > 0) == (name != "bank")
 
 
 @pytest.mark.parametrize("unknown", [0.0, 0.15, 0.4])

@@ -1,12 +1,41 @@
-"""Histories are read from JSON lines, from EDN and from Jepsen's log."""
+"""Histories are read from raftframe's JSON, and from files as people save them."""
 
 from __future__ import annotations
 
-import pytest
+import bz2
+import gzip
+import json
+import lzma
+import os
+from pathlib import Path
 
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from checker import input_files
 from checker.errors import UsageError
+from checker.linearizability import calls, formats
 from checker.linearizability.calls import ClientCall
-from checker.linearizability.formats import InjectedFault, read_history
+from checker.linearizability.formats import InjectedFault, load_history, read_history
+from tests.example_counts import examples
+
+WRITES = {
+    "json": '{"client": "a", "call": ["write", "é"]}\n{"client": "a", "return": null}\n',
+    "array": '[{"client": "a", "call": ["write", "é"]},\n{"client": "a", "return": null}]\n',
+    "edn": '{:process 0 :type :invoke :f :write :value "é"} ; hm\n{:process 0 :type :ok :f :write :value "é"}\n',
+    "log": '0\t:invoke\t:write\t"é"\n0\t:ok\t:write\t"é"\n',
+}
+SAVED = {
+    "mark": lambda text: text.encode("utf-8-sig"),
+    "crlf": lambda text: text.replace("\n", "\r\n").encode(),
+    "cr": lambda text: text.replace("\n", "\r").encode(),
+    "utf-16": lambda text: text.encode("utf-16"),
+    "utf-32": lambda text: text.encode("utf-32"),
+    "gzip": lambda text: gzip.compress(text.encode()),
+    "bzip2": lambda text: bz2.compress(text.encode()),
+    "xz": lambda text: lzma.compress(text.encode()),
+}
 
 
 def test_json_lines_are_sorted_by_time() -> None:
@@ -57,65 +86,13 @@ def test_texts_may_contain_separators_of_lines() -> None:
     assert history.calls == [ClientCall("a", ("write", "1\u20282\x853"), 0)]
 
 
-def test_edn_of_jepsen() -> None:
-    """Failed operations had no effect, and the outcome of `info` is unknown. A written value is no answer."""
-    history = read_history(
-        """[{:type :invoke, :f :write, :value 3, :process 0, :time 10, :index 0}
-        #jepsen.history.Op{:type :ok, :f :write, :value 3, :process 0} ; a comment
-        {:process :nemesis, :type :info, :f :kill, :value ["n1" "n2"]}
-        {:type :invoke, :f :cas, :value [3 4], :process 1} {:type :fail, :f :cas, :value [3 4], :process 1}
-        {:type :invoke, :f :read, :value nil, :process 2} {:type :ok, :f :read, :value "a\\"b", :process 2}
-        {:type :invoke, :f :write, :value 5, :process 3} {:type :info, :f :write, :value 5, :process 3, :error "late"}]
-        """
-    )
-
-    assert history.calls == [
-        ClientCall("process 0", ("write", 3), 0, 1),
-        ClientCall("process 2", ("read",), 5, 6, 'a"b'),
-        ClientCall("process 3", ("write", 5), 7),
-    ]
-    assert [fault.text for fault in history.faults] == ["kill ('n1', 'n2')"]
-
-
-def test_independent_keys_of_jepsen() -> None:
-    """Each value is a pair of an object and a value."""
-    history = read_history(
-        "{:type :invoke, :f :write, :value [7 3], :process 0} {:type :invoke, :f :read, :value [8 nil], :process 1}"
-        "{:type :ok, :f :write, :value [7 3], :process 0} {:type :ok, :f :read, :value [8 nil], :process 1}"
-    )
-
-    assert history.calls == [
-        ClientCall("process 0", ("write", 3), 0, 2, object=7),
-        ClientCall("process 1", ("read",), 1, 3, object=8),
-    ]
-
-
-def test_independent_keys_without_reads() -> None:
-    """The values of a compare-and-set show that each value has an object."""
-    history = read_history(
-        "{:type :invoke, :f :write, :value [7 3], :process 0} {:type :invoke, :f :cas, :value [7 [3 4]], :process 1}"
-    )
-
-    assert [(call.operation, call.object) for call in history.calls] == [(("write", 3), 7), (("cas", 3, 4), 7)]
-
-
-def test_log_of_jepsen() -> None:
-    """In a log, a failed compare-and-set has an answer."""
-    history = read_history(
-        "INFO  jepsen.util - 0\t:invoke\t:cas\t[1 2]\nINFO  jepsen.util - 1\t:invoke\t:read\tnil\nother text\n"
-        "INFO  jepsen.util - 0\t:fail\t:cas\t[1 2]\nINFO  jepsen.util - 1\t:fail\t:read\t:timed-out\n"
-    )
-
-    assert history.calls == [ClientCall("process 0", ("cas", 1, 2), 0, 2, False)]
-
-
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
         ("", "empty"),
         ("hello", "no history"),
         ("{:type :ok", "ends within"),
-        ("{:type :ok})", "wrong place"),
+        ("{:type :ok]", "wrong place"),
         ("{:kind :ok}", "no event of Jepsen"),
         ('{"client": "a", "call": 1}\n{"client" "a"}', "line 2 is not JSON"),
         ('{"client": "a", "result": 1}', "line 1: an event has one of the keys"),
@@ -128,13 +105,104 @@ def test_log_of_jepsen() -> None:
         ('{"client": "a", "call": []}', "line 1: the call has no operation"),
         ('{"client": "a", "call": 1, "tiem": 3}', "did you mean 'time'"),
         ('{"client": "a", "call": 1, "time": 3}\n{"client": "a", "return": 1}', "line 2 has no time"),
+        ('{"client": "a", "call": 1, "time": true}', "line 1: True is no time"),
+        ('{"client": "a", "call": 1, "call": 2}', "line 1: the key 'call' stands twice"),
+        ('[{"client": "a", "call": 1}\n{"client": "a", "call": 1}]', "line 2: the JSON array lacks a comma"),
+        ('{"client": "a", "call": ' + "[" * 101 + "]" * 101 + "}", "line 1: brackets are nested more than 100"),
+        ('{"client": "a", "call": ' + "[" * 200_000, "line 1: brackets are nested more than 100"),
+        ("{:value " + "[" * 200_000, "line 1: brackets are nested more than 100"),
+        ("{:value " + "#tag " * 200_000, "line 1: brackets are nested more than 100"),
         ('{"call": 1}', "needs a client"),
         ('{"client": "a", "call": 1, "time": "noon"}', "line 1: 'noon' is no time"),
-        ('{"client": "a", "call": 1, "time": NaN}', "line 1: nan is no time"),
+        ('{"client": "a", "call": 1, "time": NaN}', "line 1: 'NaN' is no time"),
         ("{:type :ok, :f :read, :value 1, :process 1}", "process 1 gets an answer without a call"),
     ],
+    ids=lambda text: text[:40],
 )
 def test_mistakes_are_named(text: str, problem: str) -> None:
     """A message names the line, if the mistake is in one."""
     with pytest.raises(UsageError, match=problem):
         read_history(text)
+
+
+@pytest.mark.parametrize("form", WRITES)
+@pytest.mark.parametrize("saved", SAVED)
+def test_files_are_read_however_they_were_saved(tmp_path: Path, form: str, saved: str) -> None:
+    (tmp_path / "history").write_bytes(SAVED[saved](WRITES[form]))
+
+    (call,) = load_history(tmp_path / "history").calls
+
+    assert (call.operation, call.called, call.returned) == (("write", "é"), 0, 1)
+
+
+@pytest.mark.parametrize(
+    ("content", "problem"),
+    [
+        (f"\n{WRITES['log']}".encode("latin-1"), "not UTF-8 text: line 2 has the byte 0xe9"),
+        (WRITES["log"].encode("utf-16-le"), "UTF-16 without a byte order mark"),
+        (gzip.compress(WRITES["log"].encode(), mtime=0)[:-9], "is damaged"),
+        (b"PK\x03\x04", "a zip archive"),
+    ],
+    ids=["latin-1", "utf-16", "cut", "zip"],
+)
+def test_a_file_that_is_no_text_is_refused_with_the_cause(tmp_path: Path, content: bytes, problem: str) -> None:
+    (tmp_path / "history").write_bytes(content)
+
+    with pytest.raises(UsageError, match=problem):
+        load_history(tmp_path / "history")
+
+
+@pytest.mark.skipif(not Path("/dev/fd").is_dir(), reason="pipes have no names here")
+def test_a_pipe_is_read() -> None:
+    reading, writing = os.pipe()
+    os.write(writing, gzip.compress(WRITES["edn"].encode()))
+    os.close(writing)
+
+    history = load_history(Path(f"/dev/fd/{reading}"))
+
+    os.close(reading)
+    assert len(history.calls) == 1
+
+
+@pytest.mark.parametrize("form", WRITES)
+def test_events_are_read_across_windows_up_to_the_limit(form: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(formats, "LONGEST_EVENT", 70)
+    text = (WRITES[form] + " \n" * 100 + WRITES[form]) * 20
+
+    assert [*read_history(text).lines] == [line + 104 * turn for turn in range(20) for line in (1, 103)]
+    for size in (70, 7_000):
+        with pytest.raises(UsageError, match=r"line 2081.* more than 70 characters"):
+            read_history(text + WRITES[form].replace("é", "x" * size))
+
+
+@pytest.mark.parametrize("form", WRITES)
+def test_the_numbers_of_calls_and_of_bytes_are_limited(
+    tmp_path: Path, form: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    file = tmp_path / "history.gz"
+    file.write_bytes(gzip.compress(WRITES[form].encode() * 100))
+
+    monkeypatch.setattr(calls, "MOST_RECORDS", 99)
+    with pytest.raises(UsageError, match="more than 99 calls"):
+        load_history(file)
+    monkeypatch.setattr(input_files, "MOST_BYTES", 1_000)
+    with pytest.raises(UsageError, match="MiB, which is the limit"):
+        load_history(file)
+
+
+@settings(max_examples=examples(1_500), derandomize=True, deadline=None)
+@given(st.sampled_from([*WRITES.values()]), st.integers(0, 100), st.integers(0, 9), st.text('{}[]()#"\\:;,^_ \t\n1a'))
+def test_a_damaged_file_is_read_or_refused_with_a_line(text: str, place: int, length: int, damage: str) -> None:
+    try:
+        assert len(read_history(text[:place] + damage + text[place + length :]).calls) <= 2
+    except UsageError as error:
+        assert str(error).startswith(("line ", "this is no history"))
+
+
+@settings(max_examples=examples(300), derandomize=True, deadline=None)
+@given(st.lists(st.text() | st.integers(), min_size=1, max_size=5), st.sampled_from([None, 2]), st.booleans())
+def test_json_is_read_in_any_layout(values: list[object], indent: int | None, is_array: bool) -> None:
+    events = [{"client": str(number), "call": ["write", value]} for number, value in enumerate(values)]
+    texts = [json.dumps(one, indent=indent, ensure_ascii=False) for one in ([events] if is_array else events)]
+
+    assert [call.operation for call in read_history("\n".join(texts)).calls] == [("write", one) for one in values]

@@ -1,0 +1,224 @@
+"""Opens the files that other programs have recorded: plain or compressed, on a disk or from a pipe, within limits.
+
+A file is read twice. The first pass only decodes and counts, so a file that is too large or no text is refused within
+seconds, before a reader has built anything from it.
+"""
+
+from __future__ import annotations
+
+import bz2
+import codecs
+import gzip
+import io
+import json
+import lzma
+import sys
+import tempfile
+import zlib
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import IO, Any, Final, TextIO
+
+from attrs import frozen
+
+from checker.errors import UsageError
+
+MOST_BYTES: Final = 1 << 30  # of a file, after decompression
+DEEPEST: Final = 100  # brackets inside each other; values are compared and printed by recursion
+TOO_DEEP: Final = f"brackets are nested more than {DEEPEST} deep, which is the limit"
+
+_BLOCK: Final = 1 << 20  # bytes
+_DECOMPRESSORS: Final[Mapping[bytes, Callable[[IO[bytes]], Any]]] = {
+    b"\x1f\x8b": gzip.open,
+    b"BZh": bz2.open,
+    b"\xfd7zXZ\x00": lzma.open,
+}
+_ARCHIVES: Final = {b"PK\x03\x04": "a zip archive", b"\x28\xb5\x2f\xfd": "compressed with zstd"}
+_BYTE_ORDER_MARKS: Final = {  # the mark of UTF-32 begins like that of UTF-16, so it comes first
+    codecs.BOM_UTF32_LE: "utf-32",
+    codecs.BOM_UTF32_BE: "utf-32",
+    codecs.BOM_UTF16_LE: "utf-16",
+    codecs.BOM_UTF16_BE: "utf-16",
+}
+
+
+@frozen
+class CountLimit:
+    """A limit on the records of a file, which are counted by *words* that each of them has once."""
+
+    most: int
+    noun: str
+    words: tuple[str, ...]
+
+
+@contextmanager
+def open_recording(path: Path, limit: CountLimit | None = None) -> Iterator[TextIO]:
+    """Yield the text of *path*, with `\\n` for every kind of line end. `-` is the standard input.
+
+    Raise UsageError if the file cannot be read, is no text, or exceeds a limit.
+    """
+    with ExitStack() as stack:
+        try:
+            stream = _decompressed(path, _seekable(path, stack))
+            encoding = _encoding_of(path, stream)
+            _scan(path, stream, encoding, limit)
+        except (FileNotFoundError, NotADirectoryError):
+            raise UsageError(f"there is no file {path}") from None
+        except (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile) as error:
+            raise UsageError(f"{path} is damaged, and cannot be decompressed: {error}") from error
+        except OSError as error:
+            raise UsageError(f"{path} cannot be read: {error.strerror or error}") from error
+        try:
+            yield stack.enter_context(io.TextIOWrapper(stream, encoding))
+        except MemoryError:
+            raise UsageError(f"{path} does not fit into the memory: allow more, or record a shorter run") from None
+
+
+def _seekable(path: Path, stack: ExitStack) -> IO[bytes]:
+    """Open *path*. Copy a pipe into a temporary file."""
+    if path.is_dir():
+        raise UsageError(f"{path} is a folder: name one file")
+    if path.is_file():
+        return stack.enter_context(path.open("rb"))
+    pipe = sys.stdin.buffer if str(path) == "-" else stack.enter_context(path.open("rb"))
+    copy = stack.enter_context(tempfile.TemporaryFile())  # noqa: SIM115  # the stack closes it
+    while block := pipe.read(_BLOCK):
+        copy.write(block)
+        _check_size(path, copy.tell())
+    copy.seek(0)
+    return copy
+
+
+def _first_bytes(stream: IO[bytes]) -> bytes:
+    first = stream.read(64)
+    stream.seek(0)
+    return first
+
+
+def _decompressed(path: Path, stream: IO[bytes]) -> IO[bytes]:
+    first = _first_bytes(stream)
+    for magic, kind in _ARCHIVES.items():
+        if first.startswith(magic):
+            raise UsageError(f"{path} is {kind}: unpack it, or compress it with gzip, bzip2 or xz")
+    return next((decompress(stream) for magic, decompress in _DECOMPRESSORS.items() if first.startswith(magic)), stream)
+
+
+def _encoding_of(path: Path, stream: IO[bytes]) -> str:
+    first = _first_bytes(stream)
+    for mark, encoding in _BYTE_ORDER_MARKS.items():
+        if first.startswith(mark):
+            return encoding
+    if b"\x00" in first[:4]:
+        raise UsageError(f"{path} is binary, or UTF-16 without a byte order mark: save it as UTF-8 text")
+    return "utf-8-sig"
+
+
+def _scan(path: Path, stream: IO[bytes], encoding: str, limit: CountLimit | None) -> None:
+    """Read all of *stream* to check its encoding and its limits, and go back to its beginning."""
+    decoder, size, line, count = codecs.getincrementaldecoder(encoding)(), 0, 1, 0
+    while True:
+        block = stream.read(_BLOCK)
+        size += len(block)
+        _check_size(path, size)
+        try:
+            text = decoder.decode(block, final=not block)
+        except UnicodeDecodeError as error:
+            line += error.object[: error.start].count(b"\n")
+            name = encoding.removesuffix("-sig").upper()
+            raise UsageError(
+                f"{path} is not {name} text: line {line} has the byte {error.object[error.start]:#04x}; "
+                "save the file as UTF-8"
+            ) from error
+        line += text.count("\n")
+        if limit is not None:
+            count += sum(map(text.count, limit.words))
+            if count > limit.most:
+                raise UsageError(f"{path} has more than {limit.most:,} {limit.noun}, which is the limit")
+        if not block:
+            stream.seek(0)
+            return
+
+
+def _check_size(path: Path, size: int) -> None:
+    if size > MOST_BYTES:
+        raise UsageError(f"{path} has more than {MOST_BYTES >> 20:,} MiB, which is the limit")
+
+
+def too_long(what: str, longest: int) -> str:
+    """Return the message for *what* if it has more than *longest* characters."""
+    return f"{what} has more than {longest:,} characters, which is the limit"
+
+
+def numbered_lines(stream: TextIO, longest: int) -> Iterator[tuple[int, str]]:
+    """Yield the lines that are not blank, each with its number. Raise UsageError for one that is too long."""
+    number = 0
+    while line := stream.readline(longest + 1):
+        number += 1
+        if len(line) > longest and not line.endswith("\n"):
+            raise UsageError(too_long(f"line {number}", longest))
+        if not line.isspace():
+            yield number, line
+
+
+class TextWindow:
+    """The part of a stream that a parser looks at. After `advance`, it has more than *longest* characters from `place`
+    on, or all up to the end. So a parser never needs to continue a value of a legal size in another block.
+    """
+
+    def __init__(self, stream: TextIO, longest: int) -> None:
+        self._stream, self.longest = stream, longest
+        self.text, self.place, self.is_last = "", 0, False
+        self._line = 1  # of `place`
+        self.advance(0)
+
+    def advance(self, place: int) -> int:
+        """Go on to *place*, and return the number of its line. `text` and `place` may change."""
+        self._line += self.text.count("\n", self.place, place)
+        self.place = place
+        if not self.is_last and len(self.text) - place <= self.longest:
+            wanted = 2 * self.longest + 1 - (len(self.text) - place)
+            more = self._stream.read(wanted)
+            self.text, self.place, self.is_last = self.text[place:] + more, 0, len(more) < wanted
+        return self._line
+
+    def error(self, place: int, problem: str) -> UsageError:
+        """Return the error for a *problem* at *place*, with the number of its line."""
+        line = self._line + self.text.count("\n", self.place, place)
+        return UsageError(f"line {line}: {problem}")
+
+
+def _without_duplicates(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    plain = dict(pairs)
+    if len(plain) < len(pairs):
+        seen = set[str]()
+        for key, _ in pairs:
+            if key in seen:
+                raise ValueError(f"the key {key!r:.40} stands twice in one object")
+            seen.add(key)
+    return plain
+
+
+def _constant(name: str) -> object:
+    return name if name == "NaN" else float(name)  # as a number, NaN would differ from itself
+
+
+_DECODER: Final = json.JSONDecoder(object_pairs_hook=_without_duplicates, parse_constant=_constant)
+
+
+def json_at(text: str, place: int = 0) -> tuple[Any, int]:  # Any: JSON
+    """Return the JSON value that begins at *place*, and its end. Raise ValueError if there is none, if it is nested too
+    deep, or if an object has a key twice.
+    """
+    try:
+        value, end = _DECODER.raw_decode(text, place)
+    except RecursionError:
+        raise ValueError(TOO_DEEP) from None
+    if end - place > 2 * DEEPEST and text.count("[", place, end) + text.count("{", place, end) > DEEPEST:
+        level = [value] if isinstance(value, list | dict) else []
+        for _ in range(DEEPEST):
+            inner = (part for one in level for part in (one.values() if isinstance(one, dict) else one))
+            level = [part for part in inner if isinstance(part, list | dict)]
+        if level:
+            raise ValueError(TOO_DEEP)
+    return value, end

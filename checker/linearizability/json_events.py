@@ -1,0 +1,155 @@
+"""Reads histories in JSON: the values of a file, and raftframe's own events among them (docs/recordings.md)."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import sys
+from array import array
+from collections.abc import Iterable, Iterator
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
+
+import numpy as np
+
+from checker.errors import UsageError, did_you_mean
+from checker.input_files import TextWindow, json_at, too_long
+from checker.linearizability.calls import MOST_RECORDS, CallRecorder, ClientCall, RecordedHistory
+from checker.linearizability.models import as_plain
+
+_KINDS: Final = ("call", "return", "no_effect", "fault")
+_KEYS: Final = (*_KINDS, "client", "time", "server", "object")
+_BLANK: Final = re.compile(r"\s*+")
+
+
+def read_json_values(window: TextWindow) -> Iterator[tuple[int, Any]]:  # Any: JSON
+    """Yield the values in a file, each with the number of its first line. Raise UsageError with such a number.
+
+    An array at the top is not built: its elements are yielded. So it may be of any size.
+    """
+    while first := _skip_blanks(window):
+        if first != "[":
+            yield _next_value(window)
+            continue
+        window.advance(window.place + 1)
+        separator = "]" if _skip_blanks(window) == "]" else ","
+        while separator == ",":
+            yield _next_value(window)
+            separator = _skip_blanks(window)
+            if separator == ",":
+                window.advance(window.place + 1)
+                _skip_blanks(window)
+        if separator != "]":
+            raise window.error(window.place, "the JSON array lacks a comma or its closing bracket")
+        window.advance(window.place + 1)
+
+
+def _skip_blanks(window: TextWindow) -> str:
+    """Go on to the next character that is not blank, and return it. Return an empty text at the end."""
+    while (first := window.text[window.place : window.place + 1]).isspace():
+        blank = _BLANK.match(window.text, window.place)
+        assert blank is not None, "the pattern matches everywhere"
+        window.advance(blank.end())
+    return first
+
+
+def _next_value(window: TextWindow) -> tuple[int, Any]:
+    line = window.advance(window.place)
+    text, place = window.text, window.place
+    try:
+        value, end = json_at(text, place)
+    except json.JSONDecodeError as error:
+        is_cut = not window.is_last and error.msg.startswith("Unterminated")
+        value, end = None, len(text) if is_cut else error.pos
+        if end - place <= window.longest and not _is_endless_line(window):
+            raise UsageError(f"line {line} is not JSON: {error.msg.removesuffix(' at')}") from None
+        end = len(text)
+    except ValueError as error:
+        raise window.error(place, str(error)) from None
+    if end - place > window.longest:
+        raise window.error(place, too_long("the event", window.longest))
+    window.advance(end)
+    return line, value
+
+
+def _is_endless_line(window: TextWindow) -> bool:
+    """Check whether no other line and no other object begins within the limit. The size is then the first problem."""
+    return not window.is_last and all(window.text.find(sign, window.place + 1) < 0 for sign in "\n{")
+
+
+class _EventHead(NamedTuple):
+    """The part of an event that many others share."""
+
+    kind: str
+    client: str
+    server: str | None
+    object: Any
+
+
+def history_of_json(values: Iterable[tuple[int, Any]]) -> RecordedHistory:
+    """Return the history of raftframe's own events, which come with the numbers of their lines."""
+    lines, times, heads, contents = array("L"), list[float](), list[_EventHead](), list[object]()  # columns are small
+    shared, has_times = lru_cache(1 << 16, typed=True)(_EventHead), False
+    for line, plain in values:
+        is_timed = isinstance(plain, dict) and "time" in plain
+        has_times = has_times if lines else is_timed
+        try:
+            time, head, content = _checked(plain, len(lines))
+        except UsageError as error:
+            raise UsageError(f"line {line}: {error}") from error
+        if is_timed != has_times:
+            untimed = lines[0] if is_timed else line
+            raise UsageError(f"line {untimed} has no time, and others have one: give all lines a time, or none")
+        lines.append(line)
+        times.append(time)
+        heads.append(shared(*head))
+        contents.append(content)
+    recorder = CallRecorder(RecordedHistory(has_times=has_times))
+    for place in np.argsort(np.array(times, object), kind="stable"):  # events at the same time keep their order
+        try:
+            _record(lines[place], times[place], heads[place], contents[place], recorder)
+        except UsageError as error:
+            raise UsageError(f"line {lines[place]}: {error}") from error
+    return recorder.complete()
+
+
+def _checked(plain: Any, place: int) -> tuple[float, tuple[str, str, str | None, object], object]:
+    """Return the time, the head and the content of the event at *place*."""
+    kinds = [name for name in _KINDS if name in plain] if isinstance(plain, dict) else []
+    if len(kinds) != 1:
+        raise UsageError(f"an event has one of the keys {', '.join(_KINDS)}; it has {', '.join(kinds) or 'none'}")
+    for name in plain:
+        if name not in _KEYS:
+            raise UsageError(f"there is no key {name!r}; {did_you_mean(name, _KEYS)}")
+    if place >= 2 * MOST_RECORDS:
+        raise UsageError(f"the history has more than {MOST_RECORDS:,} calls and faults, which is the limit")
+    time, (kind,), server = plain.get("time", place), kinds, plain.get("server")
+    if type(time) not in (int, float) or not -math.inf < time < math.inf:
+        raise UsageError(f"{time!r:.40} is no time: write a number")
+    if kind != "fault" and plain.get("client") is None:
+        raise UsageError(f"a {kind} needs a client")
+    head = kind, str(plain.get("client")), None if server is None else str(server), as_plain(plain.get("object"))
+    return time, head, _content(kind, plain[kind])
+
+
+def _content(kind: str, given: Any) -> object:
+    if kind == "call":
+        if given == []:
+            raise UsageError('the call has no operation: write "call": ["put", "x", 1], for example')
+        name, *arguments = given if isinstance(given, list) else [given]
+        return (sys.intern(name) if isinstance(name, str) else name, *arguments)
+    if kind == "no_effect" and given is not True:
+        raise UsageError('a call that had no effect has "no_effect": true; write nothing if its outcome is unknown')
+    return str(given) if kind == "fault" else as_plain(given)
+
+
+def _record(line: int, time: float, head: _EventHead, content: Any, recorder: CallRecorder) -> None:
+    if head.kind == "call":
+        recorder.begin(ClientCall(head.client, content, time, server=head.server, object=head.object), line)
+    elif head.kind == "return":
+        recorder.finish(head.client, time, content, head.server)
+    elif head.kind == "no_effect":
+        recorder.cancel(head.client)
+    else:
+        recorder.add_fault(time, content)
