@@ -84,7 +84,8 @@ class EventLog:
     def start(self, state: ServerState) -> None:
         """Write that a server starts with *state*."""
         start = {"configuration": state.bootstrap, "options": self._options, "stored": state.durable}
-        self._write([{"server": state.identity, "start": {name: to_plain(value) for name, value in start.items()}}])
+        plain = {name: to_plain(value) for name, value in start.items()}
+        self._write([{"server": state.identity, "start": {**plain, "revision": REVISION}}])
 
     def replace(self, state: ServerState) -> None:
         """Write that a server continues from *state*, whatever its state was."""

@@ -40,12 +40,14 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
+from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from attrs import asdict
 
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
+from checker.input_files import json_at, open_recording, too_long
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
     ActorLog,
@@ -62,6 +64,7 @@ from checker.traces.trace import (
 
 FORMAT = "raftframe trace"
 VERSION = 1
+LONGEST_TRACE: Final = 1 << 27  # characters
 _OPTIONAL_IN_STEP: Final = frozenset(
     ("actor", "message", "line", "sent", "lost", "marks", "outputs", "after", "changes", "logs", "departure")
 )
@@ -99,10 +102,24 @@ def to_json(trace: Trace) -> str:
     return json.dumps(document, indent=1, ensure_ascii=False) + "\n"
 
 
+def read_trace(path: Path) -> Trace:
+    """Return the trace in a file, which may be compressed. Raise UsageError if there is none, or if it is too large."""
+    with open_recording(path) as stream:
+        text = stream.read(LONGEST_TRACE + 1)
+        if len(text) > LONGEST_TRACE:
+            raise TraceFileError(too_long(str(path), LONGEST_TRACE))
+        try:
+            return from_json(text)
+        except TraceFileError as error:
+            raise TraceFileError(f"{path}: {error}") from error
+
+
 def from_json(text: str) -> Trace:
     """Return the trace that `to_json` wrote. Raise TraceFileError if *text* is not a valid trace."""
     try:
-        document = json.loads(text)
+        document, end = json_at(text, len(text) - len(text.lstrip()))
+        if text[end:].strip():
+            raise json.JSONDecodeError("Extra data", text, end)
     except ValueError as error:
         raise TraceFileError(f"not JSON: {error}") from None
     top = _object(document, "the file")

@@ -24,8 +24,8 @@ MOST_SHOWN = 10  # places where events are missing
 def command(paths: tuple[Path, ...], as_json: bool) -> None:
     """Check that the events in LOG are a behaviour of Raft, and name the first one that is not.
 
-    Reads the logs of raftframe's servers (docs/validate.md) and the traces of etcd's raft. Several files, or a folder
-    of *.jsonl files, are the logs of several servers of one cluster.
+    Reads the logs of raftframe's servers (docs/recordings.md) and the traces of etcd's raft. Several files, or a folder
+    of *.jsonl or *.ndjson files, are the logs of several servers of one cluster. A file may be compressed, or a pipe.
 
     \b
     raftframe validate events
@@ -41,9 +41,11 @@ def command(paths: tuple[Path, ...], as_json: bool) -> None:
 
 
 def _files(path: Path) -> list[Path]:
-    files = sorted(path.glob("*.jsonl")) if path.is_dir() else [path]
-    if not files or not files[0].exists():
-        raise UsageError(f"there is no log in the folder {path}" if path.is_dir() else f"there is no file {path}")
+    if not path.is_dir():
+        return [path]
+    files = sorted(file for file in path.iterdir() if {".jsonl", ".ndjson"} & set(file.suffixes[-2:]))
+    if not files:
+        raise UsageError(f"there is no log in the folder {path}: it has no *.jsonl or *.ndjson")
     return files
 
 

@@ -24,6 +24,7 @@ from checker.raft.validation.results import (
     Validation,
     describe_difference,
 )
+from checker.raft.validation.revisions import SubstituteHeartbeats, states_of_revision
 from checker.raft.validation.unseen import MOST_MESSAGES, KnownTraffic, find_unseen
 from raftframe import protocol
 from raftframe.api.app import Applied
@@ -36,13 +37,14 @@ from raftframe.ids import Index, Term
 from raftframe.messages import AppendEntries, InstallSnapshot, Message, is_of_a_term_to_come
 from raftframe.options import Options
 from raftframe.protocol import StepResult
-from raftframe.server_state import DurableState, ServerState
+from raftframe.server_state import DurableState, Role, ServerState
 from raftframe.states.state_map import StandardStateMap
 
 _KEYS: Final = ("server", "number", "start", "event", "given", "state", "time")
-_START: Final = {"configuration": Configuration, "options": Options, "stored": DurableState}
+_START: Final = {"configuration": Configuration, "options": Options, "stored": DurableState, "revision": int}
 _NUMBERS: Final = ("term", "commit_index", "last_index", "last_term", "snapshot_index", "snapshot_parts", "base_index")
 _STATE: Final[Mapping[str, Any]] = {"role": str, "voted_for": str | None, **dict.fromkeys(_NUMBERS, int)}
+_ROLES: Final = tuple(role.value for role in Role)
 _MOST_PARTS: Final = 1_000_000  # of a snapshot; the repetition has a tuple of them
 
 
@@ -131,6 +133,10 @@ def read_line(plain: Mapping[str, Any], place: LogPlace) -> EventLogLine:
         _refuse_unknown("part of a state", state, _STATE)
         for name, value in state.items():
             refuse_other_types(name, value, _STATE[name])
+        if state.get("role", Role.FOLLOWER.value) not in _ROLES:
+            raise ValueError(f"there is no role {state['role']!r:.40}; {did_you_mean(state['role'], _ROLES)}")
+        if state.get("voted_for") == "":
+            raise ValueError("voted_for cannot be empty: write null for no vote")
         if not 0 <= state.get("snapshot_parts", 0) <= _MOST_PARTS:
             raise ValueError(f"snapshot_parts cannot be {state['snapshot_parts']}; at most {_MOST_PARTS} are read")
         return EventLogLine(place, server, None, _read(plain["event"], Event), state, number=number)
@@ -173,6 +179,7 @@ class _Replay:
                 raise LogFormatError(f"{line.place}: the first line of {line.server} must be its start")
             self.servers.setdefault(line.server, _Server(deque())).lines.append(line)
         self.sent: defaultdict[tuple[object, ...], set[Message]] = defaultdict(set)
+        self.substitutes = SubstituteHeartbeats()
         self.missing: list[MissingEvents] = []
 
     def run(self) -> Validation:
@@ -193,7 +200,7 @@ class _Replay:
             return True
         message = line.event.message
         sender = self.servers.get(message.source)
-        if sender is None or self._was_sent(message):
+        if sender is None or self._was_sent(message) or message in self.substitutes:
             return True
         if not sender.lines and sender.last is not None and self.order[sender.last.place] < self.order[line.place]:
             return True  # the sender's log was copied earlier, say
@@ -278,6 +285,7 @@ class _Replay:
     def _send(self, messages: Iterable[Message]) -> None:
         for message in messages:
             self.sent[_key(message)].add(message)
+            self.substitutes.add(message)
             if message.target in self.servers:
                 self.servers[message.target].inbox.append(message)
 
@@ -321,12 +329,13 @@ class _Replay:
         configuration: Configuration,
         options: Options = Options(),
         stored: DurableState = DurableState(),
+        revision: int = 1,
     ) -> Deviation | None:
         if not server.possible:
             server.first_term = stored.term
         problems = [problem_with_restart(state.durable, stored, state) for state in server.possible]
-        server.states = StandardStateMap(AnyApp(), options).for_server()
         try:
+            server.states = states_of_revision(revision, AnyApp(), options)
             server.possible = [protocol.recover(line.server, configuration, stored, server.states)]
         except ValueError as error:
             raise LogFormatError(f"{line.place}: {error}") from error

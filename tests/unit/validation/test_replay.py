@@ -9,7 +9,10 @@ from typing import Any
 
 import pytest
 from attrs import evolve
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
+from checker.errors import CheckerError
 from checker.raft.validation.files import validate_files
 from checker.raft.validation.results import LogFormatError
 from raftframe import Configuration, Options, StandardStateMap, protocol
@@ -23,6 +26,7 @@ from raftframe.membership import Change, ChangeStyle
 from raftframe.messages import RequestVote
 from raftframe.server import Timing
 from raftframe.server_state import LeaderData, Progress, ServerState
+from tests.example_counts import examples
 
 PATIENCE_S = 20.0
 Line = dict[str, Any]  # JSON
@@ -188,7 +192,7 @@ def test_a_line_that_is_not_utf_8_is_named(tmp_path: Path) -> None:
     file = tmp_path / "log.jsonl"
     file.write_bytes(b'{"server": "s\xff"}\n')
 
-    with pytest.raises(LogFormatError, match="line 1: no JSON: 'utf-8' codec"):
+    with pytest.raises(CheckerError, match="not UTF-8 text: line 1 has the byte 0xff"):
         validate_files([file])
 
 
@@ -206,7 +210,7 @@ def event(kind: str, state: Line | None = None, **fields: object) -> str:
     ("text", "message"),
     [
         ("no", "line 1: no JSON"),
-        ("3", "line 1: a line is a JSON object"),
+        ("3", "line 1: a line is one JSON object"),
         ('{"event": {}}', "line 1: the key 'server' is missing"),
         ('{"server": "s1", "event": {"type": "Party"}}', "line 1: no event, message or part of a state has the type"),
         ('{"server": "s1", "event": {"type": "ElectionTimeout"}}', "line 1: the first line of s1 must be its start"),
@@ -295,3 +299,37 @@ def test_a_line_that_is_there_twice_is_named(logs: list[Path], tmp_path: Path) -
         LogFormatError, match=r"s1\.jsonl:10: s1 has number 9 after 9: the lines of a server must be in"
     ):
         validate_files([tmp_path / "s1.jsonl", *logs[1:]])
+
+
+START = '{"server": "s2", "start": {"configuration": {"type": "Configuration", "voters": ["s1", "s2", "s3"]}}}\n'
+TIMEOUT = '{"server": "s2", "event": {"type": "ElectionTimeout"}, "state": {"role": "candidate", "voted_for": "s2"}}\n'
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "problem"),
+    [
+        ('"candidate"', '"Candidate"', "line 2: there is no role 'Candidate'; did you mean 'candidate'"),
+        ('"s2"}}', '""}}', "line 2: voted_for cannot be empty"),
+        ('"candidate"', "[" * 5_000, "line 2: brackets are nested more than 100 deep"),
+    ],
+    ids=["role", "vote", "nesting"],
+)
+def test_a_state_that_no_server_can_have_is_no_deviation(tmp_path: Path, old: str, new: str, problem: str) -> None:
+    (tmp_path / "log").write_text(START + TIMEOUT.replace(old, new), encoding="utf-16")
+
+    with pytest.raises(LogFormatError, match=problem):
+        validate_files([tmp_path / "log"])
+
+
+@settings(max_examples=examples(1_000), derandomize=True, deadline=None)
+@given(place=st.integers(0, 210), length=st.integers(0, 12), damage=st.text('{}[]",:1s \n', max_size=4))
+def test_a_damaged_log_is_judged_or_refused_with_a_line(
+    tmp_path_factory: pytest.TempPathFactory, place: int, length: int, damage: str
+) -> None:
+    file, text = tmp_path_factory.getbasetemp() / "damaged", START + TIMEOUT
+    file.write_text(text[:place] + damage + text[place + length :], encoding="utf-8")
+
+    try:
+        assert validate_files([file]).events == 2
+    except CheckerError as error:
+        assert str(error).startswith("line ")
