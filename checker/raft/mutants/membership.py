@@ -55,7 +55,9 @@ def _not_deposed_by_a_stranger(actor: ActorId, before: State, event: Event, step
     server = server_of(before).state
     if server is None or not isinstance(event, Deliver) or server.configuration_index > server.commit_index:
         return None
-    stranger = event.source not in server.configuration
+    message, own = event.message, (server.log.last_term, server.log.last_index)
+    is_behind = isinstance(message, RequestVote) and (message.last_log_term, message.last_log_index) <= own
+    stranger = is_behind and event.source not in server.configuration  # one with a newer log may have been added
     return (
         f"{actor} follows {event.source}, which was removed" if stranger and "saw_higher_term" in step.marks else None
     )
@@ -69,7 +71,8 @@ def _campaigns_as_a_voter(actor: ActorId, before: State, event: Event, step: Ste
     server = server_of(before).state
     asks = any(isinstance(send.message, RequestVote) for send in step.sends)
     is_voter = server is None or server.configuration.is_voter(server.identity)
-    return f"{actor} requests votes, but has none" if asks and not is_voter else None
+    may_be_needed = server is not None and server.configuration_index > server.commit_index  # dissertation §4.2.2
+    return f"{actor} requests votes, but has none" if asks and not is_voter and not may_be_needed else None
 
 
 def _newcomer_has_its_addition(actor: ActorId, before: State, event: Event, step: Step) -> str | None:
