@@ -3,13 +3,15 @@
     bank key FILE                                      create a cluster key
     bank serve --identity s1 --servers ... --key-file FILE --data DIR     with --create at the first start
     bank query | credit N | debit N | status           --servers ... --key-file FILE
+    bank add s4=HOST:PORT | remove s3                  --servers ... --key-file FILE
     bank cluster --servers 3                           run a whole cluster on this machine, with a prompt
 
-Exit codes: 0 success, 1 refused by the bank or the cluster, 2 wrong usage, 3 unknown outcome.
+Exit codes: 0 success, 1 refused, or no server answers, 2 wrong usage, 3 unknown outcome.
 """
 
 from __future__ import annotations
 
+import logging
 import signal
 import sys
 import tempfile
@@ -25,12 +27,13 @@ from attrs import evolve
 
 from bank_app.app import Balance, Credit, Debit, Operation, Query
 from bank_app.client import ask_bank, bank_client, describe_outcome
+from bank_app.members import add_member, current_members, describe_change, remove_member
 from raftframe.api.comms import CommsError
 from raftframe.api.storage import StorageError
 from raftframe.client import HistoryFile
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import Address
-from raftframe.effects import Done, Refused
+from raftframe.effects import Done, Outcome, Refused
 from raftframe.ids import ServerId
 from raftframe.options import SNAPSHOT_EVERY
 from raftframe.server import ServerError
@@ -41,6 +44,7 @@ UNKNOWN: Final = 3
 _EXAMPLE: Final = "s1=127.0.0.1:7001,s2=127.0.0.1:7002,s3=127.0.0.1:7003"
 _MAX_SERVERS: Final = 9
 _LOOK_EVERY_S: Final = 0.5
+_CHANGE_TIMEOUT_S: Final = 30.0
 
 
 def parse_servers(text: str) -> dict[ServerId, Address]:
@@ -83,7 +87,7 @@ _servers = click.option(
     callback=_read_servers,
     envvar="BANK_SERVERS",
     metavar="NAME=ADDRESS:PORT,...",
-    help=f"Every server: {_EXAMPLE}.",
+    help=f"Every server, by IP address or host name: {_EXAMPLE}.",
 )
 _key = click.option(
     "--key-file",
@@ -96,6 +100,14 @@ _key = click.option(
 )
 _timeout = click.option(
     "--timeout", "timeout_s", type=click.FloatRange(min=0.1, max=600), default=5.0, show_default=True, help="Seconds."
+)
+_change_timeout = click.option(
+    "--timeout",
+    "timeout_s",
+    type=click.FloatRange(min=0.1),
+    default=_CHANGE_TIMEOUT_S,
+    show_default=True,
+    help="Seconds.",
 )
 _history = click.option(
     "--history",
@@ -160,6 +172,16 @@ def key(file: Path) -> None:
     help=f"Take a snapshot after this many entries. {SNAPSHOT_EVERY} by default; 0: never.",
 )
 @_event_logs
+@click.option(
+    "--join", is_flag=True, help="Wait until `bank add` makes this new server a member. Use it with --create."
+)
+@click.option(
+    "--log-level",
+    type=click.Choice(["info", "warning", "error"]),
+    default="info",
+    show_default=True,
+    help="What to log to standard error: elections, refused peers, or only exceptions.",
+)
 @_report_errors
 def serve(
     identity: str,
@@ -169,20 +191,22 @@ def serve(
     create: bool,
     snapshot_every: int | None,
     event_logs: Path | None,
+    join: bool,
+    log_level: str,
 ) -> None:
-    """Run one server until it is interrupted."""
-    from bank_app.app import BANK_OPTIONS
-    from bank_app.udp_server import UDPBankTellerServer
+    """Run one server until it is interrupted. A leader then hands its leadership over."""
+    from bank_app.udp_server import SERVER_OPTIONS, UDPBankTellerServer
 
     if identity not in servers:
         raise click.UsageError(f"{identity} is not one of the servers {', '.join(servers)}")
+    logging.basicConfig(level=log_level.upper(), format="%(asctime)s %(levelname)s %(message)s")
     ended = threading.Event()
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: ended.set())
     host, port = servers[identity]
-    options = evolve(BANK_OPTIONS, snapshot_every=snapshot_every, snapshot_keeps=snapshot_every or 0)
+    options = evolve(SERVER_OPTIONS, snapshot_every=snapshot_every, snapshot_keeps=snapshot_every or 0)
     server = UDPBankTellerServer(
-        identity, servers, key=key, data=data, create=create, options=options, event_logs=event_logs
+        identity, servers, key=key, data=data, create=create, options=options, event_logs=event_logs, join=join
     )
     try:
         server.start()
@@ -231,10 +255,52 @@ def debit(
 @main.command()
 @_client_options
 def status(servers: Mapping[ServerId, Address], key: ClusterKey, timeout_s: float) -> None:
-    """Print the status of every server."""
+    """Print the status of every server. Exit with 1 if none answers."""
     with bank_client(servers, key) as client:
-        for server in servers:
-            click.echo(client.status(server, timeout_s=timeout_s) or f"{server} does not answer")
+        answers = {server: client.status(server, timeout_s=timeout_s) for server in servers}
+        members = current_members(client, timeout_s=min(timeout_s, 1.0)) if any(answers.values()) else None
+        answers |= {name: client.status(name, timeout_s=timeout_s) for name in client.servers if name not in servers}
+    for server, answer in answers.items():
+        click.echo(answer or f"{server} does not answer")
+    if members is not None and (members.learners or {*members.voters} != {*servers}):
+        click.echo(f"the members are {members}")
+    if not any(answers.values()):
+        sys.exit(1)
+
+
+@main.command()
+@click.argument("server", metavar="NAME=ADDRESS:PORT", callback=_read_servers)
+@_servers
+@_key
+@_change_timeout
+@_report_errors
+def add(
+    server: Mapping[ServerId, Address], servers: Mapping[ServerId, Address], key: ClusterKey, timeout_s: float
+) -> None:
+    """Add a server that runs with `bank serve --create --join`. It gets a vote when it has the log."""
+    if len(server) > 1:
+        raise click.UsageError("add one server at a time")
+    ((name, address),) = server.items()
+    with bank_client(servers, key) as client:
+        _report_change(add_member(client, name, address, timeout_s=timeout_s))
+
+
+@main.command()
+@click.argument("name")
+@_servers
+@_key
+@_change_timeout
+@_report_errors
+def remove(name: str, servers: Mapping[ServerId, Address], key: ClusterKey, timeout_s: float) -> None:
+    """Remove the server NAME from the cluster. Stop it afterwards."""
+    with bank_client(servers, key) as client:
+        _report_change(remove_member(client, name, timeout_s=timeout_s))
+
+
+def _report_change(outcome: Outcome) -> None:
+    click.echo(describe_change(outcome), err=not isinstance(outcome, Done))
+    if not isinstance(outcome, Done):
+        sys.exit(1 if isinstance(outcome, Refused) else UNKNOWN)
 
 
 @main.command()
@@ -261,6 +327,8 @@ def cluster(count: int, data: Path | None, history: Path | None, event_logs: Pat
         running = stack.enter_context(
             udp_bank(count, data=directory, key=ClusterKey.read(key_file), event_logs=event_logs)
         )
+        for log in sorted(directory.glob("*.sqlite-joins")):  # servers that the prompt has added in an earlier run
+            running.admit(log.name.removesuffix(".sqlite-joins"))
         running.start_all()
         leader = running.wait_for_leader()
         servers = ",".join(f"{name}={host}:{port}" for name, (host, port) in running.addresses.items())

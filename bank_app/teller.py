@@ -10,6 +10,7 @@ import click
 
 from bank_app.app import parse_operation
 from bank_app.client import ask_bank, describe_outcome
+from bank_app.members import add_member, describe_change, remove_member
 from raftframe.api.comms import CommsError
 from raftframe.api.storage import StorageError
 from raftframe.client import Client, HistoryFile
@@ -25,10 +26,12 @@ HELP: Final = """\
   partition s1 s2 | s3            cut every link between the sides
   isolate sN                      cut every link of one server
   heal                            restore all links
+  add sN | remove sN              start a new server and add it; remove a member
   help | quit"""
 
 
-_DISTURBING: Final = {"kill", "restart", "pause", "resume", "partition", "isolate", "heal"}
+_DISTURBING: Final = {"kill", "restart", "pause", "resume", "partition", "isolate", "heal", "add", "remove"}
+_CHANGE_TIMEOUT_S: Final = 10.0
 
 
 class Mistake(Exception):
@@ -52,6 +55,8 @@ class Teller:
             "partition": self._partition,
             "isolate": self._isolate,
             "heal": self._heal,
+            "add": self._add,
+            "remove": self._remove,
             "help": lambda _: HELP,
         }
 
@@ -122,6 +127,23 @@ class Teller:
     def _heal(self, rest: str) -> str:
         self.cluster.heal()
         return "every link works"
+
+    def _add(self, rest: str) -> str:
+        name, data = rest.strip(), self.cluster.data
+        if not (name.isascii() and name.isalnum()):
+            raise Mistake("name one new server, with letters and digits: `add s4`")
+        if name not in self.cluster.names:
+            self.cluster.admit(name)
+            if data is not None:
+                (data / f"{name}.sqlite-joins").touch()
+        if not self.cluster.is_up(name):
+            self.cluster.start(name)
+        address = self.cluster.addresses[name]
+        return describe_change(add_member(self.client, name, address, timeout_s=_CHANGE_TIMEOUT_S))
+
+    def _remove(self, rest: str) -> str:
+        outcomes = [remove_member(self.client, name, timeout_s=_CHANGE_TIMEOUT_S) for name in self._servers(rest)]
+        return "\n".join(map(describe_change, outcomes))
 
     def _servers(self, text: str) -> list[ServerId]:
         names = text.split()

@@ -7,6 +7,9 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
+from typing import Final
+
+from attrs import evolve
 
 from bank_app.app import BANK_OPTIONS, BankingApp, Operation
 from bank_app.client import CLUSTER
@@ -25,10 +28,13 @@ from raftframe.server_status import ServerStatus
 from raftframe.storage.sqlite import SqliteLogStore
 from raftframe.timers import ThreadTimers
 
+SERVER_OPTIONS: Final = evolve(BANK_OPTIONS, membership=True, catch_up=True)
+"""The default options of the bank's servers over UDP, which can add and remove members."""
+
 
 def bank_states(options: Options | None = None) -> StandardStateMap:
     """Return the rules of Raft with the bank as the application."""
-    return StandardStateMap(BankingApp(), options if options is not None else BANK_OPTIONS)
+    return StandardStateMap(BankingApp(), options if options is not None else SERVER_OPTIONS)
 
 
 def udp_bank(
@@ -62,7 +68,8 @@ class UDPBankTellerServer(TellerWindow):
     """A bank server in this process, with the teller's window and a port for clients.
 
     Its log is in the directory *data*. *create* creates the log, and the directory if necessary; use it only for the
-    first start. The server's `EventLog` is in the directory *event_logs*. See `TellerWindow` for the methods.
+    first start. With *join*, the new server is no member until the cluster adds it; a file beside the log remembers
+    that. The server's `EventLog` is in the directory *event_logs*. See `TellerWindow` for the methods.
     `bank_app.client` follows redirects, and this class does not.
 
     Raise ValueError for invalid addresses, CommsError and StorageError.
@@ -80,11 +87,13 @@ class UDPBankTellerServer(TellerWindow):
         options: Options | None = None,
         timing: Timing = TIMING,
         event_logs: Path | None = None,
+        join: bool = False,
     ) -> None:
         super().__init__(identity)
         self.path = Path(data) / f"{identity}.sqlite"
         if create:
             self.path.parent.mkdir(parents=True, exist_ok=True)
+        first_members = _first_members(identity, addresses, self.path, create=create, join=join)
         with contextlib.ExitStack() as undo:
             comms = UDPComms(identity, addresses, cluster=cluster, key=key, codec=BANK_CODEC)
             undo.callback(comms.stop)
@@ -93,7 +102,7 @@ class UDPBankTellerServer(TellerWindow):
             states = bank_states(options)
             self.server = Server(
                 identity,
-                Configuration(addresses),
+                first_members,
                 states,
                 store=store,
                 comms=comms,
@@ -114,9 +123,13 @@ class UDPBankTellerServer(TellerWindow):
         self.port.start()
 
     def stop(self) -> None:
-        """Stop in an orderly way. Stopping twice is allowed. To start again, create a new UDPBankTellerServer."""
-        self.port.stop()
-        self.server.stop()
+        """Stop in an orderly way; a leader hands its leadership over first. Stopping twice is allowed. To start again,
+        create a new UDPBankTellerServer.
+        """
+        try:
+            self.server.stop()
+        finally:
+            self.port.stop()
 
     def status(self) -> ServerStatus:
         """Return the server's status."""
@@ -124,3 +137,19 @@ class UDPBankTellerServer(TellerWindow):
 
     def _submit(self, operation: Operation, serial: int) -> Future[Outcome]:
         return self.server.submit(operation, client=self.client, serial=serial)
+
+
+def _first_members(
+    identity: ServerId, addresses: Mapping[ServerId, Address], log: Path, *, create: bool, join: bool
+) -> Configuration:
+    """Return the configuration that holds until the log has one. It lacks a server that joins, also after a restart:
+    joining servers with empty logs could otherwise elect one of them.
+    """
+    marker = log.with_name(f"{log.name}-joins")
+    if join and len(addresses) < 2:
+        raise ValueError(f"{identity} joins a cluster, so the servers must name its members too")
+    if join and not log.exists() and create:
+        marker.touch()
+    elif create and not log.exists():
+        marker.unlink(missing_ok=True)  # left by a first start that failed
+    return Configuration(name for name in addresses if name != identity or not (join or marker.exists()))

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from attrs import define, evolve
 
-from raftframe.effects import Effect, Reply, SendMessage, StartTimer, StopTimer
+from raftframe.effects import Effect, Reply, SendMessage, StartTimer, StopTimer, Timer
 from raftframe.events import ClientRequest, ClientRequests, Event
 from raftframe.ids import ServerId
 from raftframe.messages import AppendEntries
@@ -54,10 +54,21 @@ def coalesce_effects(steps: Sequence[CompletedStep], options: Options) -> list[E
     An AppendEntries replaces an earlier one to the same follower, in the same term and from the same previous entry: a
     leader's log only grows, so it carries at least the same entries. Consecutive ones are merged into one message. A
     later start or stop of a timer replaces an earlier one.
+
+    With `lease_reads` the heartbeat timer starts first. It ends the lease, so a stall between sending a heartbeat and
+    starting the timer would make the lease longer than the followers' promise.
     """
     effects = [effect for taken in steps for effect in taken.step.effects if type(effect) in _LEAVING]
-    if len(steps) == 1:
-        return effects
+    if len(steps) > 1:
+        effects = merge_appends(_without_replaced(effects), options)
+    return sorted(effects, key=_is_no_lease_start) if options.lease_reads else effects
+
+
+def _is_no_lease_start(effect: Effect) -> bool:
+    return not (isinstance(effect, StartTimer) and effect.timer is Timer.HEARTBEAT)
+
+
+def _without_replaced(effects: Sequence[Effect]) -> list[Effect]:
     said: set[Hashable] = set()
     kept: list[Effect] = []
     for effect in reversed(effects):
@@ -66,7 +77,7 @@ def coalesce_effects(steps: Sequence[CompletedStep], options: Options) -> list[E
             said.add(subject)
             kept.append(effect)
     kept.reverse()
-    return merge_appends(kept, options)
+    return kept
 
 
 def merge_appends(effects: Sequence[Effect], options: Options) -> list[Effect]:

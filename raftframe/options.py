@@ -4,12 +4,13 @@ An option that switches a feature on has the feature's name in the scenario lang
 scenario file is enough to get it.
 
 Searches and scenarios run the small protocol of the paper. Real servers (`raftframe.server.Server`) need a few more
-features to work well. Four options are therefore None by default, which means *off* in searches and scenarios, and the
+features to work well. Five options are therefore None by default, which means *off* in searches and scenarios, and the
 following in real servers. Explicit values are kept.
 
     option           real servers
     pipelining       on, with at most `INFLIGHT` messages in flight to a follower
     reject_hint      on
+    transfer         on, so that a leader can hand over when it stops
     batch_bytes      `BATCH_BYTES`
     snapshot_every   `SNAPSHOT_EVERY`, and as many entries are kept
 """
@@ -79,7 +80,7 @@ class Options:
     announce_commit: bool = True
     prevote: bool = False
     check_quorum: bool = False
-    transfer: bool = False
+    transfer: bool | None = None
     forget_leader: bool = False
     linearizable_reads: bool = False
     sessions: bool = False
@@ -113,6 +114,8 @@ class Options:
             chosen = evolve(chosen, pipelining=True, inflight=chosen.inflight or INFLIGHT)
         if chosen.reject_hint is None:
             chosen = evolve(chosen, reject_hint=True)
+        if chosen.transfer is None:
+            chosen = evolve(chosen, transfer=True)
         if chosen.batch_bytes is None:
             chosen = evolve(chosen, batch_bytes=BATCH_BYTES)
         if chosen.snapshot_every is None:
@@ -126,6 +129,7 @@ class Options:
             self,
             pipelining=bool(self.pipelining),
             reject_hint=bool(self.reject_hint),
+            transfer=bool(self.transfer),
             batch_bytes=self.batch_bytes or 0,
             snapshot_every=self.snapshot_every or 0,
         )

@@ -31,10 +31,11 @@ instructions, in which only the queue is called. The thread replaces `_state` an
 immutable values. An application that changes its state in place is the exception: `_publishing` is held from the first
 step of a batch until its last state is published, and while `state` makes a copy.
 
-`stop` lets the current batch finish. An exception from the store (`StorageError`), the application or a monitor ends
-the thread in the phase `failed`. The earlier steps of the batch are then carried out completely, the failed step not at
-all. `state` is the last state whose writes are synced, and no message depends on a later one. In both cases network,
-timers and store are closed; commands that no step handled are `Refused`, and others without an answer `Unknown`.
+`stop` hands the leadership over, and lets the current batch finish. An exception from the store (`StorageError`), a
+monitor or the application's `apply` (see `request_guard`) ends the thread in the phase `failed`. The earlier steps of
+the batch are then carried out completely, the failed step not at all. `state` is the last state whose writes are
+synced, and no message depends on a later one. In both cases network, timers and store are closed; commands that no step
+handled are `Refused`, and others without an answer `Unknown`.
 
 Methods whose docstring says "Gate" are where `raftframe.clusters.gates` pauses a server. A plain server pays nothing
 for them.
@@ -45,17 +46,18 @@ from __future__ import annotations
 import logging
 import random
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from concurrent.futures import Future
 from functools import partial
 from queue import SimpleQueue
-from typing import Any, Final, Generic, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
-from attrs import define, evolve, field, frozen
+from attrs import evolve, frozen
 
 from raftframe import protocol
-from raftframe.api.comms import CommsAPI
+from raftframe.api.comms import CommsAPI, SupportsMembership
 from raftframe.api.monitor import StateChangeMonitorAPI, SupportsBatchedSteps
 from raftframe.api.storage import LogStoreAPI
 from raftframe.api.timers import TimerAPI
@@ -85,17 +87,26 @@ from raftframe.events import (
     ClientRequests,
     Event,
     ForgetLeader,
+    LeaveJoint,
     MessageReceived,
+    Reconfigure,
     ReportUnreachable,
     SendSnapshot,
     TakeSnapshot,
     TransferLeadership,
 )
+from raftframe.hand_over import HAND_OVER_S, successor_of
 from raftframe.ids import ClientId, ServerId
-from raftframe.messages import Message
-from raftframe.server_state import ServerState
+from raftframe.membership import Change, ChangeStyle
+from raftframe.messages import Message, ReadIndex
+from raftframe.pending import OutcomeCallback as OutcomeCallback
+from raftframe.pending import PendingCall, PendingRequest, Submission
+from raftframe.request_guard import RequestGuard, outcome_for_client
+from raftframe.server_log import log_steps
+from raftframe.server_state import DurableState, Role, ServerState
 from raftframe.server_status import Counters, Phase, ServerStatus
 from raftframe.states.state_map import MAX_APPLIED_PER_STEP, StandardStateMap
+from raftframe.timing import Timing as Timing
 from raftframe.values import copy_of, is_value
 
 MOST_WAITING: Final = 20_000
@@ -110,38 +121,6 @@ class ServerError(Exception):
     """The server cannot do what was requested. The message says why, and what to do instead."""
 
 
-@frozen
-class Timing:
-    """The durations of timers, in seconds. Each start of the election timer draws a random value between both limits
-    (Raft §5.2).
-
-    Raises ValueError unless 0 < heartbeat < shortest election timeout <= longest.
-    """
-
-    election_timeout_s: tuple[float, float] = (0.15, 0.3)
-    heartbeat_s: float = 0.05
-
-    def __attrs_post_init__(self) -> None:
-        low, high = self.election_timeout_s
-        if not 0 < self.heartbeat_s < low <= high:
-            raise ValueError(
-                f"heartbeats every {self.heartbeat_s} s do not hold off elections after {low} to {high} s: the"
-                " heartbeat must be shorter than the shortest election timeout"
-            )
-
-    def duration_s(self, effect: StartTimer, rng: random.Random) -> float:
-        """Return the duration for the timer that *effect* starts."""
-        shortest, longest = self.election_timeout_s
-        match effect:
-            case StartTimer(Timer.HEARTBEAT):
-                return self.heartbeat_s
-            case StartTimer(Timer.LEASE):
-                return shortest
-            case StartTimer(longest=True):
-                return longest
-        return rng.uniform(shortest, longest)
-
-
 @frozen(eq=False)
 class TimerFired:
     """A timeout in the queue. `number` is that of the timer's start, or None if `Server.fire` forces the timeout."""
@@ -150,62 +129,12 @@ class TimerFired:
     number: int | None
 
 
-Order: TypeAlias = TransferLeadership | ForgetLeader | ReportUnreachable | TakeSnapshot | SendSnapshot
+Order: TypeAlias = (
+    TransferLeadership | ForgetLeader | ReportUnreachable | TakeSnapshot | SendSnapshot | Reconfigure | LeaveJoint
+)
 """An operator's order to one server."""
-OutcomeCallback: TypeAlias = Callable[[Outcome], None]
-"""Called with the outcome of a command."""
 Item: TypeAlias = MessageReceived | ClientRequest | ClientRead | ApplyCompleted | TimerFired | Order | None
 """The items of the queue. None only wakes the thread, for a call or to end it."""
-
-
-def _promise() -> Future[Outcome]:
-    future: Future[Outcome] = Future()
-    future.set_running_or_notify_cancel()  # a command that is on its way cannot be called back
-    return future
-
-
-@define(eq=False)
-class _Request:
-    """A command whose client waits for the outcome. Each callback is called once with it."""
-
-    command: Command
-    callbacks: list[OutcomeCallback] = field(factory=list)
-    future: Future[Outcome] | None = None
-
-    def promise(self) -> Future[Outcome]:
-        """Return a future for the outcome, always the same one."""
-        if self.future is None:
-            self.future = _promise()
-            self.callbacks.append(self.future.set_result)
-        return self.future
-
-    def finish(self, outcome: Outcome) -> None:
-        for callback in self.callbacks:
-            callback(outcome)
-
-    def check(self, command: Command) -> None:
-        """Raise ValueError if *command*, which has the same client and serial, is another command."""
-        if command != self.command:
-            raise ValueError(
-                f"request {command.serial} of {command.client} is {self.command.operation!r} and waits for its answer:"
-                f" give {command.operation!r} a serial of its own"
-            )
-
-
-@define(eq=False)
-class _Call(Generic[T]):
-    """A function to run on the server's thread."""
-
-    function: Callable[[], T]
-    future: Future[T] = field(factory=Future)
-
-    def run(self) -> None:
-        if not self.future.set_running_or_notify_cancel():
-            return
-        try:
-            self.future.set_result(self.function())
-        except Exception as error:  # the caller's, not the server's
-            self.future.set_exception(error)
 
 
 class ServerStopped(BaseException):
@@ -244,7 +173,11 @@ class Server:
         if states.options.async_storage:
             raise ValueError("async_storage=on is for simulations: a Server stores before it goes on. Switch it off")
         self.identity = identity
-        self._states = states.for_server(cutting_for(comms))
+        self._guard = RequestGuard(identity, states.app, comms, store)
+        self._states = states.for_server(cutting_for(comms)).with_guard(self._guard)
+        self._peers = comms if isinstance(comms, SupportsMembership) and states.options.membership else None
+        self._heard_s: dict[ServerId, float] = {}  # when the last message of each peer was handled
+        self._is_stopping = False
         self._store, self._comms, self._timers = store, comms, timers
         self._monitors, self._event_log = tuple(monitors), event_log
         self._together = all(isinstance(one, SupportsBatchedSteps) and one.shares_steps for one in monitors)
@@ -258,9 +191,9 @@ class Server:
         self._steps: list[CompletedStep] = []  # taken, not carried out
         self._numbers = dict.fromkeys(Timer, 0)
         self._count = Counters()
-        self._calls: deque[_Call[Any]] = deque()  # Any: each returns what it likes
+        self._calls: deque[PendingCall[Any]] = deque()  # Any: each returns what it likes
         self._lock = threading.Lock()
-        self._pending: dict[tuple[ClientId, int], _Request] = {}
+        self._pending: dict[tuple[ClientId, int], PendingRequest] = {}
         self._phase, self._reason, self._doing = Phase.NEW, "", "starting"
         self._error: BaseException | None = None
         self._ending = False  # set by any thread: end after this batch
@@ -299,6 +232,16 @@ class Server:
         """The exception that ended a failed server, or None."""
         return self._error
 
+    @property
+    def is_stopping(self) -> bool:
+        """True from the call of `stop` on."""
+        return self._is_stopping
+
+    @property
+    def configuration(self) -> Configuration:
+        """The latest configuration in the log, committed or not."""
+        return self._state.configuration
+
     def status(self) -> ServerStatus:
         """Return the current status."""
         state = self._state
@@ -334,48 +277,65 @@ class Server:
         """Submit request *serial* of *client*, which counts its requests from 1. The future always gets an `Outcome`.
         Do not cancel it. Its callbacks run on the server's thread, and must return quickly.
 
-        Submitting a waiting request again returns the same future. Raises ValueError if the operation differs.
+        A command that the store cannot write, or the network cannot carry, is `Refused` with the reason. Submitting a
+        waiting request again returns the same future. Raises ValueError if the operation differs.
         """
-        with self._lock:
-            request, problem = self._request(Command(client, serial, operation))
-            future = request.promise()
-        if problem is not None:
-            request.finish(Refused(problem))
-        return future
+        return self._submit(Command(client, serial, operation), None).promise()
 
-    def submit_with_callback(self, command: Command, on_outcome: OutcomeCallback) -> None:
+    def reconfigure(
+        self, change: Change, *, client: ClientId, serial: int, transition: ChangeStyle = ChangeStyle.AUTO
+    ) -> Future[Outcome]:
+        """Ask for *change* of the members, as `submit` does for a command. Needs the option `membership`. The outcome
+        is `Done` when the change is committed.
+        """
+        return self._submit(Reconfigure(client, serial, change, transition), None).promise()
+
+    def submit_with_callback(self, command: Submission, on_outcome: OutcomeCallback) -> None:
         """Submit *command*, and call *on_outcome* exactly once with its outcome. This avoids the future that `submit`
-        creates, which is half the cost of a submission.
+        creates, and its test that the codec can decode the command.
 
-        The callback runs on the server's thread, or inside this call if the server does not accept commands. It must
+        The callback runs on the server's thread, or inside this call if the server does not accept the command. It must
         return quickly. An exception in it stops the server.
         """
+        self._submit(command, on_outcome)
+
+    def _submit(self, submission: Submission, on_outcome: OutcomeCallback | None) -> PendingRequest:
+        """Queue or refuse *submission*, unless it waits already. Without *on_outcome*, the request gets a future."""
+        event = self._event_for(submission, decode=on_outcome is None)
+        name, problem = (submission.client, submission.serial), event if isinstance(event, str) else None
         with self._lock:
-            request, problem = self._request(command)
-            request.callbacks.append(on_outcome)
+            request = None if problem else self._pending.get(name)
+            if request is not None:
+                request.check(submission)
+            else:
+                request, problem = PendingRequest(submission), problem or self._problem_with_submitting()
+                if problem is None and not isinstance(event, str):
+                    self._pending[name] = request
+                    self._queue.put(event)
+            if on_outcome is None:
+                request.promise()
+            else:
+                request.callbacks.append(on_outcome)
         if problem is not None:
             request.finish(Refused(problem))
+        return request
 
-    def _request(self, command: Command) -> tuple[_Request, str | None]:
-        """Return the request for *command*, new or waiting, and the reason if it is refused. The caller holds
-        `_lock`.
-        """
-        name = command.client, command.serial
-        known = self._pending.get(name)
-        if known is not None:
-            known.check(command)
-            return known, None
-        request, problem = _Request(command), self._problem_with_submitting()
-        if problem is None:
-            self._pending[name] = request
-            self._queue.put(self._states.event_for(command))
-        return request, problem
+    def _event_for(self, submission: Submission, *, decode: bool) -> Item | str:
+        """Return the event that hands *submission* to the protocol, or the reason why it is refused."""
+        if not isinstance(submission, Command):
+            return (self._peers and self._peers.problem_with_change(submission, self.configuration)) or submission
+        try:
+            return self._guard.problem_with(submission, decode=decode) or self._states.event_for(submission)
+        except Exception as error:
+            if not self._guard.contains_errors:
+                raise
+            return self._guard.reason_for(error, "only_reads", submission)
 
     def call(self, function: Callable[[], T]) -> Future[T]:
         """Run *function* on the server's thread, between two batches. The future is cancelled if the server ends
         first.
         """
-        call = _Call(function)
+        call = PendingCall(function)
         with self._lock:
             if self.phase.is_up:
                 self._calls.append(call)
@@ -392,9 +352,12 @@ class Server:
         """Queue an operator's *order*. Like any event, it shows its effect in the server's state and marks."""
         self._queue.put(order)
 
-    def stop(self, timeout_s: float = END_TIMEOUT_S) -> None:
+    def stop(self, timeout_s: float = END_TIMEOUT_S, *, hand_over: bool = True) -> None:
         """Stop after the current batch, and return when the thread has ended. On the server's own thread, return
         immediately.
+
+        With *hand_over*, a leader first makes another server the leader, so that clients need not wait for an election
+        timeout. It waits for that at most one election timeout, and at most a second.
 
         Stopping twice, or before the start, is allowed. Raises TimeoutError if the thread does not end.
         """
@@ -405,9 +368,24 @@ class Server:
         if never_ran:
             self._end(Phase.STOPPED, "")
             return
+        self._is_stopping = True
+        if hand_over and self._may_hand_over():
+            self._hand_over(min(HAND_OVER_S, self._timing.election_timeout_s[1], timeout_s))
         self._ending = True
         self._wake()
         self._join(timeout_s)
+
+    def _may_hand_over(self) -> bool:
+        """Gate. Return whether this server can transfer its leadership, and the calling thread can wait for that."""
+        return bool(self._states.options.transfer) and self._thread is not threading.current_thread()
+
+    def _hand_over(self, within_s: float) -> None:
+        now_s = time.monotonic()
+        successor = successor_of(self._state, self._heard_s, now_s - self._timing.election_timeout_s[1])
+        if successor is not None:
+            self.order(TransferLeadership(successor))
+            while self._state.role is Role.LEADER and self.phase.is_up and time.monotonic() < now_s + within_s:
+                time.sleep(0.002)
 
     # The thread
 
@@ -421,12 +399,14 @@ class Server:
             phase = ended.phase
         except BaseException as error:  # whatever it is, the server must not be left half alive
             phase, reason, self._error = Phase.FAILED, f"{self._doing}: {type(error).__name__}: {error}", error
+            if self._begun.is_set() and self._guard.contains_errors:  # `start` raises earlier errors
+                _log.error("%s has failed %s", self.identity, reason, exc_info=error)
         finally:
             self._end(phase, reason)
             self._begun.set()
 
     def _begin(self) -> None:
-        durable = with_current_parts(self._store.load(), self._states.chunker)
+        durable = self._with_first_members(with_current_parts(self._store.load(), self._states.chunker))
         self._state = self._latest = protocol.recover(self.identity, self._state.configuration, durable, self._states)
         if self._event_log is not None:
             self._event_log.start(self._state)
@@ -434,8 +414,19 @@ class Server:
         self._number_timers(timers)
         for timer in timers:
             self._start_timer(timer)
+        if self._peers is not None:
+            self._peers.use_members(self._state.configuration)
         self._comms.start(self._receive)
         self._begun.set()
+
+    def _with_first_members(self, durable: DurableState) -> DurableState:
+        """Give a snapshot from before any change of members the list that this server was started with. An operator
+        may replace that list while all servers are stopped.
+        """
+        snapshot, members = durable.snapshot, self._state.bootstrap
+        if snapshot is None or snapshot.configuration_index or self.identity not in members:
+            return durable
+        return evolve(durable, snapshot=evolve(snapshot, configuration=members))
 
     def _batch(self) -> None:
         """Gate. Take the waiting events step by step, then carry out the effects together."""
@@ -446,6 +437,9 @@ class Server:
             if steps:
                 self._make_durable(steps)
         if steps:
+            if self._peers is not None:
+                self._peers.use_members(self._state.configuration)
+            log_steps(steps)
             self._let_out(steps)
             if self._latest.applied_index < self._latest.commit_index:  # behind what waits: heartbeats go on meanwhile
                 self._waiting.append(ApplyCompleted(self._latest.applied_index + MAX_APPLIED_PER_STEP // 4))
@@ -483,9 +477,22 @@ class Server:
         event = self._event(item)
         if type(event) is ClientRequest and self._waiting and self._takes_together():
             event = take_command_batch(event, self._waiting)
+        if self._states.options.lease_reads and self._reads_from_ended_lease(event):
+            self._step(TIMEOUTS[Timer.HEARTBEAT])
         if event is not None:
             self._step(event)
         return True
+
+    def _reads_from_ended_lease(self, event: Event | None) -> bool:
+        """Return whether *event* is a read for a lease whose heartbeat timer is overdue. After a stall of the process,
+        a read can enter the queue before that timeout, and another server may lead by then.
+        """
+        if not isinstance(event.message if isinstance(event, MessageReceived) else event, ClientRead | ReadIndex):
+            return False
+        left_s = getattr(self._timers, "left_s", None)
+        if left_s is None or self._latest.role is not Role.LEADER or not self._states.leader.has_lease(self._latest):
+            return False
+        return (left_s(Timer.HEARTBEAT) or 0) <= 0
 
     def _step(self, event: Event) -> None:
         before = self._latest
@@ -497,7 +504,12 @@ class Server:
             self._give_up_snapshots(error)
             self._step(event)
             return
-        except BaseException:
+        except BaseException as error:
+            if isinstance(event, ClientRequest | ClientRead) and isinstance(error, Exception):
+                reason = self._guard.refusal_after(error, event.command)
+                if reason is not None:
+                    self._reply(Reply(event.command.client, event.command.serial, Refused(reason)))
+                    return
             if not isinstance(event, ClientRequests):
                 raise
             self._together = False  # one by one, it shows which of them it was
@@ -522,7 +534,9 @@ class Server:
 
     def _event(self, item: Item) -> Event | None:
         if not isinstance(item, TimerFired):
-            self._count.messages_received += isinstance(item, MessageReceived)
+            if isinstance(item, MessageReceived):
+                self._count.messages_received += 1
+                self._heard_s[getattr(item.message, "source", "")] = time.monotonic()  # it may be malformed
             return item
         if item.number is None:
             self._timers.cancel(item.timer)
@@ -584,7 +598,7 @@ class Server:
             request = self._pending.pop((effect.client, effect.serial), None)
         if request is not None:
             self._count.replies += 1
-            request.finish(effect.outcome)
+            request.finish(outcome_for_client(effect.outcome))
 
     def _start_timer(self, effect: StartTimer) -> None:
         timer = effect.timer

@@ -124,6 +124,11 @@ class Alarms(Generic[K]):
         self._stopped = False
         self._thread: threading.Thread | None = None
 
+    @property
+    def has_real_clock(self) -> bool:
+        """True if the alarms fire by themselves, as real time passes."""
+        return isinstance(self._clock, MonotonicClock)
+
     def start(self, timer: K, after_s: float, fire: Callable[[], None]) -> None:
         """Call *fire* once, *after_s* seconds from now. This replaces an earlier start of *timer*."""
         with self._changed:

@@ -30,8 +30,8 @@ class AppAPI(Protocol):
     A snapshot stores the state as bytes, so a server's codec must know the classes in it (`Codec(classes=...)`).
     Otherwise the server warns, and takes no snapshots.
 
-    The protocol calls every method on the server's thread. An exception from a method is reported as the application's
-    failure.
+    The protocol calls every method on the server's thread. Scenarios and searches report an exception from a method as
+    a violation. A real server logs it, and ends only if `apply` raises on an operation that may change the state.
     """
 
     def initial_state(self) -> object:

@@ -28,25 +28,30 @@ from collections.abc import Callable, Hashable, Mapping
 from types import TracebackType
 from typing import Final, Self
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from raftframe.client.requests import (
     Answer,
+    MembersRequest,
     Request,
     RequestError,
     Response,
     StatusRequest,
     StatusResponse,
     Unavailable,
+    check_command,
     request_bytes,
     response_from,
 )
 from raftframe.client.stream import ClientStream, Credentials, StreamError
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.wire import Codec
-from raftframe.effects import Done, Expired, Outcome, Redirected, Refused, Unknown
+from raftframe.configuration import Configuration
+from raftframe.effects import AnswerLost, Done, Expired, Outcome, Redirected, Refused, Unknown
 from raftframe.entries import Command
+from raftframe.events import Reconfigure
 from raftframe.ids import ClientId, ServerId
+from raftframe.membership import Change
 
 TIMEOUT_S: Final = 5.0
 CONNECT_TIMEOUT_S: Final = 1.0
@@ -139,6 +144,7 @@ class Client:
         self.name = name if name is not None else f"client-{secrets.token_hex(8)}"
         self.leader: ServerId | None = None  # the last known one
         self._addresses, self._codec, self._opening = dict(addresses), codec, opening
+        self._given = frozenset(addresses)
         self._repeatable = repeatable if opening is None else lambda _: True
         self._first_name, self._names_used = self.name, 1
         self._credentials = Credentials(cluster, key)
@@ -168,11 +174,12 @@ class Client:
         """Execute *operation* and return its outcome within about *timeout_s* seconds.
 
         `Done` has the application's answer. `Refused` means that the operation will never take effect, and gives the
-        reason. `Unknown` means that it may or may not take effect. Raise RequestError if the codec cannot encode
-        *operation*.
+        reason. `Unknown` means that it may or may not take effect. `AnswerLost` is an `Unknown` whose answer
+        cannot be sent, with the reason. Raise RequestError if *operation* is too large, is mutable, or cannot be
+        encoded.
         """
         with self._busy:
-            request_bytes(Command(self.name, 1, operation), self._codec)  # raise before anything is sent
+            check_command(Command(self.name, 1, operation), self._codec)
             end_s = time.monotonic() + timeout_s
             while True:
                 refusal = self._open_session(end_s, timeout_s)
@@ -185,6 +192,15 @@ class Client:
                 self._change_name()
                 if submission.may_have_taken_effect:  # the closed session no longer tells
                     return Unknown()
+
+    def reconfigure(self, change: Change, *, timeout_s: float = TIMEOUT_S) -> Outcome:
+        """Ask the leader for *change* of the members, and return the outcome within about *timeout_s* seconds. `Done`
+        has the committed configuration, as text. After `Unknown`, look at `members` before you ask again.
+        """
+        with self._busy:
+            request = Reconfigure(f"operator-{secrets.token_hex(8)}", 1, change)
+            payload = request_bytes(request, self._codec)
+            return _Submission(self, request, payload, time.monotonic() + timeout_s).outcome(timeout_s)
 
     def _new_submission(self, operation: Hashable, end_s: float) -> _Submission:
         self._serial += 1
@@ -212,14 +228,34 @@ class Client:
         """Return the status of *server*; None if it does not answer. Raise KeyError for an unknown server."""
         self._addresses[server]
         with self._busy:
-            payload = request_bytes(StatusRequest(), self._codec)
-            try:
-                answer = self._exchange(
-                    server, StatusRequest(), payload, time.monotonic() + timeout_s, time.monotonic() + timeout_s
-                )
-            except (_NotSent, _NoResponse):
-                return None
+            answer = self._query(server, StatusRequest(), time.monotonic() + timeout_s)
         return answer if isinstance(answer, StatusResponse) else None
+
+    def members(self, server: ServerId, *, timeout_s: float = TIMEOUT_S) -> Configuration | None:
+        """Return the latest configuration that *server* has, and learn the addresses in it. Return None if the server
+        does not answer. Raise KeyError for an unknown server.
+        """
+        self._addresses[server]
+        with self._busy:
+            return self._learn_members(server, time.monotonic() + timeout_s)
+
+    @property
+    def servers(self) -> tuple[ServerId, ...]:
+        """The servers whose addresses this client was given or has learnt."""
+        return tuple(self._addresses)
+
+    def _learn_members(self, server: ServerId, end_s: float) -> Configuration | None:
+        answer = self._query(server, MembersRequest(), end_s)
+        if not isinstance(answer, Configuration):
+            return None
+        self._addresses |= {name: address for name, address in answer.addresses if name not in self._given}
+        return answer
+
+    def _query(self, server: ServerId, request: StatusRequest | MembersRequest, end_s: float) -> Response | None:
+        try:
+            return self._exchange(server, request, request_bytes(request, self._codec), end_s, end_s)
+        except (_NotSent, _NoResponse):
+            return None
 
     def close(self) -> None:
         """Close all connections. A closed client connects again at the next operation."""
@@ -243,11 +279,13 @@ class Client:
         try:
             connection.socket.settimeout(max(0.001, end_s - time.monotonic()))
             connection.socket.sendall(connection.stream.seal(payload))
+            lost: AnswerLost | None = None
             while True:
                 while connection.responses:
                     response = connection.responses.pop(0)
                     if _answers(response, request):
-                        return response
+                        return evolve(response, outcome=lost) if lost and isinstance(response, Answer) else response
+                    lost = _lost_answer(response, request) or lost
                 connection.read(self._codec, end_s)
         except (OSError, StreamError, RequestError) as error:
             self._disconnect(server)
@@ -287,7 +325,7 @@ class _Submission:
     """One command on its way to the leader."""
 
     client: Client
-    command: Command
+    command: Command | Reconfigure
     payload: bytes
     end_s: float
     problems: dict[ServerId, str] = field(factory=dict)  # why the last attempt at each server failed
@@ -303,7 +341,7 @@ class _Submission:
                 self.problems[server] = str(error)
                 server = self._next(server)
             except _NoResponse:
-                if not self.client._repeatable(self.command.operation):
+                if not self._is_repeatable():
                     self.client.leader = None
                     return Unknown()
                 self.may_have_taken_effect = True
@@ -312,25 +350,30 @@ class _Submission:
                 if isinstance(answer, Done):
                     self.client.leader = server
                     return answer
-                if isinstance(answer, Expired):
+                if isinstance(answer, Expired | AnswerLost):
                     return answer
                 if isinstance(answer, Refused):  # only this attempt was refused: an earlier one may be in the log
                     return Unknown() if self.may_have_taken_effect else answer
                 server = self._next_after(server, answer)
         return Unknown() if self.may_have_taken_effect else self._no_leader(timeout_s)
 
+    def _is_repeatable(self) -> bool:
+        return isinstance(self.command, Command) and self.client._repeatable(self.command.operation)
+
     def _attempt(self, server: ServerId) -> Outcome | Unavailable:
         end_s = self.end_s
-        if self.client._repeatable(self.command.operation):
+        if self._is_repeatable():
             end_s = min(end_s, time.monotonic() + REPEAT_AFTER_S)
         response = self.client._exchange(server, self.command, self.payload, self.end_s, end_s)
         assert isinstance(response, Answer)
-        if isinstance(response.outcome, Unknown):
+        if type(response.outcome) is Unknown:
             raise _NoResponse(f"{server} lost its leadership")
         return response.outcome
 
     def _next_after(self, server: ServerId, answer: Outcome | Unavailable) -> ServerId:
         """Return the server to try after *answer*, which decides nothing."""
+        if isinstance(answer, Redirected) and answer.leader not in (None, *self.client._addresses):
+            self.client._learn_members(server, min(self.end_s, time.monotonic() + REPEAT_AFTER_S))
         match answer:
             case Redirected(leader) if leader is not None and leader != server and leader in self.client._addresses:
                 self.problems[server] = f"{server}: {leader} leads"
@@ -361,4 +404,17 @@ def _answers(response: Response, request: Request) -> bool:
     """Return whether *response* belongs to *request*, and not to an earlier request."""
     if isinstance(request, StatusRequest):
         return isinstance(response, StatusResponse)
+    if isinstance(request, MembersRequest):
+        return isinstance(response, Configuration)
     return isinstance(response, Answer) and (response.client, response.serial) == (request.client, request.serial)
+
+
+def _lost_answer(response: Response, request: Request) -> AnswerLost | None:
+    """Return the outcome of *request* if *response* says why its answer is lost (see `requests`)."""
+    match response, request:
+        case Answer(client, serial, Refused(reason)), Command() if (client, -serial) == (
+            request.client,
+            request.serial,
+        ):
+            return AnswerLost(reason)
+    return None

@@ -10,10 +10,12 @@ thus costs one wake-up. `_awake` says that a byte for the thread is on its way. 
 clears `_awake`, then looks at the outcomes. In this order no outcome is missed: one that arrives before the look is
 seen, and a later one finds `_awake` cleared and sends a new byte.
 
-Protection against clients -------------------------- A client must prove within `PROOF_TIMEOUT_S` that it has the
-cluster's key. At most `MAX_UNAUTHENTICATED` clients may be in this phase; if there are more, the oldest is rejected. A
-client is disconnected if it breaks the protocol or does not read its answers. Nothing that a client does raises an
-error here; it is counted.
+Protection against clients
+--------------------------
+A client must prove within `PROOF_TIMEOUT_S` that it has the cluster's key. At most `MAX_UNAUTHENTICATED` clients may be
+in this phase; if there are more, the oldest is rejected. A client is disconnected if it breaks the protocol or does not
+read its answers. Nothing that a client does raises an error here; it is counted and logged. A command that no server
+can accept is refused with the reason.
 
 A port has at most `MAX_CONNECTIONS`, and uses at most half of the process's file descriptors, so that the server can
 always open its files. If the port is full, a new client replaces the one that was idle longest. If there is no file
@@ -28,6 +30,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import logging
 import selectors
 import socket
 import threading
@@ -43,19 +46,23 @@ from attrs import define, field, fields, frozen
 from raftframe.api.comms import CommsError
 from raftframe.client.requests import (
     Answer,
+    InvalidCommand,
+    MembersRequest,
     RequestError,
     Response,
     StatusRequest,
     StatusResponse,
     Unavailable,
     request_from,
-    response_bytes,
+    response_payloads,
 )
 from raftframe.client.stream import Credentials, ServerStream, StreamError
+from raftframe.comms.address_book import resolve
 from raftframe.comms.keys import ClusterKey
+from raftframe.comms.refusals import RefusalLog
 from raftframe.comms.wire import Codec
 from raftframe.effects import Outcome, Refused
-from raftframe.entries import Command
+from raftframe.pending import Submission
 from raftframe.server_status import Phase, ServerStatus
 
 PROOF_TIMEOUT_S: Final = 3.0
@@ -68,16 +75,19 @@ STOP_TIMEOUT_S: Final = 5.0
 _READ_BYTES: Final = 1 << 16
 _BACKLOG: Final = 128
 _NO_ROOM: Final = {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM}
+_log = logging.getLogger(__name__)
 
 
 class CommandTarget(Protocol):
-    """The server behind a port. `raftframe.server.Server` implements it."""
+    """The server behind a port. `raftframe.server.Server` implements it. The port also reads the attributes
+    `is_stopping` and `configuration`, if the server has them.
+    """
 
     @property
     def phase(self) -> Phase:
         """Return the server's phase."""
 
-    def submit_with_callback(self, command: Command, on_outcome: Callable[[Outcome], None]) -> None:
+    def submit_with_callback(self, command: Submission, on_outcome: Callable[[Outcome], None]) -> None:
         """Submit a command, and call *on_outcome* with its outcome."""
 
     def status(self) -> ServerStatus:
@@ -108,7 +118,7 @@ class _ClientConnection:
 
 
 class ClientPort:
-    """Accepts clients of *server* at *address*, an IP address and a TCP port.
+    """Accepts clients of *server* at *address*, a host and a TCP port.
 
     Raise CommsError if the address cannot be bound.
     """
@@ -119,6 +129,7 @@ class ClientPort:
         self._server, self._address, self._codec = server, address, codec
         self._credentials = Credentials(cluster, key)
         self._listening = _listening(address)
+        self._refusals = RefusalLog(_log, f"the port at {address[0]}:{address[1]}")
         self._waker, self._woken = socket.socketpair()
         for each in (self._waker, self._woken):
             each.setblocking(False)
@@ -128,7 +139,7 @@ class ClientPort:
         self._connections: dict[int, _ClientConnection] = {}  # the one that was idle longest comes first
         self._unauthenticated: dict[int, _ClientConnection] = {}  # oldest first
         self._answers: deque[tuple[_ClientConnection, Response]] = deque()
-        self._outcomes: deque[tuple[_ClientConnection, Command, Outcome]] = deque()  # appended by the server
+        self._outcomes: deque[tuple[_ClientConnection, Submission, Outcome]] = deque()  # appended by the server
         self._awake = False  # a byte for the thread is on its way
         self._pending = 0
         self._counts = {each.name: 0 for each in fields(PortStats)}
@@ -171,6 +182,7 @@ class ClientPort:
                 self._write_answers()
                 self._reject_late_proofs()
                 self._resume_accepting()
+            self._write_answers()  # the last ones of a server that has stopped
         finally:
             self._close()
 
@@ -257,24 +269,34 @@ class ClientPort:
                 self._unauthenticated.pop(number, None)
             for payload in payloads:
                 self._take(connection, payload)
-        except (StreamError, RequestError):
+        except (StreamError, RequestError) as error:
+            self._refusals.note(type(error).__name__, f"refuses the client at {_host_of(connection.socket)}: {error}")
             self._drop(connection)
         else:
             self._write(connection, reply)
 
     def _take(self, connection: _ClientConnection, payload: bytes) -> None:
         """Pass the request in *payload* to the server. Raise RequestError if it is invalid."""
-        request = request_from(payload, self._codec)
+        try:
+            request = request_from(payload, self._codec)
+        except InvalidCommand as error:
+            self._answers.append((connection, Answer(error.client, error.serial, Refused(str(error)))))
+            return
         self._count(requests=1)
         if isinstance(request, StatusRequest):
             self._answers.append((connection, StatusResponse.of(self._server.status())))
+        elif isinstance(request, MembersRequest):
+            configuration = getattr(self._server, "configuration", None)
+            if configuration is None:
+                raise RequestError("it asks for the members, which this server does not tell")
+            self._answers.append((connection, configuration))
         elif self._pending >= MAX_PENDING:
             busy = Unavailable(f"{MAX_PENDING} commands already wait for their answers")
             self._answers.append((connection, Answer(request.client, request.serial, busy)))
         else:
             self._submit(connection, request)
 
-    def _submit(self, connection: _ClientConnection, command: Command) -> None:
+    def _submit(self, connection: _ClientConnection, command: Submission) -> None:
         try:
             self._server.submit_with_callback(command, partial(self._on_outcome, connection, command))
         except ValueError as error:  # a command with this client and serial waits for its answer already
@@ -283,7 +305,7 @@ class ClientPort:
             self._pending += 1
             connection.pending += 1
 
-    def _on_outcome(self, connection: _ClientConnection, command: Command, outcome: Outcome) -> None:
+    def _on_outcome(self, connection: _ClientConnection, command: Submission, outcome: Outcome) -> None:
         """Record an outcome. Usually runs on the server's thread."""
         self._outcomes.append((connection, command, outcome))
         self._wake()
@@ -293,11 +315,14 @@ class ClientPort:
         while self._outcomes:
             connection, command, outcome = self._outcomes.popleft()
             answer: Outcome | Unavailable = outcome
-            if isinstance(outcome, Refused) and self._server.phase is not Phase.RUNNING:
+            if isinstance(outcome, Refused) and not self._server_runs():
                 answer = Unavailable(outcome.reason)
             self._pending -= 1
             connection.pending -= 1
             self._answers.append((connection, Answer(command.client, command.serial, answer)))
+
+    def _server_runs(self) -> bool:
+        return self._server.phase is Phase.RUNNING and not getattr(self._server, "is_stopping", False)
 
     def _write_answers(self) -> None:
         """Write all answers, with one system call for each connection."""
@@ -306,8 +331,8 @@ class ClientPort:
         while self._answers:
             connection, response = self._answers.popleft()
             if connection.open:
-                record = connection.stream.seal(response_bytes(response, self._codec))
-                ready.setdefault(id(connection), (connection, []))[1].append(record)
+                records = [connection.stream.seal(payload) for payload in response_payloads(response, self._codec)]
+                ready.setdefault(id(connection), (connection, []))[1].extend(records)
                 self._count(responses=1)
         for connection, records in ready.values():
             self._write(connection, b"".join(records))
@@ -366,6 +391,13 @@ class ClientPort:
                 self._waker.send(b"x")
 
 
+def _host_of(connection: socket.socket) -> str:
+    try:
+        return str(connection.getpeername()[0])
+    except OSError:
+        return "an unknown address"
+
+
 def _max_descriptors() -> int:
     """Return how many file descriptors this process may have."""
     try:
@@ -378,11 +410,14 @@ def _max_descriptors() -> int:
 
 def _listening(address: tuple[str, int]) -> socket.socket:
     """Return a socket that listens at *address*. Raise CommsError."""
-    family = socket.AF_INET6 if ":" in address[0] else socket.AF_INET
+    try:
+        family, found = resolve(address) if address[0] else (socket.AF_INET, address)  # "" means every interface
+    except OSError as error:
+        raise CommsError(f"clients cannot connect at {address[0]}:{address[1]}: {error}") from error
     listening = socket.socket(family, socket.SOCK_STREAM)
     listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
-        listening.bind(address)
+        listening.bind(found)
         listening.listen(_BACKLOG)
     except OSError as error:
         listening.close()

@@ -59,7 +59,7 @@ from raftframe.client.port import ClientPort
 from raftframe.clusters.gates import GatedServer, Gates
 from raftframe.clusters.pause_points import Pause, PausePoint, PauseTrigger
 from raftframe.comms.keys import ClusterKey
-from raftframe.comms.memory import PASS, Decision, MemoryNetwork, MessageStage, Predicate
+from raftframe.comms.memory import PASS, Decision, MemoryComms, MemoryNetwork, MessageStage, Predicate
 from raftframe.comms.udp import Address, UDPComms
 from raftframe.comms.wire import Codec
 from raftframe.configuration import Configuration
@@ -131,6 +131,7 @@ class ServerSpec:
     rules: Mapping[str, MessageRule] = field(factory=dict)
     disk: DiskTrouble | None = None  # only `faulty_store` uses it
     event_logs: Path | None = None  # the folder for the server's `EventLog`; None: none
+    configuration: Configuration | None = None  # the first one; None: every server of `addresses` votes
 
     @property
     def file(self) -> Path | None:
@@ -180,23 +181,41 @@ class Switchboard:
     def __init__(
         self, identity: ServerId, servers: Iterable[ServerId], network: MemoryNetwork, outside: UDPComms
     ) -> None:
-        self._network, self._outside, self.codec = network, outside, outside.codec
+        self._identity, self._servers = identity, tuple(servers)
+        self._network, self._outside = network, outside
+        self.codec, self.message_bytes = outside.codec, outside.message_bytes
         self._inside = network.comms(identity)
-        self._peers = [network.comms(server) for server in servers if server != identity]
+        self._peers: dict[ServerId, MemoryComms] = {}
         self.send: Callable[[Message], None] = network.send
+        self.problem_with_change = outside.problem_with_change
 
     def start(self, receive: Callable[[Message], None]) -> None:
         """Connect the server, then the socket, so that no message arrives before the server is there."""
         self._inside.start(receive)
-        for peer in self._peers:
-            peer.start(self._outside.send)
-        self._outside.start(self._network.send)
+        for server in self._servers:
+            self._connect(server)
+        self._outside.start(self._arrive)
+
+    def use_members(self, configuration: Configuration) -> None:
+        """Let the socket take the place of the members that were added, too."""
+        self._outside.use_members(configuration)
+        for server, _address in configuration.addresses:
+            self._connect(server)
 
     def stop(self) -> None:
         """Close the socket, then disconnect the server."""
         self._outside.stop()
-        for comms in (self._inside, *self._peers):
+        for comms in (self._inside, *self._peers.values()):
             comms.stop()
+
+    def _arrive(self, message: Message) -> None:
+        self._connect(message.source)  # it may be a stranger, which gets a response
+        self._network.send(message)
+
+    def _connect(self, server: ServerId) -> None:
+        if server not in self._peers and server != self._identity:
+            self._peers[server] = self._network.comms(server)
+            self._peers[server].start(self._outside.send)
 
 
 class MessageRules:
@@ -256,7 +275,7 @@ class Agent:
         states = spec.states()
         self.server = GatedServer(
             identity,
-            Configuration(addresses),
+            spec.configuration or Configuration(addresses),
             states,
             store=self.store,
             comms=Switchboard(identity, addresses, self.network, self.outside),
@@ -279,10 +298,12 @@ class Agent:
         self.server.start()
         self.port.start()
 
-    def stop(self) -> None:
-        """Stop the port for clients, then the server."""
-        self.port.stop()
-        self.server.stop(_STOP_TIMEOUT_S)
+    def stop(self, hand_over: bool = False) -> None:
+        """Stop the server, then the port for clients, which sends the last outcomes."""
+        try:
+            self.server.stop(_STOP_TIMEOUT_S, hand_over=hand_over)
+        finally:
+            self.port.stop()
         self.network.close()
 
     def hold(self, name: str, matches: Predicate) -> None:
@@ -372,9 +393,9 @@ def main(spec: ServerSpec, connection: Connection) -> None:
     _exit(1)
 
 
-def stop(agent: Agent) -> None:
+def stop(agent: Agent, hand_over: bool = False) -> None:
     """Stop the server in an orderly way. The process exits after it has reported the result."""
-    agent.stop()
+    agent.stop(hand_over)
 
 
 def _execute(call: AgentCall, agent: Agent, channel: _Channel) -> None:

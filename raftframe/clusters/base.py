@@ -19,12 +19,17 @@ _LOOK_EVERY_S: Final = 0.002
 class ServerCluster(ABC):
     """Named servers that a test can start, stop and observe. Leaving a `with` block stops all of them.
 
-    *servers* is their number, for `s1`, `s2`, ..., or their names.
+    *servers* is their number, for `s1`, `s2`, ..., or their names. Those in *learners* have no vote. The servers in
+    *joining* exist too, and become members when a leader adds them (option `membership`).
     """
 
-    def __init__(self, servers: int | Sequence[ServerId]) -> None:
+    def __init__(
+        self, servers: int | Sequence[ServerId], joining: Sequence[ServerId] = (), learners: Sequence[ServerId] = ()
+    ) -> None:
         names = [f"s{number}" for number in range(1, servers + 1)] if isinstance(servers, int) else servers
-        self.configuration = Configuration(names)
+        voters = [name for name in names if name not in learners] if learners else names
+        self.configuration = Configuration(voters, learners=tuple(learners))
+        self.joining = tuple(name for name in joining if name not in self.configuration)
 
     def __enter__(self) -> Self:
         return self
@@ -37,7 +42,7 @@ class ServerCluster(ABC):
     @property
     def names(self) -> tuple[ServerId, ...]:
         """Return the names of all servers, in order, whether they are up or down."""
-        return self.configuration.voters
+        return (*self.configuration.members, *self.joining)
 
     @abstractmethod
     def stop_all(self) -> None:

@@ -420,6 +420,9 @@ class GatedServer(Server):
             return True
         return super()._take(item)
 
+    def _may_hand_over(self) -> bool:
+        return super()._may_hand_over() and not self.gate.closed and self.timers.has_real_clock
+
     def _takes_together(self) -> bool:
         return super()._takes_together() and not self._gates.points and not self.gate.closed
 

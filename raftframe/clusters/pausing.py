@@ -51,6 +51,7 @@ from raftframe.comms.memory import InterceptorAPI, MemoryNetwork
 from raftframe.effects import Outcome, Timer
 from raftframe.event_log import open_event_log, remove_event_logs
 from raftframe.ids import ClientId, ServerId
+from raftframe.membership import Change
 from raftframe.messages import Message
 from raftframe.server import END_TIMEOUT_S, Order, ServerError, Timing
 from raftframe.server_state import DurableState, ServerState
@@ -101,6 +102,7 @@ class PausingCluster(ServerCluster):
     interceptor: sees each message at all six moments, and may drop, delay, hold or duplicate it.
     monitors: creates the monitors of a server, which are called after each of its steps.
     event_logs: the directory for the `EventLog` of each server; None for none.
+    joining, learners: servers that wait to be added, and servers without a vote.
     """
 
     def __init__(
@@ -115,8 +117,10 @@ class PausingCluster(ServerCluster):
         interceptor: InterceptorAPI | None = None,
         monitors: Callable[[ServerId], Iterable[StateChangeMonitorAPI]] = lambda _: (),
         event_logs: Path | None = None,
+        joining: Sequence[ServerId] = (),
+        learners: Sequence[ServerId] = (),
     ) -> None:
-        super().__init__(servers)
+        super().__init__(servers, joining, learners)
         self.states = states
         self.network = MemoryNetwork(clock=clock)
         self.gates = Gates(self.network, interceptor)
@@ -125,8 +129,7 @@ class PausingCluster(ServerCluster):
         remove_event_logs(event_logs, self.names)
         self._lifecycle_lock = threading.Lock()
         self._slots = {
-            name: _ServerSlot(tuple(monitors(name)), rng=random.Random(f"{seed} {name}"))
-            for name in self.configuration.voters
+            name: _ServerSlot(tuple(monitors(name)), rng=random.Random(f"{seed} {name}")) for name in self.names
         }
 
     # Status
@@ -173,7 +176,9 @@ class PausingCluster(ServerCluster):
                 self.start(name)
 
     def stop(self, name: ServerId) -> None:
-        """Stop *name* in an orderly way. If it is paused, its outbox is lost. Raise ServerError if it is not up."""
+        """Stop *name* in an orderly way. If it is paused, its outbox is lost. A running leader with a real clock hands
+        its leadership over first. Raise ServerError if it is not up.
+        """
         with self._lifecycle_lock:
             self._up(name, "stop").stop(END_TIMEOUT_S)
             self._slots[name].loses_unsynced = False
@@ -185,7 +190,7 @@ class PausingCluster(ServerCluster):
             server = self._slots[name].server
             if server is not None:
                 try:
-                    server.stop(END_TIMEOUT_S)
+                    server.stop(END_TIMEOUT_S, hand_over=False)
                 except TimeoutError as error:  # raised after the other servers are stopped
                     failure = error
         self.network.close()
@@ -373,6 +378,10 @@ class PausingCluster(ServerCluster):
     def submit(self, name: ServerId, operation: Hashable, *, client: ClientId, serial: int) -> Future[Outcome]:
         """Submit request *serial* of *client* to *name*. See `Server.submit`."""
         return self.server(name).submit(operation, client=client, serial=serial)
+
+    def reconfigure(self, name: ServerId, change: Change, *, client: ClientId, serial: int) -> Future[Outcome]:
+        """Ask *name* for *change* of the members. See `Server.reconfigure`."""
+        return self.server(name).reconfigure(change, client=client, serial=serial)
 
     def settle(self, *, timeout_s: float) -> None:
         """Return when nothing moves: running servers have handled everything, and the wire has only messages that

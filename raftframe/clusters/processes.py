@@ -132,6 +132,7 @@ class ProcessCluster(ServerCluster, LinkControl):
     prepare: changes the specification of each process before it starts.
     event_logs: the directory for the `EventLog` of each server; None for none.
     method: how processes are started. `forkserver` is faster, but its processes cannot use the main module.
+    joining, learners: servers that wait to be added, and servers without a vote.
     """
 
     def __init__(
@@ -152,9 +153,11 @@ class ProcessCluster(ServerCluster, LinkControl):
         prepare: Callable[[ServerSpec], ServerSpec] = _unchanged,
         event_logs: Path | None = None,
         method: StartMethod = "spawn",
+        joining: Sequence[ServerId] = (),
+        learners: Sequence[ServerId] = (),
     ) -> None:
-        super().__init__(servers)
-        self.addresses = dict(addresses) if addresses is not None else loopback_addresses(self.configuration.voters)
+        super().__init__(servers, joining, learners)
+        self.addresses = dict(addresses) if addresses is not None else loopback_addresses(self.names)
         self.cluster, self.key = cluster, key if key is not None else ClusterKey.random()
         self.codec = codec if codec is not None else Codec()
         self.data = None if data is None else Path(data)
@@ -165,7 +168,7 @@ class ProcessCluster(ServerCluster, LinkControl):
         is_new = self.data is None or not any(self.data.glob("*.sqlite"))
         if is_new:
             remove_event_logs(event_logs, self.names)
-        self._slots = {name: _ProcessSlot(is_new) for name in self.configuration.voters}
+        self._slots = {name: _ProcessSlot(is_new) for name in self.names}
         self._cut: frozenset[tuple[ServerId, ServerId]] = frozenset()
         self._holds: dict[str, Predicate] = {}
         self._rules: dict[str, MessageRule] = {}
@@ -242,6 +245,19 @@ class ProcessCluster(ServerCluster, LinkControl):
 
     restart = start
 
+    def admit(self, name: ServerId) -> Address:
+        """Make *name* a joining server, not started, and return its address. The running servers learn that from the
+        change which adds it. Raise ServerError if the name is taken.
+        """
+        with self._lifecycle_lock:
+            if name in self.names:
+                raise ServerError(f"{name} exists already: choose another name")
+            while (address := loopback_addresses([name])[name]) in self.addresses.values():
+                pass  # the port of a server that is down
+            self.addresses[name], self._slots[name] = address, _ProcessSlot(is_new=True)
+            self.joining = (*self.joining, name)
+            return address
+
     def start_all(self) -> None:
         """Start every server that is down, all at the same time."""
         with self._lifecycle_lock:
@@ -257,7 +273,7 @@ class ProcessCluster(ServerCluster, LinkControl):
             self._slots[name].last = self.status(name)
             if remote.frozen:
                 remote.thaw()
-            stopping = remote.ask(on_agent.stop)
+            stopping = remote.ask(on_agent.stop, True)
             try:
                 stopping.result(END_TIMEOUT_S)
                 remote.join()
@@ -480,7 +496,8 @@ class ProcessCluster(ServerCluster, LinkControl):
     def _spec(self, name: ServerId, place: _ProcessSlot, paused: bool) -> ServerSpec:
         return ServerSpec(
             identity=name,
-            addresses=self.addresses,
+            addresses=dict(self.addresses),
+            configuration=self.configuration,
             cluster=self.cluster,
             key=self.key,
             codec=self.codec,

@@ -25,10 +25,12 @@ The first handshake teaches s2 nothing because it may be a replay: only a frame 
 certainly fresh. A server also replies with a handshake to a frame for another incarnation, so a restart costs one lost
 message.
 
-Handshakes go to the configured address of the peer, never to the source address of a datagram, so a forged source
-address does not redirect them. A reply to a frame that may be a replay is limited to a few per second and peer. A fresh
-handshake cannot be replayed and is always answered if an answer is needed. An attacker who replays old frames therefore
-causes little traffic, and cannot keep servers from completing their handshake.
+Handshakes go to the configured address of the peer, so a forged source address does not redirect them. Only a
+*stranger*, which has the key but no configured address, is answered at the source of its datagrams. Once it has sent a
+fresh frame, only a frame of a later incarnation changes that address. A reply to a frame that may be a replay is
+limited to a few per second and peer. A fresh handshake cannot be replayed and is always answered if an answer is
+needed. An attacker who replays old frames therefore causes little traffic, and cannot keep servers from completing
+their handshake.
 
 If the clock went back while a server was down, its new incarnation number is too small, and its peers ignore it. A
 handshake tells the server which incarnation the peer knows. The server then continues with a larger number.
@@ -58,6 +60,7 @@ from attrs import define, evolve, field, frozen
 
 from raftframe.comms.backlog import Backlog
 from raftframe.comms.frames import (
+    LONGEST_NAME_BYTES,
     MAX_FRAGMENTS,
     PROTOCOL,
     SEQUENCE_MASK,
@@ -79,6 +82,7 @@ HANDSHAKES_PER_S: Final = 20.0
 MAX_PARTIAL_MESSAGES: Final = 4  # of one peer
 REASSEMBLY_TIMEOUT_S: Final = 2.0
 PROBE_TIMEOUT_S: Final = 1.0
+MAX_PEERS: Final = 256  # beyond them, no stranger is accepted
 
 _HANDSHAKE = struct.Struct(">Q")  # the incarnation of the receiver that the sender knows
 _ACK = struct.Struct(">QH")  # the sequence number of a fragment, and how many fragments before it are missing
@@ -185,6 +189,7 @@ class Peer:
     handshakes: float = HANDSHAKES_AT_ONCE  # a token bucket: how many may be sent now
     counted_at_s: float = 0.0
     is_compatible: bool = False  # whether this incarnation has shown a protocol of 2 or later
+    protocol: int = 0  # as this incarnation names it
     refusal_due_s: float = math.inf  # when to log that it has not
 
     def may_handshake(self, now_s: float) -> bool:
@@ -203,7 +208,8 @@ class ReceiveResult:
 
     `message` is a complete message; `drop` says why the datagram was dropped; at most one of them is set. `reply` is a
     handshake or an acknowledgement, and `fragments` follow it: the parts of large messages that an acknowledgement
-    released, or a probe. Both are to be sent to `reply_to`.
+    released, or a probe. Both are to be sent to `reply_to`. `locates` names the sender if the datagram is of a
+    new incarnation, whose address may be new too.
     """
 
     message: Message | None = None
@@ -211,6 +217,7 @@ class ReceiveResult:
     reply_to: ServerId | None = None
     reply: bytes | None = None
     fragments: tuple[bytes, ...] = ()
+    locates: ServerId | None = field(default=None, eq=False)
 
 
 @frozen
@@ -248,13 +255,21 @@ class AuthenticatedPeers:
         self._clock_s = clock_s
         self._message_bytes = message_bytes
         self._pacing = threading.Lock()  # guards each `Pacer`, the only state that both threads change
-        self._peers: Mapping[ServerId, Peer] = {
-            name: Peer(
-                name, Pacer(datagram_bytes - overhead_bytes(identity, name), message_bytes), Reassembly(message_bytes)
-            )
-            for name in peers
-            if name != identity
-        }
+        self._datagram_bytes = datagram_bytes
+        self.accepts_strangers = False
+        self._peers: Mapping[ServerId, Peer] = {}  # replaced as a whole, so that any thread may read it
+        for name in peers:
+            self.add_peer(name)
+
+    def add_peer(self, name: ServerId) -> None:
+        """Exchange messages with *name* from now on. No call of `incoming` may run at the same time."""
+        if name != self._identity and name not in self._peers:
+            pacer = Pacer(self._datagram_bytes - overhead_bytes(self._identity, name), self._message_bytes)
+            self._peers = {**self._peers, name: Peer(name, pacer, Reassembly(self._message_bytes))}
+
+    def has_earlier_protocol(self, name: ServerId) -> bool:
+        """Return whether *name* was last heard with a protocol before 3, which has no addresses of members."""
+        return self.knows(name) and not self._peers[name].protocol
 
     @property
     def incarnation(self) -> int:
@@ -323,11 +338,18 @@ class AuthenticatedPeers:
         frame = self._frames.open(datagram)
         if isinstance(frame, DropReason):
             return ReceiveResult(drop=frame)
-        peer = self._peers.get(frame.sender)
         if frame.receiver != self._identity:
             return ReceiveResult(drop=DropReason.MISDIRECTED)
+        if self.accepts_strangers and len(self._peers) < MAX_PEERS and len(frame.sender.encode()) <= LONGEST_NAME_BYTES:
+            self.add_peer(frame.sender)
+        peer = self._peers.get(frame.sender)
         if peer is None:
             return ReceiveResult(drop=DropReason.UNKNOWN_SERVER)
+        if frame.incarnation > peer.incarnation:
+            return evolve(self._on_frame(peer, frame), locates=peer.name)
+        return self._on_frame(peer, frame)
+
+    def _on_frame(self, peer: Peer, frame: Frame) -> ReceiveResult:
         if frame.receiver_incarnation != self._incarnation or frame.incarnation < peer.incarnation:
             return self._on_outdated(peer, frame)
         if frame.incarnation > peer.incarnation:
@@ -383,7 +405,7 @@ class AuthenticatedPeers:
         peer.reassembly.reset()
         with self._pacing:
             peer.pacer.reset()
-        peer.incarnation = frame.incarnation
+        peer.incarnation, peer.protocol = frame.incarnation, frame.protocol
 
     def _on_handshake(self, peer: Peer, frame: Frame) -> ReceiveResult:
         """Read from a fresh handshake which incarnation of this server *peer* knows, and reply if it is wrong."""

@@ -3,7 +3,9 @@
 `UDPComms` owns one socket and one thread. The thread receives datagrams, decodes them with `peers` and passes the
 messages to the server. `send` writes to the socket on the caller's thread and never waits. If the operating system has
 no room for a datagram, the datagram is lost, as on any network, and counted. This module handles the sockets; `frames`
-and `peers` handle bytes, keys and replays.
+and `peers` handle bytes, keys and replays, and `address_book` handles host names.
+
+Datagrams are authenticated, and not encrypted: everybody on the network path can read them.
 """
 
 from __future__ import annotations
@@ -18,20 +20,22 @@ import socket
 import threading
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import frozen
 
 from raftframe.api.comms import CommsError
-from raftframe.comms.frames import LARGEST_DATAGRAM_BYTES, LONGEST_NAME_BYTES, DropReason, FrameFormat
+from raftframe.comms.address_book import PeerAddresses
+from raftframe.comms.frames import LARGEST_DATAGRAM_BYTES, DropReason, FrameFormat
 from raftframe.comms.keys import ClusterKey
 from raftframe.comms.peers import AuthenticatedPeers
+from raftframe.comms.refusals import EXPLANATIONS, RefusalLog
 from raftframe.comms.wire import Codec
+from raftframe.configuration import Address as Address
+from raftframe.configuration import Configuration
+from raftframe.events import LeaveJoint, Reconfigure
 from raftframe.ids import ServerId
 from raftframe.messages import Message
-
-Address: TypeAlias = tuple[str, int]
-"""An IP address and a port from 1 to 65535."""
 
 DATAGRAM_BYTES: Final = 1_400  # passes through almost any network in one piece
 LOOPBACK_DATAGRAM_BYTES: Final = 60_000
@@ -66,7 +70,7 @@ class CommsStats:
 class UDPComms:
     """Sends and receives the messages of the server *identity*. Implements `raftframe.api.CommsAPI`.
 
-    addresses: IP address and port of every server of the cluster, including this one.
+    addresses: host and port of this server and of its peers. Members that are added later bring their addresses.
     cluster: the name of the cluster. Datagrams of other clusters are dropped.
     key: the secret of the cluster. Datagrams that were made without it are dropped.
     codec: knows the application's classes.
@@ -75,7 +79,7 @@ class UDPComms:
     message_bytes: the largest message, sent or received.
     listening: a bound UDP socket to use instead of a new one. `stop` closes it.
 
-    Raise ValueError for invalid arguments, and CommsError if the address cannot be bound.
+    Raise ValueError for invalid arguments, and CommsError if the server's own address cannot be found or bound.
     """
 
     def __init__(
@@ -91,10 +95,13 @@ class UDPComms:
         listening: socket.socket | None = None,
     ) -> None:
         self._identity, self._addresses = identity, dict(addresses)  # first, because `repr` needs them in a traceback
-        _check_addresses(identity, addresses)
-        datagram_bytes = _datagram_bytes(addresses) if datagram_bytes is None else datagram_bytes
+        self._book = PeerAddresses(identity, addresses)
+        if datagram_bytes is None:  # no network splits the datagrams of one machine
+            datagram_bytes = LOOPBACK_DATAGRAM_BYTES if self._book.is_local else DATAGRAM_BYTES
         _check_limits(datagram_bytes, message_bytes)
-        self.codec = codec or Codec()
+        self.codec, self.message_bytes = codec or Codec(), message_bytes
+        self._members: Configuration | None = None
+        self._refusals = RefusalLog(_log, identity)
         self._peers = AuthenticatedPeers(
             identity,
             addresses,
@@ -103,7 +110,7 @@ class UDPComms:
             datagram_bytes=datagram_bytes,
             message_bytes=message_bytes,
         )
-        self._socket = _bound(identity, addresses[identity]) if listening is None else listening
+        self._socket = _bound(identity, self._book.own) if listening is None else listening
         self._socket.setblocking(False)
         self._waker, self._woken = socket.socketpair()
         self._thread: threading.Thread | None = None
@@ -129,6 +136,7 @@ class UDPComms:
             target=self._receive_all, args=(receive,), name=f"{self._identity} comms", daemon=True
         )
         self._thread.start()
+        self._book.start()
         for name, handshake in self._peers.handshakes().items():
             self._transmit(name, handshake)
 
@@ -149,11 +157,49 @@ class UDPComms:
             self._sent += 1
         else:
             self._unsent[drop] += 1
+            if drop in (DropReason.MALFORMED, DropReason.TOO_LARGE):
+                what = f"{type(message).__name__} to {message.target}"
+                self._refusals.note(f"send {drop}", f"cannot send {what}: {EXPLANATIONS[drop]}")
+
+    def use_members(self, configuration: Configuration) -> None:
+        """Reach the members whose addresses *configuration* has, and accept every other holder of the cluster's key.
+
+        Such a stranger may be a leader that was added while this server was down. The addresses that this object was
+        given take precedence over those in the log at the start, and until the server is a member. So an operator can
+        correct the log.
+        """
+        before, self._members = self._members, configuration
+        if configuration is before:
+            return
+        self._peers.accepts_strangers = True
+        for server, address in configuration.addresses:
+            is_news = before is not None and self._identity in before and (server, address) not in before.addresses
+            if server != self._identity and (is_news or server not in self._book):
+                self._book.set(server, address)
+                with self._sending:
+                    self._peers.add_peer(server)
+
+    def problem_with_change(self, request: Reconfigure | LeaveJoint, configuration: Configuration) -> str | None:
+        """Return why *request* would leave a member unreachable, or None."""
+        if isinstance(request, LeaveJoint):
+            return None
+        change, addresses = request.change, dict(request.change.addresses)
+        for server in (*change.voters, *change.learners):
+            if server in addresses:
+                problem = self._book.problem_with(server, addresses[server], configuration.members)
+            else:
+                problem = None if server in self._book else f"{server} has no address: give it in Change(addresses=...)"
+            if problem is not None:
+                return problem
+        members = (*configuration.members, *change.voters, *change.learners)
+        old = [name for name in members if name not in change.removed and self._peers.has_earlier_protocol(name)]
+        return f"{old[0]} runs raftframe 0.2.0 or earlier, which cannot change members: upgrade it" if old else None
 
     def stop(self) -> None:
         """Stop and close the socket. A call from within *receive* returns before the receiving thread has ended."""
         with self._stopping:
             self._running = False
+            self._book.stop()
             with contextlib.suppress(OSError):  # an earlier stop has closed it
                 self._waker.send(b"x")
             if self._thread is not None and self._thread is not threading.current_thread():
@@ -190,8 +236,11 @@ class UDPComms:
         return self._peers.buffered_bytes
 
     def _transmit(self, target: ServerId, datagram: bytes) -> DropReason | None:
+        address = self._book.of(target)
+        if address is None:
+            return DropReason.UNREACHABLE
         try:
-            self._socket.sendto(datagram, self._addresses[target])
+            self._socket.sendto(datagram, address)
         except OSError as error:
             if not self._running:
                 return DropReason.STOPPED
@@ -207,23 +256,26 @@ class UDPComms:
             while self._running:
                 selector.select()
                 for _ in range(RECEIVE_BATCH):
-                    datagram = self._next_datagram()
-                    if datagram is None or not self._running:
+                    arrived = self._next_datagram()
+                    if arrived is None or not self._running:
                         break
-                    self._take(datagram, receive)
+                    self._take(*arrived, receive)
         if not self._stopping.locked():  # `stop` was called within *receive*, so it could not close the socket
             self._close()
 
-    def _next_datagram(self) -> bytes | None:
+    def _next_datagram(self) -> tuple[bytes, Address] | None:
         try:
-            return self._socket.recv(LARGEST_DATAGRAM_BYTES + 1)
+            datagram, source = self._socket.recvfrom(LARGEST_DATAGRAM_BYTES + 1)
         except OSError:  # no datagram, or the delayed error of a datagram that was sent before
             return None
+        return datagram, source[:2]
 
-    def _take(self, datagram: bytes, receive: Callable[[Message], None]) -> None:
+    def _take(self, datagram: bytes, source: Address, receive: Callable[[Message], None]) -> None:
         self._received_datagrams += 1
         with self._sending:
             arrival = self._peers.incoming(datagram)
+            if arrival.locates is not None:
+                self._book.suggest(arrival.locates, source)
             if arrival.reply_to is not None and arrival.reply is not None:
                 self._transmit(arrival.reply_to, arrival.reply)
             for fragment in arrival.fragments:
@@ -231,6 +283,9 @@ class UDPComms:
                     break
         if arrival.drop is not None:
             self._dropped[arrival.drop] += 1
+            if arrival.drop in EXPLANATIONS and arrival.reply_to is None:  # `peers` logs the servers that it probes
+                where = f"{source[0]}:{source[1]}"
+                self._refusals.note(arrival.drop, f"refuses a datagram from {where}: {EXPLANATIONS[arrival.drop]}")
         if arrival.message is not None:
             self._received += 1
             try:
@@ -277,48 +332,6 @@ def _bound(identity: ServerId, address: Address) -> socket.socket:
     return bound
 
 
-def _check_addresses(identity: ServerId, addresses: Mapping[ServerId, Address]) -> None:
-    if identity not in addresses:
-        raise ValueError(f"{identity} has no address among those of {', '.join(addresses) or 'nobody'}")
-    for server, address in addresses.items():
-        problem = _problem_with_name(server) or _problem_with_address(address)
-        if problem:
-            raise ValueError(f"the address of {server!r}: {problem}")
-    for server, address in addresses.items():
-        twins = [other for other, its in addresses.items() if its == address and other != server]
-        if twins:
-            raise ValueError(f"{server} and {twins[0]} have the same address {address[0]}:{address[1]}")
-    families = {ipaddress.ip_address(host).version for host, _ in addresses.values()}
-    if len(families) > 1:
-        raise ValueError("some addresses are IPv4 and some IPv6: one socket reaches only one kind")
-
-
-def _problem_with_name(server: object) -> str | None:
-    if not isinstance(server, str) or not server:
-        return "a server's name is text"
-    if len(server.encode(errors="replace")) > LONGEST_NAME_BYTES:
-        return f"a server's name has at most {LONGEST_NAME_BYTES} bytes"
-    return None
-
-
-def _problem_with_address(address: object) -> str | None:
-    """Return why datagrams cannot be sent to *address*, or None."""
-    match address:
-        case (str(host), int(port)) if not isinstance(port, bool):
-            pass
-        case _:
-            return f'{address!r} is not an IP address and a port, as in ("127.0.0.1", 7001)'
-    if not 1 <= port <= 65535:
-        return f"a port is a number from 1 to 65535, not {port}"
-    try:
-        parsed = ipaddress.ip_address(host)
-    except ValueError:
-        return f"{host!r} is not an IP address; names are not looked up, since that can take long and change"
-    if parsed.is_multicast or parsed.is_unspecified:
-        return f"{host} is not the address of a single machine"
-    return None
-
-
 def _check_limits(datagram_bytes: int, message_bytes: int) -> None:
     if not MIN_DATAGRAM_BYTES <= datagram_bytes <= LARGEST_DATAGRAM_BYTES:
         raise ValueError(
@@ -326,9 +339,3 @@ def _check_limits(datagram_bytes: int, message_bytes: int) -> None:
         )
     if message_bytes < datagram_bytes:
         raise ValueError(f"message_bytes is {datagram_bytes}, the size of a datagram, or more, not {message_bytes}")
-
-
-def _datagram_bytes(addresses: Mapping[ServerId, Address]) -> int:
-    """Return the default size: large if all servers are on this machine, where no network splits datagrams."""
-    local = all(ipaddress.ip_address(host).is_loopback for host, _ in addresses.values())
-    return LOOPBACK_DATAGRAM_BYTES if local else DATAGRAM_BYTES

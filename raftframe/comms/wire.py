@@ -419,6 +419,15 @@ class Codec:
         return made
 
 
+def leading_values(data: bytes) -> tuple[object, ...]:
+    """Return the elements of the tuple that *data* encodes, or none. Only plain elements are decoded."""
+    try:
+        tag, *values = _array(_unpack(data))
+    except WireError:
+        return ()
+    return tuple(values) if tag == _TUPLE else ()
+
+
 def _collection(tag: int, parts: Sequence[object], values: Sequence[object]) -> object:
     """Return the collection with *tag* that has *values*, which were decoded from *parts*."""
     try:

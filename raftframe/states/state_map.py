@@ -54,6 +54,7 @@ from raftframe.states.leader import LeaderState
 from raftframe.states.misspelled_rules import warn_of_misspelled_rules
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.pre_candidate import PreCandidateState
+from raftframe.states.rules.base import Guard
 
 
 class Cause(Enum):
@@ -106,6 +107,7 @@ class StandardStateMap:
     pre_candidate_state: type[PreCandidateState] = PreCandidateState
     candidate_state: type[CandidateState] = CandidateState
     leader_state: type[LeaderState] = LeaderState
+    guard: Guard | None = None  # only real servers have one
 
     def __init__(self, app: AppAPI, options: Options | None = None, *, mixin: type | None = None) -> None:
         classes = (self.follower_state, self.pre_candidate_state, self.candidate_state, self.leader_state)
@@ -135,6 +137,10 @@ class StandardStateMap:
     def with_options(self, options: Options) -> Self:
         """Return the same rules with other *options*."""
         return self._copy_with(options=options)
+
+    def with_guard(self, guard: Guard) -> Self:
+        """Return the same rules with the *guard* of a real server."""
+        return self._copy_with(guard=guard)
 
     def with_app(self, app: AppAPI) -> Self:
         """Return the same rules for another *app*."""

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections import defaultdict
 
+from attrs import evolve
+
 from raftframe.api import AppAPI
 from raftframe.event_log import REVISION
 from raftframe.ids import ServerId, Term
@@ -49,7 +51,7 @@ def states_of_revision(revision: int, app: AppAPI, options: Options) -> Standard
     if revision == REVISION:
         return StandardStateMap(app, options).for_server()
     if revision == 1:
-        return _FirstStateMap(app, options, mixin=_FirstRevision).for_server()
+        return _FirstStateMap(app, evolve(options, transfer=bool(options.transfer)), mixin=_FirstRevision).for_server()
     raise ValueError(f"this raftframe knows the revisions 1 to {REVISION} of the rules, not {revision}: upgrade it")
 
 

@@ -2,13 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable
 from typing import Any, ClassVar, Protocol
 
 from raftframe.api.app import AppAPI, SupportsChunkedState
+from raftframe.entries import Command
 from raftframe.ids import ServerId, Term
 from raftframe.options import Options
-from raftframe.server_state import Role, ServerState
+from raftframe.server_state import Role, ServerState, Snapshot
 from raftframe.states.pending_step import PendingStep
+
+
+class Guard(Protocol):
+    """Keeps the application's mistakes from ending a real server. `raftframe.request_guard` implements it."""
+
+    def answer_after(self, error: Exception, command: Command) -> Hashable:
+        """Return the answer to *command* in place of the one that *error* has prevented, or raise *error*."""
+
+    def storable(self, snapshot: Snapshot, *, is_encoded: bool) -> Snapshot:
+        """Return *snapshot* with only such answers as can be stored and sent."""
 
 
 class StateMap(Protocol):
@@ -22,6 +34,7 @@ class StateMap(Protocol):
     options: Options
     chunker: SupportsChunkedState | None
     max_applied_per_step: int | None
+    guard: Guard | None
     follower: Any
     pre_candidate: Any
     candidate: Any

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import frozen
 
-from raftframe.api.app import Applied
+from raftframe.api.app import Applied, SupportsReadOnlyOperations
 from raftframe.effects import Done, Expired, Outcome
 from raftframe.entries import Command
 from raftframe.ids import Index
@@ -48,10 +48,21 @@ class ClientSessions(Rules):
         """Call the application with *command*. The answer is copied, because it may share data that the next command
         changes.
         """
-        applied = self.states.app.apply(applied_state.app_state, command.operation)
+        app, guard = self.states.app, self.states.guard
+        try:
+            applied = app.apply(applied_state.app_state, command.operation)
+        except Exception as error:
+            if guard is None or not (isinstance(app, SupportsReadOnlyOperations) and app.only_reads(command.operation)):
+                raise
+            return Applied(applied_state.app_state, guard.answer_after(error, command))
         if not isinstance(applied, Applied):
             raise TypeError(f"apply returned {applied!r:.100}; write `return Applied(state, answer)`")
-        answer = copy_of(applied.answer)
+        try:
+            answer = copy_of(applied.answer)
+        except TypeError as error:
+            if guard is None:
+                raise
+            answer = guard.answer_after(error, command)
         return applied if answer is applied.answer else Applied(applied.state, answer)
 
     def answer_known(self, sessions: Sessions, command: Command) -> tuple[object] | None:

@@ -68,7 +68,7 @@ class LeadershipTransfer(Replication):
         §3.10).
         """
         may = server != state.identity and state.configuration.is_voter(server)
-        return self.states.options.transfer and may
+        return bool(self.states.options.transfer) and may
 
     def is_ready_to_lead(self, state: ServerState, server: ServerId) -> bool:
         """Return whether the log of *server* is complete, so that it can win the election (dissertation §3.10)."""

@@ -57,7 +57,11 @@ class SnapshotRules(LogApplication, ConfigurationRules):
         """
         known = step.state.snapshot
         if self.snapshot_index(step.state) > (0 if known is None else known.last_index):
-            step = step.store(snapshot=self.snapshot_of(step.state)).change(large_kib=0).mark(Mark.TOOK_SNAPSHOT)
+            snapshot, states = self.snapshot_of(step.state), self.states
+            if states.guard is not None:
+                app: object = states.app
+                snapshot = states.guard.storable(snapshot, is_encoded=states.chunker not in (None, app))
+            step = step.store(snapshot=snapshot).change(large_kib=0).mark(Mark.TOOK_SNAPSHOT)
         if step.state.snapshot is None:
             return step
         log = self.log_after_compaction(step.state.log, step.state.snapshot, compact_to)

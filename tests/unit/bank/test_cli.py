@@ -186,3 +186,12 @@ def test_a_server_that_is_served_from_one_start_to_the_next(tmp_path: Path, key_
         assert bank("query", *known).output == "ok, the balance is 12\n"
         overdrawn = bank("debit", 20, *known)
         assert (overdrawn.exit_code, overdrawn.output) == (1, "refused: the balance is only 12\n")
+
+
+@pytest.mark.slow
+def test_the_teller_adds_and_removes_servers_and_finds_them_in_the_next_run(tmp_path: Path) -> None:
+    first = bank("cluster", "--data", tmp_path, typed="credit 5\nadd s4\nremove s1\nremove s2")
+    second = bank("cluster", "--data", tmp_path, typed="credit 1")
+
+    assert first.output.endswith("ok, the members are [s2 s3 s4]\nok, the members are [s3 s4]\n")
+    assert second.output.endswith("ok, the balance is 6\n")

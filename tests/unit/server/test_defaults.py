@@ -48,10 +48,11 @@ def ask_alone(bench: Bench, times: int) -> None:
 def test_what_is_left_open_is_on_in_real_servers_and_off_in_scenarios() -> None:
     """Options that the user sets stay as they are in both."""
     servers, scenarios = Options(prevote=True).for_servers(), parse_options({"prevote": "on"})
-    given = Options(pipelining=False, reject_hint=False, batch_bytes=0, snapshot_every=0)
+    given = Options(transfer=False, pipelining=False, reject_hint=False, batch_bytes=0, snapshot_every=0)
 
     assert servers == Options(
         prevote=True,
+        transfer=True,
         pipelining=True,
         inflight=INFLIGHT,
         reject_hint=True,
