@@ -23,11 +23,12 @@ from checker.traces.trace import Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram
 from checker.views.embedding import escaped, hash_for_policy, read_asset
 from checker.views.page_data import page_data
+from checker.views.waiting import what_waits
 
 MOST_LANDMARKS: Final = 6
 _SLOT: Final = re.compile(r"\{\{(\w+)\}\}")
 # Imported modules come first.
-_MODULES: Final = ("preact", "cluster", "run", "sentences", "diagram", "steps", "moment", "trace")
+_MODULES: Final = ("preact", "cluster", "run", "sentences", "folds", "diagram", "steps", "moment", "trace")
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "\./(\w+)\.js";$', re.MULTILINE)
 _EXPORT: Final = re.compile(r"\bexport ?(\{[^}]*\});\s*$")
 _RENAMED: Final = re.compile(r"(\w+) as (\w+)")
@@ -91,6 +92,9 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
         yield f'<h1 class="broken">✗ {escaped(title)}</h1>'
         how = "".join(f": {text}" for text in loop_text(trace)) or f" in {where}"
         yield f"<p>breaks <b>{escaped(trace.violation.property)}</b>{how}</p>"
+    waiting = "".join(f"<li>{escaped(line.replace(' -> ', ' → '))}</li>" for line in what_waits(diagram))
+    if waiting:
+        yield f'<div id="waiting"><b>for ever</b><ul>{waiting}</ul></div>'
     marks = landmarks(trace)
     if [mark.step for mark in marks] == [opening_step(trace)] and marks[0].departure is None:
         return  # the page opens there, and the header says why

@@ -22,6 +22,7 @@ of a log. So the size grows with what happens, not with the number of steps time
                 "fields": {ACTOR: {T: T or null}}, "logs": {ACTOR: LOG},
                 "changed": {ACTOR: [T, ...]},  fields; only of systems that do not describe their states
                 "parts": [[ACTOR, T, T, T], ...],    a part of a field that changed, its text before and after
+                "changes": [T, ...],           for the row of the step, if the actors have no roles
                 "departure": [T, [[T, T, T], ...]]}, ...]}    the reference; the name, the text here, the text there
 
     LOG = [KEPT, [E, ...], COMMIT, SNAPSHOT_INDEX, SNAPSHOT_TERM]    KEPT is the last index that stays as it was
@@ -151,6 +152,7 @@ class _Writer:
             "logs": self._logs(step.logs),
             "changed": self._changed(after),
             "parts": self._parts(after),
+            "changes": [] if self.diagram.roles and self.diagram.trace.described else self._changes(after),
             "departure": None if step.departure is None else self._departure(step.departure),
         }
         return {name: value for name, value in written.items() if value not in (None, [], {})}
@@ -172,6 +174,14 @@ class _Writer:
             [self._lane(change.actor), *self._all((change.field, change.before, change.after))]
             for change in moment.changes
             if change.field != change.name
+        ]
+
+    def _changes(self, moment: DrawnStep) -> list[int]:
+        """Return each change as a short text. It names its actor if that is not the one that took the step."""
+        own = None if moment.step is None else moment.step.actor
+        return [
+            self._text(f"{'' if one.actor == own else f'{one.actor} '}{one.field}: {one.before} → {one.after}")
+            for one in moment.changes
         ]
 
     def _departure(self, departure: Departure) -> list[object]:

@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING
 import pytest
 from attrs import evolve
 
+from checker import Bounds, check
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
+from examples.mutex import mutexes, one_holder
 from tests.unit.views.samples import SAMPLES, departing, hostile, long_run
 
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
@@ -173,6 +175,33 @@ def test_it_looks_right(show: Show, make: Callable[[], Trace]) -> None:
     assert accessibility_faults(page) == []
     page.emulate_media(color_scheme="dark")
     assert accessibility_faults(page, "color-contrast") == []
+
+
+def test_a_row_shows_what_its_step_changed(show: Show) -> None:
+    report = check(mutexes, properties=[one_holder], bounds=Bounds({"want": 2}))
+
+    page = show(report.violations[0].trace)
+
+    assert "holding: False → True" in page.locator(".row.broken .changes").inner_text()
+    assert page.locator("#step-1 .changes").inner_text().startswith("clock: 0 → 1 · asked_at: None → 1")
+
+
+def test_a_long_run_folds_to_a_screenful_and_every_step_can_be_reached(show: Show) -> None:
+    page = show(long_run(3_617))
+    rows = page.locator("[role=option]")
+    assert page.locator(".list").bounding_box()["height"] < 800
+    folded = [int(text.split()[0].replace(",", "")) for text in page.locator(".fold b").all_inner_texts()]
+    assert sum(folded) + rows.count() - len(folded) == 3_618
+
+    page.locator(".fold").first.click()
+    assert page.locator(".fold b").all_inner_texts()[0] != f"{folded[0]:,} steps:"
+    page.evaluate("location.hash = 'step=1234'")
+    page.locator("#step-1234[aria-selected=true]").wait_for()
+    page.keyboard.press("j")
+    assert selected(page) == 1235
+
+    page.get_by_role("button", name="show all 3,617").click()
+    assert (page.locator(".fold").count(), selected(page)) == (0, 1235)
 
 
 def test_only_texts_that_are_seen_overlap(page: Page) -> None:

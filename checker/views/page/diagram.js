@@ -4,28 +4,28 @@
 
 import { html } from "./preact.js";
 import { classNames, roleClass } from "./cluster.js";
+import { isFold } from "./folds.js";
 import { hasChanged } from "./run.js";
 
 const WIDTHS = { follower: 6, candidate: 12, leader: 20, down: 6 }; // so that roles can be told without colour
 const DOT = 4.5;
-const LONG_FLIGHT = 24; // steps; of a longer flight only the ends are drawn, unless it is selected
+const LONG_FLIGHT = 24; // rows; of a longer flight only the ends are drawn, unless it is selected
 
-/** Return functions from a lane and a step to the middle of its place in a drawing that begins with step *first*. */
-const scales = (first, pitch, rowHeight) => ({
+/** Return functions from a lane and a step to the middle of its place in a drawing that begins with row *first*. */
+const scales = (first, pitch, rowHeight, rowOf) => ({
   x: (lane) => pitch * (lane + 0.5),
-  y: (step) => (step - first + 0.5) * rowHeight,
+  y: (step) => (rowOf(step) - first + 0.5) * rowHeight,
 });
 
 /** The life of one actor: a band for each role that it has in the visible rows. */
-function Lane({ phases, x, y, first, end }) {
+function Lane({ phases, x, y, height }) {
   return phases.map((phase, place) => {
-    const next = phases[place + 1]?.step ?? Infinity;
-    if (next < first || phase.step > end) return null;
-    const top = Math.max(y(first - 0.5), y(phase.step || -0.5));
-    const bottom = Math.min(y(end + 0.5), y(next));
+    const top = Math.max(0, phase.step ? y(phase.step) : 0);
+    const bottom = Math.min(height, place + 1 < phases.length ? y(phases[place + 1].step) : height);
+    if (bottom <= top) return null;
     const width = WIDTHS[phase.condition === "down" ? "down" : phase.role] || 10;
     return html`<rect class=${`band ${roleClass(phase.role, phase.condition)}`} x=${x - width / 2} y=${top}
-      width=${width} height=${Math.max(0, bottom - top)} />`;
+      width=${width} height=${bottom - top} />`;
   });
 }
 
@@ -49,12 +49,12 @@ function FarEnds({ message, ending, x, y, side }) {
 }
 
 /** One message, from the step that sent it to one of its ends. Without an end, it is a short line into the open. */
-function Arrow({ message, ending, x, y, isOn, isFaint }) {
+function Arrow({ message, ending, x, y, isOn, isFaint, rowOf }) {
   const from = { x: x(message.source), y: y(message.sent) };
   const side = Math.sign(x(message.target) - from.x) || 1;
   const look = classNames("arrow", !ending?.arrived && "lost", isOn ? "on" : isFaint && "faint");
   if (!ending) return html`<path class=${`${look} open`} d=${`M${from.x + side * DOT} ${from.y}l${side * 14} 5`} />`;
-  if (!isOn && ending.step - message.sent > LONG_FLIGHT) {
+  if (!isOn && rowOf(ending.step) - rowOf(message.sent) > LONG_FLIGHT) {
     return html`<${FarEnds} message=${message} ending=${ending} x=${x} y=${y} side=${side} />`;
   }
   const to = { x: x(message.target), y: y(ending.step) };
@@ -69,11 +69,11 @@ function Arrow({ message, ending, x, y, isOn, isFaint }) {
     <path class="head" d=${ending.arrived ? arrowHead(endX, endY, way) : cross(endX, endY)} /></g>`;
 }
 
-/** Return the messages with an end in the visible rows: pairs of a message and one ending. */
-function visibleArrows(run, first, end) {
+/** Return the messages with an end in one of *steps*: pairs of a message and one ending. */
+function visibleArrows(run, steps) {
   const arrows = new Map();
   const add = (number, ending) => arrows.set(`${number} ${ending?.step}`, { message: run.messages[number], ending });
-  for (let step = Math.max(1, first); step <= end; step++) {
+  for (const step of steps) {
     const { message, sent = [], lost = [] } = run.steps[step - 1];
     for (const number of sent) {
       const { endings } = run.messages[number];
@@ -98,19 +98,19 @@ function Dot({ run, step, x, y, isBad }) {
     ${isBad && html`<circle class="alarm" cx=${x(actor)} cy=${y} r=${DOT + 3.5} />`}</g>`;
 }
 
-/** The diagram of the steps from *first* to *end*, with lanes that are *pitch* pixels apart. */
-function Diagram({ run, first, end, selected, pitch, rowHeight, broken }) {
-  const { x, y } = scales(first, pitch, rowHeight);
-  const steps = Array.from({ length: end - first + 1 }, (_, place) => first + place).filter((step) => step > 0);
+/** The diagram of *rows*, of which the first has the number *first*, with lanes that are *pitch* pixels apart. */
+function Diagram({ run, rows, first, rowOf, selected, pitch, rowHeight, broken }) {
+  const { x, y } = scales(first, pitch, rowHeight, rowOf);
+  const steps = rows.filter((row) => !isFold(row) && row.first > 0).map((row) => row.first);
   const isFaint = ({ ending }) => ending?.arrived && !hasChanged(run, ending.step);
   const isOn = ({ message, ending }) => message.sent === selected || ending?.step === selected;
-  const arrows = visibleArrows(run, first, end).sort((one, other) => isOn(one) - isOn(other)); // selected ones on top
-  const size = { width: pitch * run.lanes.length, height: (end - first + 1) * rowHeight };
+  const arrows = visibleArrows(run, steps).sort((one, other) => isOn(one) - isOn(other)); // selected ones on top
+  const size = { width: pitch * run.lanes.length, height: rows.length * rowHeight };
   return html`<svg class="diagram" aria-hidden="true" ...${size}>
     ${run.phases.map((phases, lane) => html`
-      <${Lane} phases=${phases} x=${x(lane)} y=${y} first=${first} end=${end} />`)}
+      <${Lane} phases=${phases} x=${x(lane)} y=${y} height=${size.height} />`)}
     ${arrows.map((arrow) => html`
-      <${Arrow} ...${arrow} x=${x} y=${y} isOn=${isOn(arrow)} isFaint=${isFaint(arrow)} />`)}
+      <${Arrow} ...${arrow} x=${x} y=${y} isOn=${isOn(arrow)} isFaint=${isFaint(arrow)} rowOf=${rowOf} />`)}
     ${steps.map((step) => html`<${Dot} run=${run} step=${step} x=${x} y=${y(step)} isBad=${broken.has(step)} />`)}
   </svg>`;
 }

@@ -16,7 +16,9 @@ function readRun(data) {
   const run = { ...data, text, messages, entries, last: data.steps.length };
   const phases = readPhases(run);
   const hasRoles = phases.flat().some(({ role }) => role);
-  return { ...run, phases, hasRoles, longest: longestLog(run), longestEvent: longestEvent(run, phases) };
+  const hasChanges = data.steps.some((step) => step.changes);
+  return { ...run, phases, hasRoles, hasChanges,
+    longest: longestLog(run), longestEvent: longestEvent(run, phases) };
 }
 
 /** Return the length of the longest event, with the role and term that may stand behind it. */

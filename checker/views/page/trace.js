@@ -62,7 +62,8 @@ function App() {
     document.getElementById("news").textContent = `step ${selected}: ${tellStep(run, selected, actors)}`;
     try { history.replaceState(null, "", `#step=${selected}`); } catch { /* some hosts of the page forbid it */ }
   }, [selected]);
-  return html`<${Steps} run=${run} selected=${selected} select=${select} broken=${broken} departing=${departing} />
+  return html`<${Steps} run=${run} selected=${selected} select=${select} broken=${broken} departing=${departing}
+      marked=${landmarks} />
     <${Moment} run=${run} number=${selected} actors=${actors} varying=${varying} hasLandmarks=${links.length > 0}
       hasDepartures=${departing.size > 0} />`;
 }
