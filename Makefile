@@ -22,7 +22,7 @@ quick: compile ## the quick tests alone
 
 compile: $(INSTALLED) ## compile the loops of the searches, which takes a minute after a change
 	@$(BIN)/raftframe doctor >/dev/null & \
-	  $(BIN)/raftframe check --bound timeouts=1 --bound commands=1 --bound crashes=1 >/dev/null && wait $$!
+	  RAFTFRAME_KERNELS=native $(BIN)/raftframe check --bound timeouts=2 --bound commands=1 >/dev/null && wait $$!
 
 test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random tests
 	ALL_EXAMPLES=1 $(PYTEST) -m "slow or hypothesis"

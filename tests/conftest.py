@@ -12,6 +12,7 @@ import pytest
 from checker.model.second_process import SWITCH
 
 os.environ.setdefault(SWITCH, "off")  # thousands of checks; `test_second_process.py` has it on
+os.environ.setdefault("RAFTFRAME_KERNELS", "native")  # else small searches would never test the machine code
 
 # A shell that starts tests in the background lets them ignore Ctrl-C, and the programs that they start would, too.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

@@ -200,7 +200,7 @@ def gather_regions(
         for place in range((first + turn) * before, (first + turn + 1) * before):
             word = slots[place]
             held[fill] = word
-            fill += word != 0
+            fill += 1 if word != 0 else 0
             slots[place] = 0
         many[turn] = fill - turn * before
         turn = atomic_fetch_add(turns, 0)
@@ -282,5 +282,5 @@ def mark_new_views(
             marks[index] = 0
             if before.shape[0] == 0 or not _has_same_views(views, actors, history, row, before[source[index]]):
                 word = _view_key(views, actors, history, row)
-                marks[index] = seen[_view_place(seen, word)] != word
+                marks[index] = 1 if seen[_view_place(seen, word)] != word else 0
         begin = atomic_fetch_add(turns, 0) * PIECE

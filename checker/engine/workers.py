@@ -24,7 +24,14 @@ from typing import TypeAlias, TypeVar
 import numpy as np
 
 from checker.engine.layout import CACHE_LINE, Int64s, Number
-from checker.engine.native.compiled import NativeCall, atomic_exchange, atomic_load, call_native, compiled, spin_hint
+from checker.engine.native.compiled import (
+    NativeCall,
+    atomic_exchange,
+    atomic_load,
+    call_native,
+    compiled_for_threads,
+    spin_hint,
+)
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -42,7 +49,7 @@ MAILBOX = 4 * CACHE_LINE
 SLEEP, SERVE, NOTIFY = 0, 1, 2  # what `serve` asks the helper to do next
 
 
-@compiled
+@compiled_for_threads
 def serve(mail: Int64s, number: Number, patience: Number) -> tuple[Number, Number]:
     """Make all calls in *mail* that come after the call *number*, until *patience* spins (1 or more) bring no new one.
 
@@ -69,7 +76,7 @@ def serve(mail: Int64s, number: Number, patience: Number) -> tuple[Number, Numbe
     return number, SLEEP
 
 
-@compiled
+@compiled_for_threads
 def hand_over(mail: Int64s, code: Number, words: Number) -> bool:
     """Put a call into *mail*. Return True if the helper sleeps and must be woken.
 
@@ -81,7 +88,7 @@ def hand_over(mail: Int64s, code: Number, words: Number) -> bool:
     return bool(atomic_exchange(mail, ASLEEP, 0) == 1)
 
 
-@compiled
+@compiled_for_threads
 def has_ended(mail: Int64s, patience: Number) -> bool:
     """Spin until the latest call has ended, at most *patience* times. If False is returned, the helper will notify the
     caller by its queue.

@@ -4,6 +4,10 @@ A function is `compiled` if Python calls it, and `inlined` if only compiled code
 its bare name. numba compiles a function once for each combination of argument types (see `compiler.py`). The machine
 code goes to disk.
 
+**What if the cache has no code?** Compiling takes longer than a small search. So the function runs as Python at first
+(`interpreter.py`), with the same results. When that has taken `PATIENCE_S`, another process compiles it
+(`background.py`), and the first call after that uses the machine code. Only a call with very large arrays waits for it.
+
 **Why not numba's own cache?** A small check takes a fraction of a second, but importing numba takes more than that, and
 numba's cache needs numba to load what it has stored. So LLVM alone loads the machine code here. From start to the first
 result of a function that was compiled before, numba took 1.8 to 2.1 s and this cache 0.5 to 0.7 s.
@@ -30,18 +34,20 @@ import stat
 import sys
 import tempfile
 import threading
+import time
 import warnings
 from array import array
 from collections.abc import Callable, Hashable, Iterator
 from ctypes import CFUNCTYPE, addressof, c_char, c_int, c_void_p, cast
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from types import CodeType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import numpy as np
 
 from checker.engine.layout import Int32s, Int64s, Number, UInt64s, Word
+from checker.engine.native import interpreter
 from checker.engine.native.abi import (
     BOOLEAN,
     NOTHING,
@@ -55,13 +61,46 @@ from checker.engine.native.abi import (
     NativeFunction,
 )
 
+if TYPE_CHECKING:
+    from checker.engine.native.background import BackgroundCompiler
+
 Function = TypeVar("Function", bound=Callable[..., Any])
 Tuple = TypeVar("Tuple", bound=tuple[Any, ...])
 
 DIGEST = 32  # bytes before the machine code in its file: the SHA-256 of the code
 FOLDER = "RAFTFRAME_CACHE"  # environment variable: the folder of the cache, instead of the default ones
+KERNELS = "RAFTFRAME_KERNELS"  # environment variable: "native" always waits for machine code, "python" never uses any
+PATIENCE_S = 0.3  # of one function in Python, before it is compiled
+LARGE = 1 << 20  # elements of an array, on which one call in Python would take longer than compiling
 _UNUSED = array("q", [0])  # numba's calling convention wants a place for a result, even if there is none
-_COMPILER_LOCK = threading.Lock()  # neither numba nor LLVM's linker is thread-safe
+_COMPILER_LOCK = threading.Lock()  # neither numba, LLVM's linker nor the interpreted intrinsics are thread-safe
+
+
+class _Cold:
+    """The state of this process while machine code is missing."""
+
+    seconds = 0.0
+    compiler: BackgroundCompiler | None = None
+
+
+def cold_seconds() -> float:
+    """Return the time that this process has spent loading or compiling machine code, or running without it."""
+    return _Cold.seconds
+
+
+def warm_clock() -> float:
+    """Return seconds of a clock that stands still during `cold_seconds`. Limits on time go by this clock."""
+    return time.perf_counter() - _Cold.seconds
+
+
+@contextlib.contextmanager
+def _cold() -> Iterator[None]:
+    with _COMPILER_LOCK:
+        begin_s = time.perf_counter()
+        try:
+            yield
+        finally:
+            _Cold.seconds += time.perf_counter() - begin_s
 
 
 class NativeCall:
@@ -84,38 +123,70 @@ class NativeCall:
 
 
 class Compiled(NativeFunction):
-    """A function that runs as machine code, without the interpreter's lock."""
+    """A function that runs as machine code, without the interpreter's lock. If *may_interpret*, it does not wait."""
 
-    def __init__(self, function: Callable[..., Any]) -> None:
+    def __init__(self, function: Callable[..., Any], *, may_interpret: bool = True) -> None:
         super().__init__(function)
+        self._may_interpret = may_interpret and interpreter.IS_AVAILABLE
         self._codes: dict[Kinds, Callable[..., int]] = {}
+        self._missing: dict[Kinds, str] = {}  # the names of files that the cache does not have
+        self._ordered: set[Kinds] = set()
+        self._interpreted_s = 0.0
 
     def __call__(self, *arguments: Any) -> Any:
         words = array("q", bytes(8 * ROW_WORDS))
-        self.call(words, *arguments)()
-        return _result(words)
+        native = self.call(words, *arguments)
+        if native is not None:
+            native()
+            return _result(words)
+        with _cold():
+            begin_s = time.perf_counter()
+            result = interpreter.interpret(self, arguments)
+            self._interpreted_s += time.perf_counter() - begin_s
+        return result
 
-    def call(self, words: array[int], *arguments: Any) -> NativeCall:
-        """Prepare a call with *arguments*, written into *words*."""
+    def call(self, words: array[int], *arguments: Any) -> NativeCall | None:
+        """Prepare a call with *arguments*, written into *words*. Return None if it is to run as Python."""
         kinds, end = flatten_arguments(arguments, words, 0)
-        code = self._codes.get(kinds)
-        if code is None:
-            with _COMPILER_LOCK:
-                code = self._codes[kinds] = self._find_code(kinds)
         assert end <= ROW_WORDS - RESULTS - 1
-        return NativeCall(self.function.__name__, code, words, arguments)
+        mode = os.environ.get(KERNELS) if self._may_interpret else "native"
+        if mode == "python":
+            return None
+        if kinds not in self._codes:
+            is_large = any(type(one) is np.ndarray and one.size > LARGE for one in arguments)
+            with _cold():
+                self._find_code(kinds, wait=mode == "native" or is_large)
+        code = self._codes.get(kinds)
+        return None if code is None else NativeCall(self.function.__name__, code, words, arguments)
 
-    def _find_code(self, kinds: Kinds) -> Callable[..., int]:
-        name = f"{self.function.__name__}-{self.digest(kinds)}.o"
-        for folder in _folders():
-            cached = _read_code(folder / name)
-            if cached is not None:
-                return _link(cached, name)
+    def _find_code(self, kinds: Kinds, *, wait: bool) -> None:
+        """Link the machine code for *kinds*, if the cache has it, or it is ready, or the caller has to *wait*."""
+        if kinds in self._codes:  # another thread was faster
+            return
+        name, code = self._missing.get(kinds), None
+        if name is None:
+            name = self._missing[kinds] = f"{self.function.__name__}-{self.digest(kinds)}.o"
+            code = next(filter(None, (_read_code(folder / name) for folder in _folders())), None)
+        if code is None and (wait or self._interpreted_s > PATIENCE_S):
+            code = self._compile(kinds, _symbol(name), wait=wait)
+            if code is not None:
+                _write_code(name, code)
+        if code is not None:
+            self._codes[kinds] = _link(code, name)
+
+    def _compile(self, kinds: Kinds, symbol: str, *, wait: bool) -> bytes | None:
+        """Return new machine code, or None if the other process is still at work and the caller need not *wait*."""
+        compiler = _background() if kinds in self._ordered or not wait else None
+        if compiler is not None:
+            if kinds not in self._ordered:
+                self._ordered.add(kinds)
+                compiler.order(self, kinds, symbol)
+            code = compiler.take(symbol, wait=wait)
+            if code is not None or symbol in compiler.pending:
+                return code
         from checker.engine.native.compiler import compile_entry
 
-        code = compile_entry(self, kinds, _symbol(name))
-        _write_code(name, code)
-        return _link(code, name)
+        return compile_entry(self, kinds, symbol)
 
     def digest(self, kinds: Kinds) -> str:
         digest = hashlib.sha256(_environment())
@@ -143,10 +214,27 @@ def compiled(function: Function) -> Function:
     return Compiled(function)  # type: ignore[return-value]  # it is called the same way
 
 
-def call(function: Callable[..., None], *arguments: Any) -> NativeCall:
-    """Prepare a call of a compiled *function*, to be made later."""
+def compiled_for_threads(function: Function) -> Function:
+    """Return *function* as machine code that never runs as Python, because it waits for other threads."""
+    return Compiled(function, may_interpret=False)  # type: ignore[return-value]  # it is called the same way
+
+
+def call(function: Callable[..., None], *arguments: Any) -> Callable[[], None]:
+    """Prepare a call of a compiled *function*, to be made later. It is a `NativeCall` if the machine code is there."""
     assert isinstance(function, Compiled)
-    return function.call(array("q", bytes(8 * ROW_WORDS)), *arguments)
+    return function.call(array("q", bytes(8 * ROW_WORDS)), *arguments) or partial(function, *arguments)
+
+
+def _background() -> BackgroundCompiler | None:
+    """Return the process that compiles for this one, or None if none can be started."""
+    from checker.engine.native.background import BackgroundCompiler
+
+    if _Cold.compiler is None or _Cold.compiler.owner != os.getpid():
+        try:
+            _Cold.compiler = BackgroundCompiler()
+        except OSError:
+            return None
+    return _Cold.compiler
 
 
 def inlined(function: Function) -> Function:
@@ -266,11 +354,11 @@ def _text_of(code: CodeType) -> Iterator[str]:
 @cache
 def _environment() -> bytes:
     """Return a hash of everything else that machine code depends on: the processor, the version of Python's bytecode,
-    and this package's source.
+    and the source of the modules that make it.
     """
     import llvmlite.binding as llvm
 
-    source = b"".join(path.read_bytes() for path in sorted(Path(__file__).parent.glob("*.py")))
+    source = b"".join(Path(__file__).with_name(name).read_bytes() for name in ("abi.py", "compiled.py", "compiler.py"))
     about = f"{sys.implementation.cache_tag} {llvm.get_host_cpu_name()} {llvm.get_host_cpu_features().flatten()}"
     return hashlib.sha256(source).digest() + about.encode()
 
@@ -366,7 +454,7 @@ def _replace_file(path: Path, content: bytes) -> None:
 
 
 def _symbol(name: str) -> str:
-    return "raftframe_" + "".join(letter if letter.isalnum() else "_" for letter in name)
+    return "raftframe_" + "".join(letter if letter.isalnum() else "_" for letter in name.removesuffix(".o"))
 
 
 @cache

@@ -16,7 +16,7 @@ import pytest
 
 from checker.engine.layout import Int32s, Int64s, Number, UInt64s, Word
 from checker.engine.native import compiled as native
-from checker.engine.native.compiled import FOLDER, Compiled, _is_private, compiled, inlined, packed
+from checker.engine.native.compiled import FOLDER, KERNELS, Compiled, _is_private, compiled, inlined, packed
 
 STEP = 3
 
@@ -179,7 +179,7 @@ print(explore(TlaSpace(3, 1, 0, 0, 0), 1).states, "numba" in sys.modules, "check
 def test_what_is_on_disk_is_used(tmp_path: Path) -> None:
     """The first process compiles; the next one finds the same, and does not even load what compiles. Neither loads what
     a search in one process and in memory has no use for."""
-    environment = {**os.environ, FOLDER: str(tmp_path)}
+    environment = {**os.environ, FOLDER: str(tmp_path), KERNELS: "native"}
 
     first, second = (
         subprocess.run([sys.executable, "-c", SEARCH], env=environment, capture_output=True, text=True, check=True)
