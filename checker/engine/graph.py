@@ -145,13 +145,12 @@ class Graph:
 
     def components(self) -> tuple[int, NDArray[np.int32]]:
         """Return the number of strongly connected components, and the component of each state."""
-        from scipy.sparse import csr_array
-        from scipy.sparse.csgraph import connected_components
+        from checker.liveness.fair_graph import strong_components
 
-        ones = np.ones(self.transitions, np.int8)
-        matrix = csr_array((ones, self.target, self.first), shape=(self.states, self.states))
-        count, labels = connected_components(matrix, directed=True, connection="strong")
-        return int(count), labels
+        label, count = strong_components(self.first, self.target, np.ones(self.states, np.bool_))
+        alone = np.flatnonzero(label < 0)
+        label[alone] = count + np.arange(len(alone))
+        return count + len(alone), label
 
     # --- exports ------------------------------------------------------------------------------------------------------
 

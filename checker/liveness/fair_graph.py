@@ -31,6 +31,16 @@ Mask: TypeAlias = NDArray[np.bool_]  # by state
 OUTSIDE = -1  # the target of an edge that leads to a state whose successors are not known
 
 
+def strong_components(first: Int64s, target: Int32s, inside: Mask, *, one: bool = False) -> tuple[Int32s, int]:
+    """Return the strongly connected component of each state of *inside*, and the number of components of two states or
+    more. All other states have a number below 0. If *one*, the search stops at the first component.
+    """
+    label = np.where(inside, np.int32(0), np.iinfo(np.int32).max)
+    path, number, stack = (np.empty(len(inside), np.int32) for _ in range(3))
+    edge = np.empty(len(inside), np.int64)
+    return label, kernel.find_components(first, target, label, path, number, edge, stack, one)
+
+
 @frozen(eq=False)
 class FairGraph:
     """The edges of the events that can change their state, in order of sources. `first[s]` is the first edge of s.
@@ -105,13 +115,8 @@ class FairGraph:
         return self._has_loop[0]
 
     def _components(self, inside: Mask, *, one: bool = False) -> tuple[Int32s, int]:
-        """Return the strongly connected component of each state of *inside*, and the number of components of two states
-        or more. If *one*, the search stops at the first.
-        """
-        label = np.where(inside, np.int32(0), np.iinfo(np.int32).max)
-        path, number, stack = (np.empty(self.states, np.int32) for _ in range(3))
-        edge = np.empty(self.states, np.int64)
-        count = kernel.find_components(self.first, self.target, label, path, number, edge, stack, one)
+        """Return the components of *inside*, and note what they show about loops."""
+        label, count = strong_components(self.first, self.target, inside, one=one)
         if count or inside.all():
             self._has_loop.append(count > 0)
         return label, count

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib.metadata
+import os
 import platform
 import sys
 from collections.abc import Iterator
@@ -12,7 +13,7 @@ from attrs import asdict, frozen
 
 from scenarios.commands.common import json_option, print_json
 
-NEEDED = ("attrs", "click", "lark", "llvmlite", "networkx", "numba", "numpy", "rich", "scipy")
+NEEDED = ("attrs", "click", "lark", "llvmlite", "networkx", "numba", "numpy", "rich")
 
 
 @frozen
@@ -28,7 +29,12 @@ class DoctorCheck:
 @json_option
 def command(as_json: bool) -> None:
     """Check that everything raftframe needs is here and works. Exits 1 if something does not."""
-    findings = [finding for examine in (_python, _packages, _engine, _language) for finding in examine()]
+    from unittest.mock import patch
+
+    from checker.engine.native.compiled import KERNELS
+
+    with patch.dict(os.environ, {KERNELS: "native"}):  # small searches would not show whether compiling works
+        findings = [finding for examine in (_python, _packages, _engine, _language) for finding in examine()]
     ok = all(finding.ok for finding in findings)
     if as_json:
         print_json({"format": 1, "ok": ok, "findings": [asdict(finding) for finding in findings]})
