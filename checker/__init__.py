@@ -12,7 +12,7 @@ from importlib import import_module
 from pkgutil import extend_path
 from typing import TYPE_CHECKING
 
-from checker.errors import UsageError
+from checker.errors import EmptyPassWarning, UsageError
 from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate, StepRule
 from checker.model.system import (
     ActorId,
@@ -79,6 +79,7 @@ __all__ = [
     "Deliver",
     "Disconnected",
     "Distributed",
+    "EmptyPassWarning",
     "Event",
     "EventFilter",
     "EventKind",

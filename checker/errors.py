@@ -33,6 +33,10 @@ class StaleCheckpointError(UsageError):
     """A checkpoint has answers of other code, so a search cannot continue from it. The message gives the reason."""
 
 
+class EmptyPassWarning(UserWarning):
+    """A check under pytest has passed, and its report has a warning, such as that no command was ever sent."""
+
+
 def expect(name: str, given: object, kind: type) -> None:
     """Raise UsageError unless *given*, the argument *name*, is a *kind*."""
     if not isinstance(given, kind):

@@ -33,7 +33,7 @@ from checker.errors import StaleCheckpointError, UsageError, expect
 from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property
 from checker.model.sample import Sample
 from checker.model.second_process import SWITCH, begin
-from checker.model.source_digest import digest_of_system
+from checker.model.source_digest import NoDigestError, digest_of_system
 from checker.model.state_space import Channel, EventFilter, GlobalState, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.model.system import (
@@ -49,12 +49,14 @@ from checker.model.system import (
 )
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.reductions.choice import ReductionChoice, choose_reductions
+from checker.reductions.symmetry import may_derive_images
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Counterexample, Report, SometimesResult, Witness
 from checker.search.run_search import run_search, shortened
+from checker.search.scope import warn_in_tests, with_scope
 from checker.search.step_comparison import compared
 from checker.search.stored_steps import StoredSteps, SystemCache
 from checker.search.strategy import Distributed, EveryTransition, ExactStates, Full, Reduced, Strategy
@@ -90,7 +92,7 @@ def check(
     """Explore every state of *system* that *bounds* allow. Raises UsageError for arguments that do not fit.
 
     *properties* are checked in every state and on every step; a plain function of the actors' states will do. Temporal
-    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (docs/liveness.md). *bounds* say
+    ones, such as `Eventually(...)`, are checked on every run that *fairness* allows (docs/checking.md). *bounds* say
     how often each budget may be spent, from *initial* on. *network*, *blocked*, *allow* and *state_constraint* are
     those of `StateSpace`.
 
@@ -98,7 +100,7 @@ def check(
     states in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always
     finishes a level before a violation or a goal ends it.
 
-    *limits* stop the search early. The limit on time does not count compiling, once after an installation. *strategy*
+    *limits* stop the search early. The limit on time does not count the time without machine code. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)` or `Distributed(...)`. The number of workers changes nothing in
     the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
     deterministic, or all with *test_every_step*. With *reuse_steps*, the search begins with the steps that earlier ones
@@ -128,9 +130,15 @@ def check(
     problem = SearchProblem(
         space, checked, predicates, watchdog, stop_at_first, strategy.workers, sample, liveness=liveness
     )
-    reductions = _choose_reductions(problem, strategy)
+    report = with_scope(_solve(problem, strategy, reuse_steps=reuse_steps), problem)
+    warn_in_tests(report)
+    return report
+
+
+def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool) -> Report:
+    reductions, space = _choose_reductions(problem, strategy), problem.space
     if not space.initial().channels:  # else the messages in flight are events enough
-        expect_events(system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
+        expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if reuse_steps and _may_reuse_steps(problem, strategy):
             return _explore_with_cache(problem, strategy, reductions)
@@ -153,9 +161,10 @@ def _sample_of(system: System, *, test_every_step: bool) -> Sample:
 
 def _explore_with_cache(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
     """Return the report of an earlier run if its certificate holds. Else search, beginning with the known steps."""
-    digest = digest_of_system(problem.space.system)
-    if digest is None:
-        return _explore_and_compare(problem, strategy, reductions)
+    try:
+        digest = digest_of_system(problem.space.system)
+    except NoDigestError as why:
+        return evolve(_explore_and_compare(problem, strategy, reductions), not_reused=str(why))
     cache, question = SystemCache(problem.space.system, digest), _describe_question(problem, strategy)
     certificate = CertificateFile(cache, question)
     report = certificate.check(problem)
@@ -331,7 +340,8 @@ def _describe_question(problem: SearchProblem, strategy: Strategy) -> str:
     """Return everything that one call of `check` asks, as text."""
     about = _describe_problem(problem.space, problem.properties, problem.predicates)
     limits = evolve(problem.watch.limits, time_s=None)  # time does not change a search that ends
-    return repr((about, problem.space.start, limits, problem.stop_at_first, strategy, os.environ.get(SWITCH)))
+    method = strategy, may_derive_images(problem.space, problem.sample), os.environ.get(SWITCH)
+    return repr((about, problem.space.start, limits, problem.stop_at_first, method))
 
 
 def _describe_problem(space: StateSpace, properties: Properties, predicates: Predicates) -> dict[str, str]:

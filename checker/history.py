@@ -96,6 +96,14 @@ def linearizable(history: HistoryReader, *, specification: object) -> Monitor:
     return monitor.as_property(observe)
 
 
+def _why_vacuous(observations: Iterable[tuple[HistoryEvent, ...]]) -> str | None:
+    """Return what the histories of a search lack, if any system could have them."""
+    kinds = {type(event) for events in observations for event in events}
+    if Call not in kinds:
+        return "no history has a call"
+    return None if Return in kinds else "no call has returned a result"
+
+
 def _thawed(event: object) -> HistoryEvent:
     """Return *event* with ordinary lists and dicts, if it has frozen ones of an `ObjectSystem`."""
     from checker.objects.values import thaw  # loads all that runs mutable objects, which Raft does not need
@@ -282,7 +290,7 @@ class HistoryMonitor:
 
     def as_property(self, observe: Callable[[ActorId, State, Event, Step], tuple[HistoryEvent, ...] | None]) -> Monitor:
         """Return the property that what *observe* sees is linearizable."""
-        return Monitor("linearizable", NOTHING_CALLED, observe, self.advance, self.describe)
+        return Monitor("linearizable", NOTHING_CALLED, observe, self.advance, self.describe, _why_vacuous)
 
     def advance(self, known: PossibleOrders, events: Iterable[HistoryEvent]) -> MonitorMove:
         """Return the possible orders after *events*, or a violation if there are none."""

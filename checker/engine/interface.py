@@ -7,6 +7,7 @@ of them and builds the report.
 
 from __future__ import annotations
 
+from collections.abc import Hashable, Sequence
 from typing import NamedTuple, Protocol
 
 from attrs import Factory, define
@@ -85,6 +86,11 @@ class Search(Protocol):
     def coverage(self) -> Coverage:
         """The events and marks that the search saw."""
         return self.tables.coverage
+
+    @property
+    def observations(self) -> Sequence[Sequence[Hashable]]:
+        """What each monitor has observed in these steps."""
+        return self.tables.observations
 
     @property
     def shortest(self) -> bool:

@@ -106,7 +106,7 @@ class FullSearch(Search):
     def visited_bytes(self) -> int:
         return self.store.bytes
 
-    def _memory(self) -> int:
+    def memory(self) -> int:
         """Return the bytes of visited set, levels and tables."""
         return self.store.memory + bytes_of_tables(self.tables)
 
@@ -225,7 +225,7 @@ class FullSearch(Search):
                 return "max_states"
             late = again
             left = len(wanted) + self.store.frontier[2] - self._listed + self.store.waiting
-            cut = self.watch.check_limits(self.store.states, self.store.depth, left, self._memory)
+            cut = self.watch.check_limits(self.store.states, self.store.depth, left, self.memory)
             if cut is not None:
                 return cut
 

@@ -10,6 +10,8 @@ from typing import Final, TypeAlias, TypeVar
 
 from attrs import Factory, define, field, frozen
 
+from checker.engine.native.compiled import warm_clock
+
 PROGRESS_EVERY_S: Final = 0.5
 CHECK_EVERY_S: Final = 0.1  # while the system's code runs, which may take long
 TREND_LEVELS: Final = 5  # from whose sizes those to come are told; more make the estimate lag behind
@@ -36,8 +38,8 @@ class Limits:
 class SearchProgress:
     """The progress of a running search.
 
-    `left` is the number of states at `depth` that are still to be expanded. `expected` estimates the size of the whole
-    space, and is None while the levels still grow too fast for an estimate.
+    `states` counts those of all methods together. `left` is the number of states that the current one has yet to
+    expand in its level. `expected` estimates the size of the whole space, and is None if no estimate is possible.
     """
 
     states: int
@@ -58,26 +60,43 @@ def never_stop() -> bool:
 
 
 @define
+class ProgressMeter:
+    """The progress of all searches of one call. It only rises, also if they take turns or one starts over."""
+
+    states: int = 0
+    depth: int = 0
+    searches: int = 0
+    shown_time: float = field(factory=time.perf_counter)
+    start_time: float = field(factory=time.perf_counter)
+
+
+@define
 class Watchdog:
     """Watches one search. It calls *on_progress* twice a second and ends the search when *should_stop* returns True.
 
-    The limit on time counts from `call_time`, so that it also covers the work before and after the search. The
-    code that compiles kernels moves `call_time` on by the time that this takes.
+    The limit on time counts from `call_time`, so that it also covers the work before and after the search. Its clock
+    stands still while machine code is missing. Copies made by `evolve` share the time and the `meter`.
     """
 
     limits: Limits
     on_progress: ProgressCallback | None = None
     should_stop: Callable[[], bool] = never_stop
     level_sizes: list[int] = Factory(list)  # the sizes of those that are complete, of a search level by level
-    call_time: float = field(factory=time.perf_counter)
-    start_time: float = field(factory=time.perf_counter)
-    _last_progress: float = 0.0
+    call_time: float = field(factory=warm_clock)
+    meter: ProgressMeter = Factory(ProgressMeter)
     _last_check: float = 0.0
-    _stopped: bool = False
+    _stops: list[bool] = Factory(list)  # not empty after a request to stop, which may be made only once
+    _counted: int | None = field(default=None, init=False)  # the states of this search that the meter has
+    _left: int = field(default=0, init=False)
 
     def start(self) -> None:
-        """Start the clock by which states per second are computed."""
-        self.start_time = self._last_progress = self._last_check = time.perf_counter()
+        """Note that a search begins, whose states the meter does not have yet."""
+        self._last_check, self._counted = time.perf_counter(), None
+
+    @property
+    def elapsed_s(self) -> float:
+        """Return the seconds that count for the limit on time."""
+        return warm_clock() - self.call_time
 
     def check_limits(self, states: int, depth: int, left: int, memory_bytes: Callable[[], int]) -> str | None:
         """Return the limit that ends the search now, "interrupted" on request, or None. Report progress if it is due.
@@ -85,13 +104,11 @@ class Watchdog:
         *states* were found in all. *left* states of the level at *depth* are not expanded yet. *memory_bytes* is called
         only if memory is limited.
         """
-        now = time.perf_counter()
-        seconds = now - self.start_time
-        if self.on_progress is not None and now - self._last_progress >= PROGRESS_EVERY_S:
-            self._last_progress = now
-            self.on_progress(
-                SearchProgress(states, states / seconds, depth, left, seconds, expected_states(self.level_sizes))
-            )
+        meter = self.meter
+        meter.searches += self._counted is None
+        meter.states += max(0, states - (self._counted or 0))
+        meter.depth, self._counted, self._left = max(meter.depth, depth), states, left
+        self._show_progress()
         over = self.check_time()
         if over is not None:
             return over
@@ -99,13 +116,22 @@ class Watchdog:
             return "max_memory_bytes"
         return None
 
+    def _show_progress(self) -> None:
+        meter, now = self.meter, time.perf_counter()
+        if self.on_progress is not None and now - meter.shown_time >= PROGRESS_EVERY_S:
+            meter.shown_time, seconds = now, now - meter.start_time
+            expected = expected_states(self.level_sizes) if meter.searches == 1 else None
+            self.on_progress(
+                SearchProgress(meter.states, meter.states / seconds, meter.depth, self._left, seconds, expected)
+            )
+
     def check_time(self) -> str | None:
         """Return "interrupted" or "max_time_s" if no more work may begin, else None."""
-        self._stopped = self._stopped or self.should_stop()
-        if self._stopped:
+        if not self._stops and self.should_stop():
+            self._stops.append(True)
+        if self._stops:
             return "interrupted"
-        late = self.limits.time_s is not None and time.perf_counter() - self.call_time > self.limits.time_s
-        return "max_time_s" if late else None
+        return "max_time_s" if self.limits.time_s is not None and self.elapsed_s > self.limits.time_s else None
 
     def until_time_is_up(self, things: Iterable[T]) -> Iterator[T]:
         """Yield *things* one by one until `check_time` returns a reason to stop."""
@@ -113,6 +139,7 @@ class Watchdog:
             now = time.perf_counter()
             if now - self._last_check >= CHECK_EVERY_S:
                 self._last_check = now
+                self._show_progress()
                 if self.check_time() is not None:
                     return
             yield thing

@@ -18,10 +18,11 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeAlias, TypeVar
 
-from attrs import frozen
+from attrs import field, frozen
 
 from checker.errors import UsageError
 from checker.model.description import describe, shorten, show
+from checker.model.real_types import with_real_types, without_real_types
 from checker.model.system import ActorId, Event, State, Step
 
 MAX_SHOWN = 200  # characters of states in a reason
@@ -80,13 +81,15 @@ class Monitor:
     observe(actor, state before, event, step) returns an observation, or None for a step that does not concern the
     monitor. advance(monitor state, observation) returns a MonitorMove; equal arguments must give equal results.
     describe(observations) returns the observations of a run as text, which a counterexample adds to its reason.
+    why_vacuous(observations) gets all distinct ones of a search, and returns a warning if they show too little.
     """
 
     name: str
     initial: Hashable
-    observe: Callable[[ActorId, State, Event, Step], Hashable | None]
+    observe: Callable[[ActorId, State, Event, Step], Hashable | None] = field(converter=with_real_types)
     advance: Callable[[Any, Any], MonitorMove]
     describe: Callable[[Sequence[Any]], str] | None = None
+    why_vacuous: Callable[[Sequence[Any]], Reason] | None = None
 
 
 @frozen
@@ -97,8 +100,8 @@ class Invariant:
     """
 
     name: str
-    check: Callable[[Mapping[ActorId, Any], Any], Reason]
-    view: Callable[[ActorId, State], Hashable] = whole_state
+    check: Callable[[Mapping[ActorId, Any], Any], Reason] = field(converter=with_real_types)
+    view: Callable[[ActorId, State], Hashable] = field(default=whole_state, converter=with_real_types)
     monitor: Monitor | None = None
 
 
@@ -107,7 +110,7 @@ class StepRule:
     """A property of every step: check(actor, state before, event, step) returns None or a sentence."""
 
     name: str
-    check: Callable[[ActorId, State, Event, Step], Reason]
+    check: Callable[[ActorId, State, Event, Step], Reason] = field(converter=with_real_types)
 
 
 @frozen
@@ -118,8 +121,8 @@ class Predicate:
     """
 
     name: str
-    holds: Callable[[Mapping[ActorId, Any], Any], bool]
-    view: Callable[[ActorId, State], Hashable] = whole_state
+    holds: Callable[[Mapping[ActorId, Any], Any], bool] = field(converter=with_real_types)
+    view: Callable[[ActorId, State], Hashable] = field(default=whole_state, converter=with_real_types)
     monitor: Monitor | None = None
 
 
@@ -159,7 +162,7 @@ def _check_function(function: Callable[..., Any], views: Mapping[ActorId, Any], 
 
 def as_given(checked: Property) -> object:
     """Return what `as_property` has turned into *checked*."""
-    check = checked.check if isinstance(checked, Invariant) else None
+    check = without_real_types(checked.check) if isinstance(checked, Invariant) else None
     return check.args[0] if isinstance(check, partial) and check.func is _check_function else checked
 
 

@@ -20,6 +20,8 @@ class Sample:
     The sample has the first *least* steps, of whatever kind.
     """
 
+    derives_images: bool | None = None  # whether a sample of the images under symmetry is enough, once that is known
+
     def __init__(self, *, every: bool = False, least: int = 0) -> None:
         self.every, self._least = every, least
         self._met: dict[Hashable, int] = {}

@@ -22,7 +22,7 @@ Every result of the checker relies on this contract of `System.step`:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, Protocol, TypeAlias, runtime_checkable
 
 from attrs import field, frozen
@@ -74,12 +74,14 @@ class EventKind:
     """A kind of local event, and the budget that each occurrence spends.
 
     Without a budget, the event may happen whenever `System.step` does not return None for it. Use this for events that
-    the system bounds itself, such as pending timers.
+    the system bounds itself, such as pending timers. A report warns if an event is allowed and never happens, unless it
+    is not `is_expected`.
     """
 
     name: str
     budget: str | None = None
     numbered: bool = False
+    is_expected: bool = field(default=True, kw_only=True)
 
 
 @frozen
@@ -186,7 +188,7 @@ class SupportsHistories(Protocol):
     """
 
     def hidden_difference(self, state: Any) -> Hashable:
-        """Return how the two histories of *state* differ in what does not tell states apart, or None if in nothing.
+        """Return a key for the hidden data in which two ways to reach *state* differ, or None if there is none.
 
         The search repeats all of its first steps, and later a sample of those with the same difference.
         """
@@ -243,9 +245,30 @@ class SupportsGaps(Protocol):
         """Return what was not tried so far, and how to try it. Return None if everything was."""
 
 
+@frozen
+class Feature:
+    """A command or an option of a system. It was exercised if one of `signs`, events and marks, has happened.
+
+    `flag` says what would exercise it. If it `is_expected`, because the user has asked for it, a report warns without.
+    """
+
+    name: str
+    signs: frozenset[str]
+    flag: str
+    is_expected: bool = False
+
+
+@runtime_checkable
+class SupportsFeatures(Protocol):
+    """Optional: names the commands and options that a report lists as exercised or not."""
+
+    def features(self, bounds: Bounds, properties: Sequence[Any]) -> Iterable[Feature]:
+        """Return the features for a search of *properties* within *bounds*."""
+
+
 @runtime_checkable
 class SupportsRenaming(Protocol):
-    """Optional: renames actors inside values. The search needs it for symmetry reduction (docs/reductions.md)."""
+    """Optional: renames actors inside values. The search needs it for symmetry reduction (docs/search.md)."""
 
     def rename(self, thing: Hashable, names: Mapping[ActorId, ActorId]) -> Hashable:
         """Return *thing* with the name of each actor replaced by names[actor].
@@ -254,6 +277,14 @@ class SupportsRenaming(Protocol):
         `checker.model.renaming.rename_actors` implements this for attrs values if no other text equals the name of an
         actor.
         """
+
+
+@runtime_checkable
+class SupportsKnownSymmetry(Protocol):
+    """For raftframe's own systems: their symmetry is tested on a sample, unless they reach any code of the user."""
+
+    def is_symmetric(self) -> bool:
+        """Check whether the configuration treats all actors alike, apart from their initial states."""
 
 
 @runtime_checkable

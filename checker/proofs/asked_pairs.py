@@ -84,14 +84,11 @@ class AskedPairs(PairTables):
 
     def _place(self, pair: Pair, least: Pair, symmetry: Symmetry) -> int:
         """Return the place of the step of *least*, if that of *pair* can be derived from it, or NOT_DERIVED."""
-        place, tests_every = self._places.get(least), self.tables.sample.every
-        if place is not None and (symmetry.compares_all or not tests_every):
+        place = self._places.get(least)
+        if place is not None:
             return place
         if not self.steps.can_derive(pair, least):
             self.steps.compare(*pair)
-            if tests_every:
-                for image in symmetry.pairs(*pair):
-                    self.steps.of(*image)
             self._places[least] = NOT_DERIVED
             return NOT_DERIVED
         place = self._places[least] = self._least_after.size

@@ -7,7 +7,7 @@ state and no network grows. In the terms of the literature, this is *abstract in
 
 Such a network allows everything that a real one does, and more. So if no abstract state and no abstract step breaks a
 property, no run does, whatever is lost, duplicated or reordered. The converse is false: an *alarm* may belong to no
-run. docs/network_abstraction.md has the proof.
+run. docs/search.md has the proof.
 
 The computation runs in *sweeps*. A sweep expands the states that were queued when it began. After n sweeps, the
 abstraction contains every run of n events. So a proof that a limit ends has still proven something.
@@ -33,7 +33,7 @@ from checker.engine.codes import parse_code
 from checker.engine.coverage import Coverage
 from checker.engine.discoveries import Discoveries, Discovery
 from checker.engine.interface import Search, SearchCounts
-from checker.engine.layout import DELIVER, N_ALARMS, N_MISSES, Int32s, Notes, new_notes
+from checker.engine.layout import DELIVER, IMPOSSIBLE, N_ALARMS, N_MISSES, Int32s, Notes, new_notes
 from checker.engine.property_checks import PropertyChecker
 from checker.engine.tables.memory_estimate import bytes_of, bytes_of_tables
 from checker.engine.tables.tables import Tables
@@ -98,13 +98,13 @@ class NetworkAbstraction(Search):
     why_open: str | None = None
     symmetry: Symmetry | None = None
     kept: set[int] = Factory(set)  # the messages that are kept exactly
-    work_by_depth: list[int] = Factory(lambda: [0])  # until it contained every run of so many events
     pairs: AskedPairs = field(init=False)
     _forms: NormalForms = field(init=False)
     _image_checker: ImageChecker = field(init=False)
     space: AbstractSpace = field(init=False)
     _notes: Notes = field(init=False)
     _sweeps: int = 0  # that were completed since the last refinement
+    _most_sweeps: int = 0
     _left: int = 0  # states of this sweep that are still queued
     _checked: int = 0  # states on which the properties were checked
     _messages: int = 0  # messages that `space.partitions` covers
@@ -142,7 +142,7 @@ class NetworkAbstraction(Search):
 
     @property
     def searched_events(self) -> int:
-        return len(self.work_by_depth) - 1
+        return self._most_sweeps
 
     def close(self) -> None:
         """Do nothing: all memory is in this object."""
@@ -167,6 +167,24 @@ class NetworkAbstraction(Search):
         """Return the events and marks of all abstract steps. Some of them may happen in no run."""
         return self.tables.coverage
 
+    def runs_towards(self, name: str) -> Iterator[Execution]:
+        """Yield a few real runs that follow abstract paths to the result of a step with the mark or event *name*."""
+        tables = self.tables
+        steps = zip(*(part.tolist() for part in tables.sparse[0].known_cells()), strict=True)
+        results = {
+            tables.transitions[one].after
+            for state, column, number in steps
+            if number != IMPOSSIBLE
+            for one in tables.outcomes(number)
+            if name in (tables.name_of_event(state, column), *tables.transitions[one].marks)
+        }
+        if self.symmetry is not None:
+            results = {image for state in results for image in self.symmetry.states[state]}
+        has_result = np.isin(self.space.rows[: self.states, : len(tables.actors)], [*results]).any(axis=1)
+        is_first = has_result & ~has_result[self.space.parent[: self.states]]
+        for state in np.flatnonzero(is_first)[:REPLAYED].tolist():
+            yield self.replay(self._actions_to(state, None))
+
     # --- the fixpoint -------------------------------------------------------------------------------------------------
 
     @property
@@ -186,11 +204,11 @@ class NetworkAbstraction(Search):
         """Return the work of the kernel since the last refinement."""
         return int(self.space.counts[LOOK_UPS]) + self.states * work_of_a_representative(self.symmetry)
 
-    def advance(self, work: int) -> None:
+    def advance(self, work: float) -> None:
         """Continue until *work* is done in all, or until there is an answer."""
         try:
             while not self.complete and self.why_open is None and self.work < work:
-                self._expand_some(min(TOGETHER, FEWEST_TOGETHER + (work - self.work) // WORK_OF_A_STATE))
+                self._expand_some(min(TOGETHER, FEWEST_TOGETHER + int(work - self.work) // WORK_OF_A_STATE))
         except NotSymmetric:  # then the reduced search must not rely on symmetry either
             raise
         except (CheckerError, MemoryError) as error:  # in a state that perhaps no run reaches
@@ -220,16 +238,16 @@ class NetworkAbstraction(Search):
         self.counts.transitions = int(space.counts[EDGES])
         if not self._left and not space.counts[LATE]:
             self._end_sweep()
-        self.why_open = self.watch.check_limits(self.states, self.counts.depth, many, self._memory)
+        self.why_open = self.watch.check_limits(self.states, self.counts.depth, many, self.memory)
 
     def _end_sweep(self) -> None:
         self._sweeps += 1
-        if self._sweeps > self.searched_events:
-            self.work_by_depth.append(self.work - self._renaming_work)  # the reduced search does not count it either
+        self._most_sweeps = max(self._most_sweeps, self._sweeps)
         self._left = int(self.space.counts[QUEUED])
         self.complete = not self._left
 
-    def _memory(self) -> int:
+    def memory(self) -> int:
+        """Return the memory of everything that grows with the proof, in bytes."""
         images = 0 if self.symmetry is None else self.symmetry.bytes
         return self.visited_bytes + bytes_of_tables(self.tables) + bytes_of(self.pairs) + images
 

@@ -12,9 +12,9 @@ that forgets to restart one gains nothing from the assumption.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from attrs import evolve, frozen
 
@@ -62,13 +62,17 @@ class TimerStep(NamedTuple):
 def with_good_clocks(monitor: Monitor, system: RaftSystem) -> Monitor:
     """Return *monitor* for those runs of *system* in which no held timer fires."""
 
-    def describe(steps: Sequence[TimerStep]) -> str:
-        seen = [step.inner for step in steps if step.inner is not None]
-        return "" if monitor.describe is None else monitor.describe(seen)
-
     return evolve(
-        monitor, observe=partial(_observe, monitor, system), advance=partial(_advance, monitor), describe=describe
+        monitor,
+        observe=partial(_observe, monitor, system),
+        advance=partial(_advance, monitor),
+        describe=None if monitor.describe is None else partial(_of_inner, monitor.describe),
+        why_vacuous=None if monitor.why_vacuous is None else partial(_of_inner, monitor.why_vacuous),
     )
+
+
+def _of_inner(read: Callable[[Sequence[Hashable]], Any], steps: Sequence[TimerStep]) -> Any:
+    return read([step.inner for step in steps if step.inner is not None])
 
 
 def with_current_leases(inner: Hashable, servers: Iterable[RaftServer], sent: Sequence[object]) -> Hashable:

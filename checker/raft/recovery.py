@@ -173,7 +173,19 @@ def check_recovery(
         disk_bytes=0,
         collision_probability=0.0,
         not_covered=(*unclear, *_not_covered(graph)),
+        properties=tuple(one.name for one in properties),
+        happened=tuple(sorted({_verb_of(space.kinds[event]) for event in {event for _, _, event in graph.moves}})),
+        vacuous=tuple(
+            f"{one.name} was never at risk: its cause, {one.cause.name}, never holds"
+            for one in properties
+            if isinstance(one, LeadsTo) and not graph.where(one.cause).any()
+        ),
     )
+
+
+def _verb_of(kind: str) -> str:
+    """Return an event of the cluster without its server and its network: `timeout` of `s1: timeout in network 2`."""
+    return kind.rpartition(": ")[2].partition(" in network ")[0]
 
 
 def _not_covered(graph: ClusterGraph) -> tuple[str, ...]:

@@ -12,25 +12,29 @@ count crashes between two writes.
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final
 
 from attrs import evolve, field, frozen
 
 import raftframe
+from checker.model.properties import Property
 from checker.model.renaming import rename_actors
 from checker.model.system import (
     ActorId,
+    Bounds,
     Deliver,
     Disconnected,
     Event,
     EventKind,
+    Feature,
     Message,
     Reference,
     Send,
     State,
     Step,
 )
+from checker.raft.features import command_features, option_features, request_features
 from checker.raft.logs import describe_log, describe_terms
 from checker.traces.trace import ActorLog
 from raftframe import Command, Configuration, DurableState, Options, Role, ServerState, StandardStateMap
@@ -384,6 +388,20 @@ class RaftSystem:
             return kind
         event = rename_actors(order.event, names)
         return next((one.kind for one in self.orders.values() if one.event == event), "")
+
+    def is_symmetric(self) -> bool:
+        """Check whether all servers have the same rules, and no command names one of them."""
+        commands = (*self.operations, *((one.client, one.operation) for one in self.requests.values()))
+        strangers: dict[ActorId, ActorId] = {name: f"not {name}" for name in self.actors}
+        return not self.own_states and all(rename_actors(one, strangers) == one for one in commands)
+
+    def features(self, bounds: Bounds, properties: Sequence[Property]) -> Iterable[Feature]:
+        """Yield the commands and options that a report lists."""
+        if self.requests:
+            yield from request_features({kind: request.text for kind, request in self.requests.items()}, bounds)
+        else:
+            yield from command_features(self.operations, self.states.app, bounds, properties)
+        yield from option_features(self.states.options, bounds)
 
     # For drivers that steer a cluster by hand
 

@@ -12,8 +12,8 @@ within the limit. A counterexample needs no claims, because it is a run of the f
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from typing import Protocol
+import math
+from collections.abc import Collection, Generator, Hashable, Iterator, Mapping, Sequence
 
 import numpy as np
 from attrs import Factory, define, evolve, field
@@ -35,7 +35,7 @@ from checker.engine.property_checks import PropertyChecker
 from checker.engine.store.stores import Links
 from checker.engine.store.visited import Fingerprints, new_level, stretch
 from checker.engine.tables.memory_estimate import bytes_of, bytes_of_tables
-from checker.engine.tables.tables import Tables, event_name
+from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
 from checker.engine.workers import Workers
 from checker.errors import LimitError
@@ -62,25 +62,11 @@ WORK_OF_A_STEP, WORK_OF_A_STATE = 500, 50  # in look-ups: about the time of runn
 WORK_OF_A_CHECK = 25  # in look-ups: about the time of calling the properties for one tuple of views
 PERMUTATIONS_PER_LOOK_UP = 8  # trying so many permutations on a state counts as one look-up
 IMAGES_PER_STEP = 12  # deriving so many images of a step takes about as long as running it; five actors have 120
-SMALL = 1_000  # states, or steps of the code: before that, no rival has a second turn
 
 
 def work_of_a_representative(symmetry: Symmetry | None) -> int:
     """Return the work of trying every permutation on one state, in look-ups."""
     return 0 if symmetry is None else len(symmetry.group) // PERMUTATIONS_PER_LOOK_UP
-
-
-class Rival(Protocol):
-    """Other ways to answer the question of a reduced search. They have a turn before it, another when it has grown
-    large, and again whenever it has doubled.
-    """
-
-    @property
-    def bytes(self) -> int:
-        """Return the memory that the rival keeps between its turns."""
-
-    def run(self, work: int, depth: int) -> bool:
-        """Take a turn after the reduced search has reached *depth* events with *work*. Return True for an answer."""
 
 
 @define
@@ -92,12 +78,11 @@ class ReducedSearch(Search):
     watch: Watchdog
     kinds: frozenset[str]
     discoveries: Discoveries = Factory(Discoveries)
-    rival: Rival | None = None
     workers: Workers = Factory(Workers)
     counts: SearchCounts = Factory(SearchCounts)
     rounds: int = 0
     complete: bool = False
-    is_answered: bool = False  # by the rival
+    has_ended: bool = False
     proven: bool = False  # the claims of the last search hold
     states: int = 0  # representatives that were found
     states_represented: int = 0  # by these representatives, in the full space
@@ -108,7 +93,7 @@ class ReducedSearch(Search):
     _shares: Shares = field(init=False)
     _covering: Subsumption = field(init=False)
     _visited: Fingerprints = Factory(Fingerprints)
-    _next_turn: int = 0  # the size at which the rival has its next turn
+    _paused: Iterator[None] | None = None  # the search, paused after a round
     _levels: int = 0  # that this search has expanded completely
     _proven_levels: int = 0  # the most that any search had expanded when its claims held
     _discarded_states: int = 0  # of searches whose claims did not hold
@@ -151,6 +136,7 @@ class ReducedSearch(Search):
         self._covering.compile(row)
 
     def close(self) -> None:
+        self._paused = None  # it refers to this object
         self._links.close()
         self.workers.close()
 
@@ -159,15 +145,12 @@ class ReducedSearch(Search):
         """Return the memory of the visited set, and of the states that may cover others."""
         return self._visited.bytes + self._covering.bytes
 
-    def _memory(self) -> int:
+    def memory(self) -> int:
         """Return the memory of everything that grows with the search, in bytes."""
         levels = sum(column.nbytes for level in (self._now, self._new) for column in level)
         images = 0 if self.symmetry is None else self.symmetry.bytes
         claims = CLAIMED_BYTES * self.tables.distinct_steps
-        rival = 0 if self.rival is None else self.rival.bytes
-        return (
-            self.visited_bytes + levels + bytes_of_tables(self.tables) + bytes_of(self._pairs) + images + claims + rival
-        )
+        return self.visited_bytes + levels + bytes_of_tables(self.tables) + bytes_of(self._pairs) + images + claims
 
     @property
     def coverage(self) -> Coverage:
@@ -176,16 +159,32 @@ class ReducedSearch(Search):
         They have no depth, because normal forms skip states.
         """
         found, tables = Coverage(), self.tables
-        for state, column in self.claims.enabled:
-            number = tables.known_step(state, column)
-            if number == UNKNOWN and self.symmetry is not None:  # its step was derived from this one's
-                number = tables.known_step(*self.symmetry.pair(state, column))
-            if number != UNKNOWN:
-                marks: list[Mark] | None = None
-                if number != IMPOSSIBLE:
-                    marks = [mark for one in tables.outcomes(number) for mark in tables.transitions[one].marks]
-                found.note(event_name(tables.columns[tables.states[state][0]][column]), marks)
+        for state, column, number in self._met_steps():
+            marks: list[Mark] | None = None
+            if number != IMPOSSIBLE:
+                marks = [mark for one in tables.outcomes(number) for mark in tables.transitions[one].marks]
+            found.note(tables.name_of_event(state, column), marks)
         return found
+
+    @property
+    def observations(self) -> Sequence[Sequence[Hashable]]:
+        """Return what each monitor has observed, without the steps that ran only to check a claim."""
+        tables = self.tables
+        met = (number for _state, _column, number in self._met_steps() if number != IMPOSSIBLE)
+        seen = {tables.transitions[one].observed for number in met for one in tables.outcomes(number)}
+        return [
+            [known[number] for number in sorted({observed[monitor] for observed in seen} - {-1})]
+            for monitor, known in enumerate(tables.observations)
+        ]
+
+    def _met_steps(self) -> Iterator[tuple[int, int, int]]:
+        """Yield the local state, the event column and the first transition of each event that was offered."""
+        for state, column in self.claims.enabled:
+            number = self.tables.known_step(state, column)
+            if number == UNKNOWN and self.symmetry is not None:  # its step was derived from this one's
+                number = self.tables.known_step(*self.symmetry.pair(state, column))
+            if number != UNKNOWN:
+                yield state, column, number
 
     @property
     def shortest(self) -> bool:
@@ -204,6 +203,26 @@ class ReducedSearch(Search):
 
     def run(self) -> None:
         """Search until the claims hold that the last search relied on, or until a limit ends it."""
+        self.advance(math.inf)
+
+    @property
+    def work(self) -> int:
+        """Return the work done so far, in look-ups."""
+        steps = self.tables.distinct_steps + self._pairs.count // IMAGES_PER_STEP
+        per_state = WORK_OF_A_STATE + work_of_a_representative(self.symmetry)
+        in_python = WORK_OF_A_STEP * steps + WORK_OF_A_CHECK * self.property_checker.checked_rows
+        return in_python + per_state * (self._discarded_states + self.states)
+
+    def advance(self, work: float) -> None:
+        """Continue until *work* is done in all, or until the search `has_ended`."""
+        self._paused = self._paused or self._search_until_settled()
+        for _ in self._paused:
+            if self.work >= work:
+                return
+        self.has_ended = True
+
+    def _search_until_settled(self) -> Iterator[None]:
+        """Search again and again, each time without the claims that have failed. Yield after each round."""
         self.watch.start()
         while True:
             self.rounds += 1
@@ -218,7 +237,7 @@ class ReducedSearch(Search):
             self.claims.forget()
             self._pairs.forget()  # after `claims.forget`, because it claims again what still holds
             try:
-                self._search()
+                yield from self._search()
                 if not self._is_settled():
                     continue
             except (LimitError, MemoryError):  # claims may ask for steps of ever more states
@@ -229,7 +248,7 @@ class ReducedSearch(Search):
 
     def _is_settled(self) -> bool:
         """Check whether the result is final: the claims hold, or they do not matter, or no time is left."""
-        if self.is_answered or self._is_decided():
+        if self._is_decided():
             return True
         if LIMITS_ON_SIZE.issuperset(self.counts.limits_hit):
             self.proven = self._do_claims_hold()
@@ -302,16 +321,16 @@ class ReducedSearch(Search):
 
     # --- level by level -----------------------------------------------------------------------------------------------
 
-    def _search(self) -> None:
+    def _search(self) -> Iterator[None]:
         self._begin()
         self._check_level(self._now.rows, self._size)
         next_check = FIRST_CLAIM_CHECK
-        while not self._is_finished() and not self._is_answered_by_rival():
+        while not self._is_finished():
             if self.states >= next_check:
                 next_check = 2 * self.states
                 if not self._do_claims_hold():
                     return
-            whole = self._expand_level()
+            whole = yield from self._expand_level()
             if self._fill:
                 self.counts.depth += 1
             self._first += self._size
@@ -367,20 +386,8 @@ class ReducedSearch(Search):
             return True
         return False
 
-    def _is_answered_by_rival(self) -> bool:
-        """Give the rival a turn if one is due. Check whether it has answered the question."""
-        steps = self.tables.distinct_steps + self._pairs.count // IMAGES_PER_STEP
-        size = max(self.states, steps)
-        if self.rival is not None and size >= self._next_turn:
-            self._next_turn = max(2 * size, SMALL)
-            per_state = WORK_OF_A_STATE + work_of_a_representative(self.symmetry)
-            work = WORK_OF_A_STEP * steps + per_state * (self._discarded_states + self.states)
-            work += WORK_OF_A_CHECK * self.property_checker.checked_rows
-            self.is_answered = self.rival.run(work, self._levels)
-        return self.is_answered
-
-    def _expand_level(self) -> bool:
-        """Expand the level. Return False if a limit cut it short."""
+    def _expand_level(self) -> Generator[None, None, bool]:
+        """Expand the level, and yield after each round. Return False if a limit cut it short."""
         pruned = self.property_checker.find_pruned(self._now.rows, self._size)
         self.counts.pruned += int(pruned.sum())
         wanted = np.flatnonzero(~pruned)
@@ -393,12 +400,11 @@ class ReducedSearch(Search):
             if cut is not None:
                 self.counts.limits_hit.append(cut)
                 return False
-            if self._next_turn > SMALL and self._is_answered_by_rival():
-                return False
+            yield
         return True
 
     def _cut(self, left: int) -> str | None:
-        return self.watch.check_limits(self.states, self.counts.depth, left, self._memory)
+        return self.watch.check_limits(self.states, self.counts.depth, left, self.memory)
 
     def _expand_round(self, todo: Int64s) -> tuple[Int64s, bool]:
         """Expand the states *todo*. Return those to expand again, and whether all new ones are within the limit."""

@@ -38,8 +38,8 @@ class LocalSteps:
 
     `at[state][column]` is a step, or None if the event in *column* is impossible in *state*.
 
-    With symmetry, the system's code runs for one pair of each orbit. The steps of the other pairs are its images. This
-    is tested on a sample, for which the code runs on some images too. If every step is tested, it runs on all.
+    With symmetry, the system's code runs for every pair of an orbit, and the results are compared. Only raftframe's own
+    rules run for one pair, and for a sample of the others; the rest of the steps are derived as images.
     """
 
     def __init__(self, tables: Tables, symmetry: Symmetry | None = None) -> None:
@@ -72,11 +72,11 @@ class LocalSteps:
         If the sample has this orbit, some of its images are compared first.
         """
         first, sample = self._look(least), self._tables.sample
-        if sample.every or (first is not None and (first.broken or first.alternatives)):
+        assert self._symmetry is not None
+        if self._symmetry.runs_every_image or (first is not None and (first.broken or first.alternatives)):
             return False
         if least not in self._drawn:
             self._drawn.add(least)
-            assert self._symmetry is not None
             kind = "image", self._tables.name_of_event(*pair)
             if sample.has_next(kind, cost=self._symmetry.tested_images):
                 self._test(least, self._symmetry)

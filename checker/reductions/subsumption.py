@@ -23,7 +23,7 @@ from checker.reductions.layout import KEYS, MESSAGES, STATES, KeptStates
 
 Part = TypeVar("Part", Int32s, Int64s, UInt64s)
 
-FREE_OF = 2  # places for keys by key
+SLOTS_PER_KEY = 2  # of the hash table
 
 
 class Subsumption:
@@ -78,7 +78,7 @@ class Subsumption:
             flight=_stretched(kept.flight, int(counts[MESSAGES]) + messages),
             as_much=self._compared(),
         )
-        wanted = FREE_OF * (int(counts[KEYS]) + states)
+        wanted = SLOTS_PER_KEY * (int(counts[KEYS]) + states)
         if len(kept.keys) < wanted:
             size = 2 * wanted
             keys, newest = np.zeros(size, np.uint64), np.zeros(size, np.int32)

@@ -4,9 +4,10 @@ A permutation of the actors maps states, messages and monitor states to each oth
 the tables of images are filled on demand by the system's `rename`. The *group* has the permutations that leave the
 initial state and the rules of the search unchanged. The representative of a state is its least image, in numbers.
 
-This is sound only if each permutation maps steps to steps. The checker does not trust the system here: `compare` and
-`check_move` compare every step and every monitor move that the search looks up with its images, on the real code.
-`NotSymmetric` names a difference. With more than `ALL` permutations, only a set of generators is compared.
+This is sound only if each permutation maps steps to steps. The checker does not trust the user's code here: `compare`
+and `check_move` compare every step and every monitor move that the search looks up with all its images, on the real
+code. `NotSymmetric` names a difference. Only raftframe's own rules, whose symmetry its tests establish, have their
+images derived and a sample compared (`may_derive_images`).
 
 Properties need not be symmetric, because the search checks invariants and predicates on every image of a
 representative.
@@ -26,10 +27,19 @@ from checker.engine.layout import BROKEN, UNKNOWN, Int32s
 from checker.engine.tables.arrays import Grid
 from checker.engine.tables.tables import Tables
 from checker.errors import CheckerError
+from checker.model.reachable_code import ReachableCode
 from checker.model.renaming import Renaming
-from checker.model.state_space import GlobalState
+from checker.model.sample import Sample
+from checker.model.state_space import GlobalState, StateSpace
 from checker.model.step_runner import describe_error, describe_event
-from checker.model.system import ActorId, Disconnected, Local, SupportsKindRenaming, SupportsRenaming
+from checker.model.system import (
+    ActorId,
+    Disconnected,
+    Local,
+    SupportsKindRenaming,
+    SupportsKnownSymmetry,
+    SupportsRenaming,
+)
 from checker.reductions.layout import DERIVED, LocalStep
 
 ALL = 6  # permutations of three actors, which are all tried on every step
@@ -39,6 +49,18 @@ TESTED = 2  # images with which a step of the sample is compared
 
 class NotSymmetric(CheckerError):
     """The system treats its actors differently."""
+
+
+def may_derive_images(space: StateSpace, sample: Sample) -> bool:
+    """Check whether the system is symmetric by construction, and no foreign code takes part in its steps.
+
+    The *sample*, which all searches of a problem share, keeps the answer.
+    """
+    if sample.derives_images is None:
+        system, observers = space.system, (space.monitors, space.step_rules, space.state_constraint)
+        is_symmetric = not sample.every and isinstance(system, SupportsKnownSymmetry) and system.is_symmetric()
+        sample.derives_images = is_symmetric and ReachableCode(system, observers).is_shipped
+    return sample.derives_images
 
 
 class ReducedState(NamedTuple):
@@ -169,6 +191,7 @@ class Symmetry:
     parcels: Images = field(init=False)
     monitors: Images = field(init=False)
     compares_all: bool = field(init=False)
+    runs_every_image: bool = field(init=False)
     _compared: list[int] = field(init=False)  # permutations under which steps are compared, the identity first
     inverse: NDArray[np.int64] = field(init=False)  # [permutation] the one that leads back
     _then: NDArray[np.int64] = field(init=False)
@@ -205,7 +228,8 @@ class Symmetry:
             for renaming in self.group
             if sum(at != place for at, place in enumerate(renaming.places)) == 2
         ]
-        self.compares_all = len(self.group) <= ALL or not swaps
+        self.runs_every_image = not may_derive_images(self.tables.rules, self.tables.sample)
+        self.compares_all = self.runs_every_image or len(self.group) <= ALL or not swaps
         self._compared = list(range(len(self.group))) if self.compares_all else [0, *swaps]
         self._turns = cycle(range(1, len(self.group)))
 
@@ -321,6 +345,7 @@ class Symmetry:
         rename = self._rename
         try:
             renamed_value = rename(value, renaming.names)
+            self.tables.interner.number(renamed_value)  # it may be no value that a state can be
             is_tested = self.tables.sample.has_next(("renamed", type(value)))
             same = not is_tested or rename(renamed_value, renaming.back) == value
         except (Exception, SystemExit) as error:

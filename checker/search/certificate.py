@@ -6,7 +6,7 @@ every answer is the same, a search would visit the same states, so the report is
 runs.
 
 So no hash needs to cover the properties: they may change, or depend on anything. The system's steps are trusted as in
-`stored_steps.py`, by a hash of the sources and a sample.
+`stored_steps.py`, by a hash of the code and a sample.
 """
 
 from __future__ import annotations

@@ -87,22 +87,20 @@ class SearchProblem:
         goal = frozenset({self.predicates.goal.name} if self.predicates.goal else ())
         return Discoveries(stop_on=goal, silent=self.properties.silent, stop_at_first=self.stop_at_first)
 
-    def make_tables(self, known: Tables | None = None) -> tuple[Tables, PropertyChecker]:
-        """Return tables and a property checker that uses them: the tables *known*, or new ones.
+    def make_tables(self) -> tuple[Tables, PropertyChecker]:
+        """Return new tables, and a property checker that uses them.
 
-        New tables look steps up in those of all other searches, and among those of earlier runs, before they run the
+        The tables look steps up in those of all other searches, and among those of earlier runs, before they run the
         system's code.
         """
         groups = groups_of(self.properties.invariants, self.predicates.watched, self.predicates.prune)
-        if known is None:
-            others = OtherSearches(self.tables, len(self.tables))
-            find_step = self._finder(others, len(self.tables))
-            interner = self.tables[0].interner if self.tables else None
-            if interner is None and self.stored is not None:
-                interner = self.stored.interner
-            views = [group.view for group in groups]
-            known = Tables(self.space, views, find_step, interner, self.sample, others.find_move)
-            self.tables.append(known)
+        others = OtherSearches(self.tables, len(self.tables))
+        find_step = self._finder(others, len(self.tables))
+        interner = self.tables[0].interner if self.tables else None
+        if interner is None and self.stored is not None:
+            interner = self.stored.interner
+        known = Tables(self.space, [group.view for group in groups], find_step, interner, self.sample, others.find_move)
+        self.tables.append(known)
         property_checker = PropertyChecker(known, groups)
         if self.stored is not None:
             property_checker.log = []

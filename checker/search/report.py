@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import textwrap
+from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
@@ -26,6 +27,18 @@ if TYPE_CHECKING:
     from checker.engine.interface import WorkerStats
 
 Verdict = Literal["pass", "fail", "unknown"]
+
+_LESS_MEMORY = "lower a --bound, or keep the states on disk with --spill FOLDER"
+NEXT_STEPS = {
+    "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
+    "interrupted": "lower a --bound, or keep a long search with --checkpoint FOLDER",
+    "max_states": "raise --limit states, or lower a --bound",
+    "max_depth": "raise --limit depth, or leave it out",
+    "max_memory_bytes": f"raise --limit memory, {_LESS_MEMORY}",
+    "memory": _LESS_MEMORY,
+    "disk": "free the disk of --spill, or lower a --bound",
+    "walks": "walks prove nothing: leave --walks out to search every run, or try another --walk-seed",
+}
 
 
 @frozen
@@ -127,6 +140,13 @@ class Report:
     not_covered: tuple[str, ...] = ()  # runs that a verdict says nothing about, and events that lack a budget
     vacuous: tuple[str, ...] = ()  # why a property was never at risk, one sentence each
     not_explored: str | None = None  # what the system left out, such as random numbers, and how to try it
+    not_reused: str | None = None  # why no steps were kept or taken from an earlier run, although that was asked for
+    properties: tuple[str, ...] = ()  # the names of those that were checked, beside the contract of `step`
+    happened: tuple[str, ...] = ()  # the kinds of events and the faults that some run has
+    unconfirmed: tuple[str, ...] = ()  # the events and marks of a proof's abstraction for which no run was found
+    exercised: tuple[str, ...] = ()  # the commands and options that some run has
+    not_exercised: Mapping[str, str] = field(factory=dict)  # events, faults, commands, options: the flag for each
+    unused: tuple[str, ...] = ()  # a sentence for each of these that the user has asked for
     deadlocks: int  # expanded states without a successor
     pruned: int  # states that were not expanded because of `prune`
     violations: tuple[Counterexample, ...]  # shortest first; one for each violated property
@@ -153,15 +173,62 @@ class Report:
         lines = [render_text(shown, width=PRINTED_WIDTH)] if shown is not None else []
         lines += [f"also violated: {other.trace.title}" for other in self.violations[1:]]
         lines += [f"{self.verdict}: {self.summary()}"]
-        if self.never_enabled and self.verdict != "fail":
-            lines.append(f"warning: never possible, although allowed: {', '.join(self.never_enabled)}")
-        lines += [f"warning: {gap}" for gap in self.not_covered]
-        lines += [f"warning: {why}" for why in self.vacuous]
-        if self.not_explored and self.verdict != "fail":
-            lines.append(f"warning: {self.not_explored}")
+        return "\n".join([*lines, *self.notes()])
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """Return the reasons why the verdict says less than it seems to."""
+        found = [*self.not_covered]
+        if self.verdict != "fail":
+            kinds = [name for name in self.unconfirmed if name in self.events or name in self.not_exercised]
+            if self.never_enabled:
+                found.append(f"never possible, although allowed: {', '.join(self.never_enabled)}")
+            if kinds := [name for name in kinds if not name.startswith("deliver ")]:
+                found.append(f"no run was found with {', '.join(kinds)}; --reduce none decides whether there is one")
+            found += [*self.vacuous, *self.unused]
+        found += (self.not_explored or "").splitlines()
         if self.unmet_sometimes:
-            lines.append(f"warning: never true, although it should be sometimes: {', '.join(self.unmet_sometimes)}")
-        return "\n".join(lines)
+            found.append(f"never true, although it should be sometimes: {', '.join(self.unmet_sometimes)}")
+        return tuple(found)
+
+    @property
+    def next_step(self) -> str | None:
+        """Return what to try if the verdict is `unknown`."""
+        known = (NEXT_STEPS[limit] for limit in reversed(self.limits_hit) if limit in NEXT_STEPS)
+        return next(known, "lower a --bound") if self.verdict == "unknown" else None
+
+    def notes(self) -> Iterator[str]:
+        """Yield the lines below the verdict: what it covers and relies on, the warnings, and what to try next."""
+        if self.verdict != "fail":
+            for title, names in self._scope().items():
+                glued = ", ".join(name.replace(" ", "\0") for name in names)  # a flag must not be split
+                lines = textwrap.wrap(
+                    f"{title}: {glued}", 116, subsequent_indent="  ", break_on_hyphens=False, break_long_words=False
+                )
+                yield from (line.replace("\0", " ") for line in lines if names)
+            if self.search_reused:
+                yield "this relies on an earlier run of the same code, which made the search; the properties ran again"
+            elif self.steps_reused:
+                yield "this relies on an earlier run of the same code, from which the results of steps were taken"
+        if self.not_reused is not None:
+            yield f"no steps were reused or kept, because {self.not_reused}"
+        yield from (f"warning: {text}" for text in self.warnings)
+        if self.next_step is not None:
+            yield f"next: {self.next_step}"
+
+    def _scope(self) -> dict[str, list[str]]:
+        """Return the lists that say what was covered, by title."""
+        missed = [
+            flag if flag.startswith(f"--{name}=") else f"{name} ({flag})" for name, flag in self.not_exercised.items()
+        ]
+        messages = [name.removeprefix("deliver ") for name in self.happened if name.startswith("deliver ")]
+        return {
+            "checked": [*self.properties],
+            "happened": [*(name for name in self.happened if not name.startswith("deliver ")), *self.exercised],
+            "delivered": messages,
+            "possible in the proof, but found in no run": [*self.unconfirmed],
+            "never exercised": missed,
+        }
 
     def summary(self, bounds: str = "its bounds") -> str:
         """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""

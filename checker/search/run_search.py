@@ -2,32 +2,45 @@
 
 from __future__ import annotations
 
-import time
-from collections import Counter
-
 from attrs import evolve
 
-from checker.engine.coverage import Coverage
 from checker.engine.garbage import relaxed_gc
 from checker.engine.interface import Search
+from checker.engine.native.compiled import cold_seconds, warm_clock
 from checker.engine.store.visited import collision_probability
 from checker.model.state_space import StateSpace
 from checker.search.confirm import CounterexampleReplay
+from checker.search.evidence import Evidence
 from checker.search.problem import SearchProblem
 from checker.search.report import Report, SometimesResult, Verdict
 
 
+class Stopwatch:
+    """Measures a search. The time without machine code counts as that of compiling."""
+
+    def __init__(self) -> None:
+        self._begin_s, self._cold_s = warm_clock(), cold_seconds()
+
+    def timed(self, report: Report) -> Report:
+        """Return *report* with the times since this object was made."""
+        return evolve(
+            report, seconds=max(0.0, warm_clock() - self._begin_s), compile_seconds=cold_seconds() - self._cold_s
+        )
+
+
 def run_search(search: Search, problem: SearchProblem) -> Report:
-    """Run *search* and return its report. Each violation in it was replayed with the system's own code."""
-    predicates = problem.predicates
-    begin_s = time.perf_counter()
+    """Run *search* and return its report."""
+    stopwatch = Stopwatch()
     search.compile()
-    compiled_s = time.perf_counter()
-    problem.watch.call_time += compiled_s - begin_s  # the limit on time does not count it
     with relaxed_gc():
         search.run()
-        seconds = time.perf_counter() - compiled_s
-    tables, coverage, counts = search.tables, search.coverage, search.counts
+    return stopwatch.timed(report_of(search, problem))
+
+
+def report_of(search: Search, problem: SearchProblem) -> Report:
+    """Return what *search* has found so far, without times. Each violation was replayed with the system's own code."""
+    predicates = problem.predicates
+    tables, counts = search.tables, search.counts
     replay = CounterexampleReplay(tables.rules, problem.properties)
     violations = search.discoveries.violations
     goal = search.discoveries.by_name.get(predicates.goal.name) if predicates.goal is not None else None
@@ -39,8 +52,8 @@ def run_search(search: Search, problem: SearchProblem) -> Report:
         states=search.states,
         transitions=counts.transitions,
         depth=counts.depth,
-        seconds=seconds,
-        compile_seconds=compiled_s - begin_s,
+        seconds=0.0,
+        compile_seconds=0.0,
         distinct_steps=tables.distinct_steps,
         searched_events=None if search.complete else search.searched_events,
         deadlocks=counts.deadlocks,
@@ -51,17 +64,14 @@ def run_search(search: Search, problem: SearchProblem) -> Report:
             predicate.name: SometimesResult(matches[predicate.name], _depth(search, predicate.name))
             for predicate in predicates.sometimes
         },
-        marks=Counter(dict(sorted(coverage.marks.items()))),
-        events=Counter(dict(sorted(coverage.events.items()))),
-        never_enabled=_never_enabled(tables.rules, coverage),
         not_covered=() if counts.transitions or violations or not search.complete else _without_budget(tables.rules),
-        first_depth=dict(sorted(coverage.first_depth.items())),
         visited_bytes=search.visited_bytes,
         disk_bytes=search.disk_bytes,
         collision_probability=0.0 if search.exact else collision_probability(search.states),
         graph=search.graph,
         worker_stats=search.worker_stats,
         shortest=search.shortest or not (violations or goal),
+        **Evidence.of(search).as_fields(tables.rules),
     )
 
 
@@ -85,16 +95,6 @@ def shortened(report: Report, problem: SearchProblem) -> Report:
     return evolve(report, violations=tuple(shorter))
 
 
-def _never_enabled(space: StateSpace, coverage: Coverage) -> tuple[str, ...]:
-    """Return the kinds of local events that the bounds allow, but that no state enabled."""
-    allowed = (
-        kind.name
-        for kind in space.system.local_kinds
-        if space.bounds.allow(kind) and any(space.allow.allows(kind.name, actor) for actor in space.system.actors)
-    )
-    return tuple(name for name in allowed if name not in coverage.enabled)
-
-
 def _without_budget(space: StateSpace) -> tuple[str, ...]:
     """Return a warning that names the local events without a budget, if there are any. One may have been forgotten."""
     kinds = [kind for kind in space.system.local_kinds if not space.bounds.allow(kind)]
@@ -110,4 +110,4 @@ def _verdict(broken: bool, wanted: bool, reached: bool, complete: bool) -> Verdi
     return "pass" if complete else "unknown"
 
 
-__all__ = ["run_search", "shortened"]
+__all__ = ["Stopwatch", "report_of", "run_search", "shortened"]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 
 from attrs import evolve
@@ -86,7 +85,7 @@ def _time_left(problem: SearchProblem) -> float:
     limit, watch = problem.watch.limits.time_s, problem.watch
     if watch.check_time() is not None:
         return 0
-    return TIMEOUT_S if limit is None else min(TIMEOUT_S, watch.call_time + limit - time.perf_counter())
+    return TIMEOUT_S if limit is None else min(TIMEOUT_S, limit - watch.elapsed_s)
 
 
 def _report_difference(

@@ -5,7 +5,7 @@ A file has the steps of one system, with all its options. Its name is a hash of 
 step rules and monitors see each step again. Steps that violated a property, or that a step could change in place, are
 not kept.
 
-The sources do not say everything: a step may read a file. So a sample of the steps runs again when a file is loaded.
+As a second line of defence, a sample of the steps runs again when a file is loaded.
 If one has another result, all files of the system are deleted.
 
 The steps of a question are not compared with another process again if an earlier run has done that.

@@ -55,7 +55,7 @@ COUNT = click.IntRange(1)
     "operations",
     multiple=True,
     metavar="TEXT",
-    help="A client's command, such as 'debit 5' (default for your own: x, then y).",
+    help="A client's command, such as 'debit 5'. Several are tried in every order.",
 )
 @click.option("--option", "options", multiple=True, metavar="NAME=VALUE", help="An option of Raft (docs/options.md).")
 @rules_options
@@ -65,7 +65,7 @@ COUNT = click.IntRange(1)
     "--eventually",
     multiple=True,
     metavar="NAME",
-    help="Check what must happen in the end (docs/liveness.md): leader, majority or equal_logs for Raft, or"
+    help="Check what must happen in the end (docs/checking.md): leader, majority or equal_logs for Raft, or"
     " FILE.py:NAME for your --system.",
 )
 @click.option("--fairness", multiple=True, metavar="EVENT=KIND", help="For --eventually: none, weak or strong.")
@@ -78,7 +78,8 @@ COUNT = click.IntRange(1)
     multiple=True,
     metavar="NAME=N",
     help="Allow at most N events of one kind in a run (default 0): timeouts, heartbeats, commands, crashes, restarts,"
-    " drops, duplicates, disconnects, or those of your --system. For Raft also: terms or log, the largest allowed.",
+    " drops, duplicates, disconnects, or those of your --system. With options of Raft: leases, snapshots, transfers,"
+    " forgets, stores, receipts, applies, tears. For Raft also: terms or log, the largest allowed.",
 )
 @click.option(
     "--limit",
@@ -130,8 +131,9 @@ COUNT = click.IntRange(1)
 @click.option("--trace", "trace_file", type=FILE, metavar="FILE", help="Write the counterexample as JSON.")
 @click.option("--graph", "graph_file", type=FILE, metavar="FILE", help="Write all states: .graphml, .dot or .json.")
 @click.option("--coverage", is_flag=True, help="Count events and marks. The default is then --reduce none.")
+@click.option("-v", "--verbose", is_flag=True, help="Also print how the engine has searched: reductions and samples.")
 @format_option
-def command(form: str, coverage: bool, **values: Any) -> None:
+def command(form: str, coverage: bool, verbose: bool, **values: Any) -> None:
     """Search every order of messages, timeouts, crashes and losses, and print the shortest run that violates a
     property. Ctrl-C ends the search and prints its results so far.
 
@@ -157,7 +159,7 @@ def command(form: str, coverage: bool, **values: Any) -> None:
             files = options.write(report)
     finally:  # a file that cannot be written must not cost the counterexample
         if is_text:
-            print_report(report, options)
+            print_report(report, options, verbose=verbose)
             if coverage:
                 click.echo(coverage_text(report))
                 for sentence in options.advice():
@@ -197,5 +199,7 @@ def read_command_line(line: str) -> CheckOptions:
         context = command.make_context("check", words[2:])
     except (ValueError, click.ClickException) as error:
         raise UsageError(f"{line!r} is no call of `raftframe check`: {error}") from error
-    values = {name: value for name, value in context.params.items() if name not in ("as_json", "form", "mutant")}
+    values = {
+        name: value for name, value in context.params.items() if name not in ("as_json", "form", "mutant", "verbose")
+    }
     return _options(**values | {"state_map": chosen_rules(context.params["mutant"], values["state_map"])})

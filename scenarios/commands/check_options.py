@@ -300,7 +300,18 @@ class CheckOptions:
                 if value:
                     raise UsageError(f"{flag} is for Raft; a --system of your own has no use for it")
             return load_system(self.reference, self.servers)
-        return self.raft_system({})
+        return self.with_every_order(self.raft_system({}))
+
+    def with_every_order(self, system: System) -> System:
+        """Return the cluster *system* with a client that may send each `--command` at any time."""
+        from checker.raft.system import RaftSystem, Request
+
+        if not self.operations:
+            return system
+        assert isinstance(system, RaftSystem)
+        operations = dict(zip(self.operations, system.operations, strict=True))
+        requests = [Request("c1", operation, text) for text, operation in operations.items()]
+        return RaftSystem(system.states, servers=len(system.actors), operations=system.operations, requests=requests)
 
     def raft_system(self, standard: Mapping[str, str]) -> System:
         """Return the cluster that the options describe. *standard* has options of Raft that they may replace."""

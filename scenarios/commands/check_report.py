@@ -35,6 +35,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
         "tested_every_step": report.tested_every_step,
         "steps_reused": report.steps_reused,
         "search_reused": report.search_reused,
+        "not_reused": report.not_reused,
         "steps_compared": report.steps_compared,
         "not_compared": report.not_compared,
         "not_covered": list(report.not_covered),
@@ -53,6 +54,13 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
         "events": dict(report.events),
         "first_depth": dict(report.first_depth),
         "never_enabled": list(report.never_enabled),
+        "properties": list(report.properties),
+        "happened": list(report.happened),
+        "unconfirmed": list(report.unconfirmed),
+        "exercised": list(report.exercised),
+        "not_exercised": dict(report.not_exercised),
+        "warnings": list(report.warnings),
+        "next_step": report.next_step,
         "violations": [
             {
                 "property": failure.property,
@@ -67,8 +75,8 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
     }
 
 
-def print_report(report: Report, options: CheckOptions) -> None:
-    """Print the counterexamples, the verdict, its evidence, and what to do next."""
+def print_report(report: Report, options: CheckOptions, *, verbose: bool = False) -> None:
+    """Print the counterexamples, the verdict, what it covers, and what to do next. *verbose* adds the engine's part."""
     from checker.views import print_text
 
     for failure in report.violations:
@@ -77,30 +85,22 @@ def print_report(report: Report, options: CheckOptions) -> None:
     click.echo(f"{report.verdict}: {report.summary(' '.join(options.bounds))}")
     pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
     if report.search_reused:
-        click.echo(
-            f"  {report.seconds:.2f} s; an earlier run made this search, and every property answers as it did then"
-        )
-        pace = "in that run,"
+        pace = f"{report.seconds:.2f} s; in an earlier run,"
     click.echo(f"  {pace} the implementation ran {counted(report.distinct_steps, 'distinct step')}")
-    if not report.tested_every_step:
-        click.echo("  a sample of these ran twice, with equal results; --test-every-step runs all twice")
-    if report.steps_reused:
-        click.echo(
-            f"  {counted(report.steps_reused, 'result')} came from an earlier run, and a sample was the same again"
-        )
-    _print_comparison(report)
+    if report.reduced_by:
+        click.echo(f"  reduced by {', '.join(report.reduced_by)}: the counts are those of the reduced space")
+    if not report.shortest and (report.violations or report.reached is not None):
+        click.echo("  a shorter run may exist")
     _print_worker_stats(report)
-    _print_memory(report)
-    _print_reductions(report)
+    if report.disk_bytes:
+        click.echo(f"  at most {report.disk_bytes / (1 << 20):,.0f} MiB were on disk")
+    if verbose:
+        _print_samples(report)
+        _print_fingerprints(report)
+        _print_reductions(report)
     _print_goal(report, options.goal)
-    if report.never_enabled and report.verdict != "fail":
-        click.echo(f"  warning: never possible, although allowed: {', '.join(report.never_enabled)}")
-    for gap in report.not_covered:
-        click.echo(f"  warning: {gap}")
-    if report.not_explored is not None and report.verdict != "fail":
-        click.echo(f"  warning: {report.not_explored}")
-    if options.reference is not None and not options.invariants and not options.eventually:
-        click.echo("  only exceptions were looked for: add a property with --invariant FILE.py:NAME")
+    for line in report.notes():
+        click.echo(f"  {line}")
     if report.verdict != "fail" and not options.eventually:
         _print_mutant_hint(options.state_map)
     if report.verdict == "fail":
@@ -119,10 +119,16 @@ def _print_file_hint(report: Report, options: CheckOptions) -> None:
         click.echo(f"  {'; '.join(hints)}")
 
 
-def _print_comparison(report: Report) -> None:
-    """Print how many steps were the same in a process with another hash seed."""
+def _print_samples(report: Report) -> None:
+    """Print which steps were tested: twice, against an earlier run, and in a process with another hash seed."""
     from checker.model.second_process import SWITCH
 
+    if not report.tested_every_step:
+        click.echo("  a sample of these ran twice, with equal results; --test-every-step runs all twice")
+    if report.steps_reused:
+        click.echo(
+            f"  {counted(report.steps_reused, 'result')} came from an earlier run, and a sample was the same again"
+        )
     if report.not_compared is not None and SWITCH not in report.not_compared:
         click.echo(f"  not compared with a process that has another hash seed: {report.not_compared}")
     elif 0 < report.steps_compared < report.distinct_steps:
@@ -142,8 +148,8 @@ def _print_worker_stats(report: Report) -> None:
     )
 
 
-def _print_memory(report: Report) -> None:
-    """Print the odds that two states shared a fingerprint, and the size of the files."""
+def _print_fingerprints(report: Report) -> None:
+    """Print the odds that two states shared a fingerprint."""
     if report.collision_probability:
         odds = max(1, int(1 / report.collision_probability))
         click.echo(
@@ -152,8 +158,6 @@ def _print_memory(report: Report) -> None:
         )
     elif not report.reduced_by and report.decided_by is None:
         click.echo("  whole states were compared, so none was missed")
-    if report.disk_bytes:
-        click.echo(f"  at most {report.disk_bytes / (1 << 20):,.0f} MiB were on disk")
 
 
 def _rounded(number: int) -> int:
@@ -184,19 +188,12 @@ def coverage_text(report: Report) -> str:
 
 
 def _print_reductions(report: Report) -> None:
-    """Print the reductions that the search used, by the names that `--reduce` takes, and why it did not use others."""
-    if report.reduced_by:
-        orbit = (
-            ""
-            if report.states_represented is None
-            else f" (symmetry alone: {report.states_represented / report.states:.2f} times fewer states)"
-        )
-        click.echo(f"  reduced by {', '.join(report.reduced_by)}: the counts are those of the reduced space{orbit}")
+    """Print what symmetry has saved, and why the search did not use other reductions."""
+    if report.states_represented is not None:
+        click.echo(f"  symmetry alone: {report.states_represented / report.states:.2f} times fewer states")
     for reason in dict.fromkeys(report.not_reduced.values()):
         names = [name for name, why in report.not_reduced.items() if why == reason]
         click.echo(f"  not reduced by {', '.join(names)}: {reason}")
-    if not report.shortest and (report.violations or report.reached is not None):
-        click.echo("  a shorter run may exist")
 
 
 def print_files(files: Mapping[str, str]) -> None:

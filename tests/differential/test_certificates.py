@@ -16,7 +16,7 @@ from checker import Bounds, Eventually, Full, Limits, Reduced, Report, Step, che
 from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate, StepRule
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
-from checker.search import rivals, stored_steps
+from checker.search import methods, portfolio, stored_steps
 from tests.unit.exploration.toys import Counters
 
 from .random_systems import draw_rules
@@ -67,13 +67,12 @@ class Answers:
         return {"properties": [monitor, invariant, small, rule], "sometimes": [ever]}
 
 
-@pytest.mark.parametrize("method", ["full", "reduced", "rivals"])
+@pytest.mark.parametrize("method", ["full", "reduced", "portfolio"])
 @pytest.mark.parametrize(("first", "end"), [(0, 8), pytest.param(8, 100, marks=pytest.mark.slow)])
 def test_a_single_changed_answer_is_noticed(method: str, first: int, end: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """On random systems, one random call of each form of property gets another answer."""
-    monkeypatch.setattr(rivals.FullSpaceSearch, "_stays_alone", lambda *_: False)
-    monkeypatch.setattr(rivals, "FIRST_WORK", 1)
-    monkeypatch.setattr("checker.reductions.search.SMALL", 1)
+    monkeypatch.setattr(methods.FullMethod, "runs_mostly_steps", False)
+    monkeypatch.setattr(portfolio, "FIRST_TURN", 1)
     verdicts = Counter[str]()
     monkeypatch.setattr(stored_steps, "digest_of_question", str)  # hashing the sources takes longer than these searches
     for seed in range(first, end):
@@ -96,14 +95,13 @@ def test_a_single_changed_answer_is_noticed(method: str, first: int, end: int, m
 
 def _search_random_system(seed: int, method: str, answers: Answers, **more: Any) -> Report:
     space, _properties = draw_rules(seed)
-    options = answers.options() | more | ({"sometimes": []} if method == "rivals" else {})  # a proof allows none
-    strategy = {"full": Full(), "reduced": Reduced(("dead",)), "rivals": Reduced()}[method]
+    options = answers.options() | more | ({"sometimes": []} if method == "portfolio" else {})  # a proof allows none
+    strategy = {"full": Full(), "reduced": Reduced(("dead",)), "portfolio": Reduced()}[method]
     limits = Limits(states=20_000)
     return check(space.system, bounds=space.bounds, network=space.network, limits=limits, strategy=strategy, **options)
 
 
 def test_a_proof_of_raft_is_checked_without_a_search(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("checker.search.rivals.SMALL_ALLOWANCE", 1)  # else the full search decides this small space
     bounds = {"timeouts": 2, "commands": 1}
     search = partial(check, Space(bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds))
     plain, first = search(), search(reuse_steps=True)
@@ -163,7 +161,8 @@ def test_a_search_that_prunes_has_no_certificate() -> None:
 
 
 def test_a_step_with_another_result_deletes_all_files(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """No hash shows this change. The sample does."""
+    """The sample shows a change that the hash has missed."""
+    monkeypatch.setattr("checker.explore.digest_of_system", lambda _system: "the same")
     counters(properties=[below(4)])
     counters()
     monkeypatch.setattr(Counters, "step", lambda _self, _actor, state, _event: Step(state + 2))

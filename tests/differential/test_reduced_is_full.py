@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from attrs import frozen
-from hypothesis import given, settings
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from checker.explore import Full, Limits, Reduced, Report, check
@@ -87,6 +87,15 @@ def assert_same_verdicts(reduced: Seen, full: Seen) -> None:
     assert (reduced.report.verdict, reduced.report.complete) == (full.report.verdict, full.report.complete)
     assert reduced.broken == full.broken
     assert reduced.views == full.views
+    if full.report.complete:
+        assert _local_events(reduced.report) == _local_events(full.report)
+        assert set(reduced.report.happened) <= set(full.report.happened)
+        assert set(reduced.report.marks) <= set(full.report.marks)
+        assert reduced.report.warnings == full.report.warnings
+
+
+def _local_events(report: Report) -> set[str]:
+    return {name for name in report.happened if not name.startswith("deliver ")}
 
 
 @settings(max_examples=examples(60), deadline=None, derandomize=True)
@@ -109,8 +118,7 @@ def compare_on_random_system(seed: int, watched: bool) -> None:
     rules, properties = draw_rules(seed)
     asked = properties if watched else ()
     full = explore_rules(rules, asked, ())
-    if not full.report.complete:
-        return
+    assume(full.report.complete)
 
     for kinds in REDUCTIONS:
         reduced = explore_rules(rules, asked, kinds)
@@ -127,8 +135,7 @@ def test_random_systems_with_queues(seed: int, watched: bool) -> None:
     rules, properties = draw_rules(seed, QUEUES)
     asked = properties if watched else ()
     full = explore_rules(rules, asked, ())
-    if not full.report.complete:
-        return
+    assume(full.report.complete)
 
     for kinds in (("dead",), ("confluent",), ("dead", "confluent")):
         reduced = explore_rules(rules, asked, kinds)
@@ -159,12 +166,16 @@ def test_random_systems_that_crash(first: int, end: int, least: int) -> None:
 def test_claims_that_are_judged_while_the_search_goes_on(monkeypatch: pytest.MonkeyPatch, first: int, end: int) -> None:
     """Random systems, where claims are judged whenever there are twice as many states, from the first state on."""
     monkeypatch.setattr(search, "FIRST_CLAIM_CHECK", 1)
+    compared = 0
     for seed in range(first, end):
         rules, properties = draw_rules(seed)
         full, reduced = (explore_rules(rules, properties, kinds) for kinds in ((), ("dead", "confluent", "covered")))
 
         if full.report.complete:
             assert_same_verdicts(reduced, full)
+            compared += 1
+
+    assert compared >= (end - first) * 3 // 4
 
 
 @pytest.mark.parametrize(
@@ -220,7 +231,7 @@ def test_all_that_safety_speaks_of() -> None:
         ("ever-sent", ("dead",), 631),
     ],
 )
-def test_how_far(network: str, kinds: tuple[str, ...], states: int) -> None:
+def test_reductions_leave_few_states(network: str, kinds: tuple[str, ...], states: int) -> None:
     """Of 33,052 states (17,041 where everything ever sent may arrive), few are left, and the report says why."""
     report = check(
         raft_core(),

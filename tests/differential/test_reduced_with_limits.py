@@ -13,8 +13,8 @@ from checker.explore import Full, Limits, Reduced, Report, check
 from checker.model.properties import Invariant
 from checker.model.state_space import StateSpace
 from checker.model.system import ActorId, Bounds, State
-from checker.reductions import search
 from checker.reductions.choice import REDUCTIONS
+from checker.search import methods, portfolio
 
 from .crashing_systems import draw_crashing
 from .random_systems import draw_rules
@@ -63,7 +63,7 @@ def lengths(report: Report) -> dict[str, int]:
 @pytest.mark.parametrize(("first", "end"), SEEDS)
 def test_a_limit_on_depth_hides_nothing(monkeypatch: pytest.MonkeyPatch, first: int, end: int) -> None:
     """Each reduced search finds every violation that the full one finds within that depth, by runs as short."""
-    monkeypatch.setattr(search, "SMALL", 10)  # so that the default search looks at the full space in between
+    _begin_early(monkeypatch)
     broken = 0
     for seed in range(first, end):
         asked, depth = draw(seed), random.Random(seed).randint(1, 7)
@@ -85,7 +85,7 @@ def test_a_limit_on_depth_hides_nothing(monkeypatch: pytest.MonkeyPatch, first: 
 @pytest.mark.parametrize(("first", "end"), SEEDS)
 def test_a_limit_on_states_adds_nothing(monkeypatch: pytest.MonkeyPatch, first: int, end: int) -> None:
     """A search that is cut says no more than the whole space does: no other violation, no `pass`, no shorter run."""
-    monkeypatch.setattr(search, "SMALL", 10)
+    _begin_early(monkeypatch)
     cut = 0
     for seed in range(first, end):
         asked, most = draw(seed), random.Random(seed).choice((1, 3, 10, 30, 100))
@@ -149,3 +149,10 @@ def test_the_default_runs_no_more_steps(monkeypatch: pytest.MonkeyPatch, first: 
 
         assert default.verdict == full.verdict, seed
         assert len(taken) <= 1.1 * full.distinct_steps, seed
+
+
+def _begin_early(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the methods of the default search take turns from the start."""
+    monkeypatch.setattr(portfolio, "FIRST_TURN", 1)
+    monkeypatch.setattr(portfolio, "SHORTEST_TURN", 1)
+    monkeypatch.setattr(methods.FullMethod, "runs_mostly_steps", False)

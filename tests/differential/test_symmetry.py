@@ -8,11 +8,13 @@ from itertools import permutations
 from typing import Any
 
 import pytest
-from attrs import frozen
-from hypothesis import given, settings
+from attrs import evolve, frozen
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
-from checker.explore import Full, Limits, Reduced, check
+from checker.explore import ExactStates, Full, Limits, Reduced, check
+from checker.model.properties import StepRule
+from checker.model.sample import Sample
 from checker.model.state_space import NETWORKS, Content, EventFilter, Fifo, GlobalState, StateSpace
 from checker.model.system import (
     ActorId,
@@ -28,9 +30,13 @@ from checker.model.system import (
     Steps,
 )
 from checker.raft.spaces import Space
+from checker.raft.system import RaftSystem
 from checker.reductions.choice import REDUCTIONS
+from checker.reductions.symmetry import may_derive_images
 from examples.raft_core import Role, election_safety, raft_core
-from raftframe import Options
+from raftframe import Options, StandardStateMap
+from raftframe.api.app import RecordingApp
+from raftframe.states import FollowerState
 
 from .test_reduced_is_full import assert_same_verdicts, explore, role_term_log_commit
 
@@ -164,8 +170,7 @@ def test_one_state_an_orbit(seed: int, network: str) -> None:
     """On random systems of actors that are alike, as many are kept as a plain search finds orbits."""
     system, bounds = draw(seed), Bounds({"ticks": 1, "disconnects": 1} if network == "tcp" else {"ticks": 2})
     full = explore(system, parity, bounds=bounds, network=network, limits=Limits(states=2_000), strategy=Full())
-    if not full.report.complete:
-        return
+    assume(full.report.complete)
 
     for kinds in KINDS:
         reduced = explore(system, parity, bounds=bounds, network=network, strategy=Reduced(kinds))
@@ -241,7 +246,7 @@ def test_raft_core(network: str, budgets: dict[str, int], kinds: tuple[str, ...]
         assert reduced.report.states_represented == plain.report.states
 
 
-def test_how_far() -> None:
+def test_symmetry_leaves_about_one_state_for_each_permutation() -> None:
     """The factor is near 6 for three servers, and near 120 for five."""
     three = check(raft_core(), bounds=Bounds({"timeouts": 2}), strategy=Reduced(("dead", "symmetry")))
     five = check(raft_core(5), bounds=Bounds({"timeouts": 1}), strategy=Reduced(("dead", "confluent", "symmetry")))
@@ -294,7 +299,7 @@ class Deaf(Alike):
 
 
 @pytest.mark.parametrize("deaf", ["a", "b", "c"])
-def test_what_is_not_symmetric_is_refused(deaf: str) -> None:
+def test_an_asymmetric_system_is_searched_without_symmetry(deaf: str) -> None:
     """A system that treats an actor differently is found out; the other reductions are used, and the report says so."""
     table = {**draw(1).table, (0, "tick"): (0, (("all", 0),)), (0, 0): (1, ())}
     system = Deaf(table, deaf=deaf)
@@ -329,3 +334,71 @@ def test_orders_that_name_a_server() -> None:
     assert (reduced.verdict, dict(reduced.not_reduced)) == ("pass", {})
     assert (reduced.states_represented, full.marks.get("began_transfer", 0) > 0) == (full.states, True)
     assert reduced.states < full.states / 5
+
+
+@frozen
+class OneFlaw(Alike):
+    """As its actors are alike, except in one step of one of them, which leads to the number 9."""
+
+    flaw: Hashable = None
+
+    def step(self, actor: ActorId, state: State, event: Event) -> Step | None:
+        if (actor, state, event) == self.flaw:
+            return Step((9, None))
+        return Step(state) if state[0] == 9 else super().step(actor, state, event)
+
+
+@pytest.mark.parametrize("actors", ["abc", "abcd"])
+@pytest.mark.parametrize("strategy", [Reduced(), Reduced("symmetry"), Reduced(REDUCTIONS)])
+def test_a_single_asymmetric_step_is_found(actors: str, strategy: Reduced, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The sample has no step here, and the full search has hardly a turn."""
+    monkeypatch.setattr("checker.model.sample.FIRST", 0)
+    monkeypatch.setattr("checker.model.sample.EVERY", 1 << 40)
+    monkeypatch.setattr(
+        "checker.search.methods.FullMethod.advance",
+        lambda method, _work: method.search.counts.limits_hit.append("max_states"),
+    )
+    asked = {
+        "properties": [lambda states: all(number != 9 for number, _ in states.values())],
+        "bounds": Bounds({"ticks": 2}),
+    }
+    for seed in range(8):
+        system = OneFlaw(draw(seed).table, tuple(actors))
+        tables = check(system, **asked, limits=Limits(depth=4), strategy=Full(ExactStates(graph=True))).graph.tables
+        state, column, _number = random.Random(seed).choice([*zip(*tables.sparse[0].known_cells(), strict=True)])
+        actor, value = tables.states[state]
+        flawed = evolve(system, flaw=(actors[actor], value, tables.columns[actor][column]))
+
+        assert [one.property for one in check(flawed, **asked, strategy=strategy).violations] == ["<lambda>"], seed
+
+
+@pytest.mark.parametrize("wrong", [lambda _thing: [], lambda _thing: 1 / 0, lambda _thing: "text", lambda thing: thing])
+def test_a_wrong_rename_costs_only_the_symmetry(wrong: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It is right for the first states, so the search has begun when it goes wrong."""
+    system, rename = Deaf({**draw(1).table, (0, "tick"): (0, (("all", 0),)), (0, 0): (1, ())}, deaf=""), Alike.rename
+    monkeypatch.setattr(Alike, "rename", lambda *given: wrong(given[1]) if given[1] == (1, "b") else rename(*given))
+
+    report = check(system, bounds=Bounds({"ticks": 2}), strategy=Reduced(("dead", "symmetry")))
+
+    assert (report.verdict, report.reduced_by) == ("pass", ("dead",))
+
+
+class NeverVotes:
+    def may_vote_for(self, state, candidate):
+        return False
+
+
+def test_images_are_derived_only_if_no_code_of_the_user_takes_part(monkeypatch: pytest.MonkeyPatch) -> None:
+    def derives(system: RaftSystem, **more: Any) -> bool:
+        return may_derive_images(StateSpace(system=system, **more), Sample())
+
+    standard = StandardStateMap(RecordingApp())
+
+    assert derives(RaftSystem(standard))
+    assert not derives(RaftSystem(StandardStateMap(RecordingApp(), mixin=NeverVotes)))
+    assert not derives(RaftSystem(standard, operations=["s2"]))
+    assert not derives(RaftSystem(standard, own_states={"s1": standard}))
+    assert not derives(RaftSystem(standard), state_constraint=lambda actor, _state: actor != "s3")
+    assert not derives(RaftSystem(standard), step_rules=(StepRule("own", lambda *_step: None),))
+    monkeypatch.setattr(FollowerState, "may_vote_for", NeverVotes.may_vote_for)
+    assert not derives(RaftSystem(standard))

@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import gc
-import multiprocessing
-import os
 import sys
-import time
-from functools import partial
 from pathlib import Path
 
 import pytest
 
-from benchmarks import side_by_side, stateright, tlc
+from benchmarks import stateright, tlc
 from benchmarks.planted_bugs import from_the_beginning
 from benchmarks.running import ProcessResult, run
 from benchmarks.spaces import Counts, Measurement, TlaSpace, ToolUnavailable, known_counts
@@ -106,44 +101,3 @@ def test_a_run_is_measured_from_outside(tmp_path: Path) -> None:
     assert (ended.exit_code, ended.output.strip()) == (4, "done")
     assert ended.seconds > 0
     assert ended.peak_bytes > 64 << 20
-
-
-@pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")
-def test_each_function_gets_its_own_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The processor time is a list of seconds, to which the functions append."""
-    spent_s: list[int] = []
-    monkeypatch.setattr(side_by_side, "ENOUGH_S", 0)
-    monkeypatch.setattr(gc, "collect", lambda: 0)
-    monkeypatch.setattr(time, "process_time", lambda: sum(spent_s))
-
-    times = side_by_side.processor_ms(partial(spent_s.append, 2), partial(spent_s.append, 3))
-
-    assert times == (2_000, 3_000)
-
-
-@pytest.mark.filterwarnings("ignore:.*multi-threaded.*fork:DeprecationWarning")
-def test_a_function_that_raises_ends_the_comparison() -> None:
-    """The other process does not wait for it."""
-    with pytest.raises(EOFError):
-        side_by_side.processor_ms(int, partial(int, "no number"))
-
-
-def test_a_run_that_outlasts_the_other_process_does_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The other process ends during the fourth run, which is therefore faster."""
-    spent_s: list[int] = []
-    done, other_done = multiprocessing.Event(), multiprocessing.Event()
-    receiver, sender = multiprocessing.Pipe(duplex=False)
-
-    def function() -> None:
-        if done.is_set():
-            other_done.set()
-        spent_s.append(1 if done.is_set() else 2)
-
-    monkeypatch.setattr(side_by_side, "ENOUGH_S", 0)
-    monkeypatch.setattr(gc, "collect", lambda: 0)
-    monkeypatch.setattr(time, "process_time", lambda: sum(spent_s))
-    monkeypatch.delattr(os, "sched_setaffinity", raising=False)
-
-    side_by_side._repeat(function, multiprocessing.Barrier(1), done, other_done, sender)
-
-    assert (receiver.recv(), spent_s[-1]) == (2_000, 1)

@@ -258,8 +258,9 @@ def test_what_fingerprints_are_worth_is_printed(call: Call, tmp_path: Path) -> N
     (tmp_path / "counters.py").write_text(COUNTERS, encoding="utf-8")
     space = (*OWN, "--bound", "goes=50", "--reduce", "none")
 
-    _code, hashed, _ = call(*space)
-    _code, exact, _ = call(*space, "--exact")
+    assert "fingerprints" not in call(*space)[1]
+    _code, hashed, _ = call(*space, "-v")
+    _code, exact, _ = call(*space, "--exact", "-v")
     _code, as_json, _ = call(*space, "--json")
 
     told = json.loads(as_json)

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from checker.engine import watchdog
+from checker.engine.native import compiled as native
 from checker.engine.search import FullSearch
 from checker.engine.store.visited import Fingerprints
 from checker.engine.watchdog import SearchProgress
@@ -105,10 +106,12 @@ def test_limits(limit: dict[str, Limits], name: str) -> None:
 
 def test_limit_on_time_does_not_count_compiling(monkeypatch: pytest.MonkeyPatch) -> None:
     clock, compile_kernels = time.perf_counter, FullSearch.compile
+    monkeypatch.setattr(native._Cold, "seconds", 0.0)
 
     def compile_for_a_minute(search: FullSearch) -> None:
         compile_kernels(search)
-        monkeypatch.setattr(time, "perf_counter", lambda: clock() + 60)
+        with native._cold():
+            monkeypatch.setattr(time, "perf_counter", lambda: clock() + 60)
 
     monkeypatch.setattr(FullSearch, "compile", compile_for_a_minute)
 

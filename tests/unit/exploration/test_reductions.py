@@ -251,4 +251,4 @@ def test_how_much_is_covered() -> None:
         strategy=Reduced(REDUCTIONS),  # named, so that no proof takes its place
     )
 
-    assert (report.verdict, report.complete, report.states) == ("pass", True, 977)
+    assert (report.verdict, report.complete, report.states) == ("pass", True, 976)

@@ -17,9 +17,7 @@ from checker.model.second_process import SWITCH, RecordedStep
 from checker.model.system import Bounds
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.system import RaftSystem
-from checker.reductions import search
-from checker.reductions.search import WORK_OF_A_STEP
-from checker.search import rivals, step_comparison, stored_steps
+from checker.search import step_comparison, stored_steps
 from examples.raft_core import election_safety, raft_core
 from raftframe import StandardStateMap
 from raftframe.api.app import RecordingApp
@@ -104,9 +102,6 @@ def test_raft_has_the_same_report_with_known_steps(network: str) -> None:
 
 def test_a_proof_has_the_same_report_with_known_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     """It has the same counts, although the searches beside it tested some of the images under symmetry."""
-    monkeypatch.setattr(search, "SMALL", 50)
-    monkeypatch.setattr(rivals, "FIRST_WORK", 1_000 * WORK_OF_A_STEP)  # so that the full search runs steps before it
-    monkeypatch.setattr(rivals, "SMALL_ALLOWANCE", 1)  # else the full search decides this small space
     monkeypatch.delenv(SWITCH, raising=False)  # so that another process repeats the steps of the proof
     options: dict[str, Any] = {"properties": [election_safety], "bounds": Bounds({"timeouts": 2, "commands": 1})}
 
@@ -128,7 +123,7 @@ def test_another_process_repeats_the_steps_of_a_question_once(
 
     monkeypatch.setattr(step_comparison, "find_difference", found_none)
 
-    reports = [explored(), explored(), explored(own_rule_py=RULE + "\n")]
+    reports = [explored(), explored(), explored(own_rule_py=RULE.replace("state + 1", "1 + state"))]
 
     assert len(asked) == 2
     assert [report.steps_compared for report in reports] == [asked[0], asked[0], asked[1]]
@@ -138,7 +133,7 @@ def test_a_changed_line_of_the_system_counts(explored: Callable[..., Report]) ->
     """The module that only the step imports counts, too."""
     explored()
 
-    one = explored(own_system_py=SYSTEM + "\n")
+    one = explored(own_system_py=SYSTEM.replace("state < MOST", "MOST > state"))
     other = explored(own_rule_py=RULE.replace("+ 1", "+ 50"))
 
     assert (one.verdict, one.steps_reused) == ("pass", 0)
@@ -155,16 +150,34 @@ def test_a_changed_property_is_checked_on_known_steps(explored: Callable[..., Re
     assert len(report.violations[0].schedule) == 3
 
 
-def test_a_step_with_another_result_is_noticed(explored: Callable[..., Report], folder: Path) -> None:
-    """The system reads a file, which no hash covers. The steps that were kept are of no use then."""
+def test_a_value_that_was_read_at_import_counts(explored: Callable[..., Report]) -> None:
     explored()
-    (kept,) = folder.iterdir()
-    before = kept.read_bytes()
 
     report = explored(most_txt="1")
 
     assert (report.steps_reused, report.states) == (0, 4)
-    assert kept.read_bytes() != before
+
+
+def test_a_sample_notices_a_change_that_the_hash_has_missed(
+    explored: Callable[..., Report], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("checker.explore.digest_of_system", lambda _system: "the same")
+    explored()
+
+    report = explored(most_txt="1")
+
+    assert (report.steps_reused, report.states) == (0, 4)
+
+
+def test_the_report_says_that_it_relies_on_an_earlier_run(explored: Callable[..., Report]) -> None:
+    assert ["relies on an earlier run" in str(explored()) for _ in range(2)] == [False, True]
+
+
+def test_nothing_is_kept_of_a_step_that_reads_a_file(explored: Callable[..., Report], folder: Path) -> None:
+    report = explored(own_rule_py="def next_state(state):\n    with open(__file__):\n        return state + 1\n")
+
+    assert "no steps were reused or kept, because own_rule.next_state uses open" in str(report)
+    assert not folder.exists()
 
 
 @pytest.mark.parametrize("damage", ["cut", "changed", "empty", "open to others"])

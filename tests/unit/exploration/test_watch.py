@@ -45,7 +45,7 @@ def test_progress_is_told() -> None:
     told: list[SearchProgress] = []
     telling = Watchdog(Limits(), told.append, level_sizes=[1, 4, 8, 12])
     telling.start()
-    telling._last_progress = -1.0  # as if half a second had passed
+    telling.meter.shown_time -= 1.0  # as if half a second had passed
 
     cut = telling.check_limits(25, 4, 7, lambda: 0)
 
@@ -89,7 +89,7 @@ def test_time_is_looked_at_between_two_steps(monkeypatch: pytest.MonkeyPatch) ->
     """Steps run until the time is up, which then cuts the search. The time before the search counts too."""
     monkeypatch.setattr(watchdog, "CHECK_EVERY_S", 0.0)
     late = Watchdog(Limits(time_s=60.0))
-    late.call_time -= 50.0  # as if it had taken 50 s to compile the loops
+    late.call_time -= 50.0  # as if it had taken 50 s to prepare the search
     late.start()
     done = []
 

@@ -1,0 +1,165 @@
+"""Collects what really happened in a search: events, marks, faults, and the observations of monitors.
+
+A proof has steps that no run takes, so its steps are only an upper bound. What it reports as having happened must have
+a *witness*: a step of another search, of an abstract path that was replayed, or of a random walk.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from contextlib import closing
+from functools import reduce
+from typing import Any
+
+from attrs import evolve, frozen
+
+from checker.engine.interface import Search
+from checker.engine.tables.tables import event_name
+from checker.engine.walks import ActionClasses, RandomWalks, RandomWalkSearch, WalkStore
+from checker.engine.watchdog import Limits
+from checker.model.reachable_code import origin_of
+from checker.model.real_types import without_real_types
+from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, StateSpace, event_of
+from checker.proofs.network_abstraction import NetworkAbstraction
+from checker.reductions.search import WORK_OF_A_STEP
+from checker.search.problem import SearchProblem
+from checker.search.report import Report
+from checker.traces.replay import Execution
+
+FAULT_EVENTS = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
+WALKS = 64  # in one batch, after which the witnesses are counted
+MOST_BATCHES = 16
+
+
+@frozen
+class Evidence:
+    """The distinct steps of a search by event and by mark. `enabled` are the events that were possible."""
+
+    events: Counter[str]
+    enabled: frozenset[str]
+    marks: Counter[str]
+    first_depth: Mapping[str, int]
+    observations: tuple[Sequence[Hashable], ...]  # by monitor
+    has_messages: bool
+
+    @classmethod
+    def of(cls, search: Search) -> Evidence:
+        coverage = search.coverage
+        return cls(
+            coverage.events,
+            frozenset(coverage.enabled),
+            coverage.marks,
+            coverage.first_depth,
+            tuple(search.observations),
+            bool(search.tables.messages),
+        )
+
+    @classmethod
+    def of_run(cls, run: Execution, space: StateSpace) -> Evidence:
+        """Return the evidence of a single run, in which each event and mark counts once."""
+        handled = (event_of(space.system, *pair) for pair in zip(run.states, run.schedule, strict=False))
+        events = {event_name(event) for _actor, event in filter(None, handled)}
+        steps = [transition for transition in run.transitions if transition.step is not None]
+        marks = {mark for transition in steps if transition.step for mark in transition.step.marks}
+        observations = tuple(
+            [one.observations[monitor] for one in steps if one.observations[monitor] is not None]
+            for monitor in range(len(space.monitors))
+        )
+        has_messages = any(state.channels for state in run.states)
+        return cls(Counter(events), frozenset(events), Counter(marks), {}, observations, has_messages)
+
+    def __or__(self, other: Evidence) -> Evidence:
+        """Return the evidence of both searches. Depths are those of the first."""
+        return Evidence(
+            self.events | other.events,
+            self.enabled | other.enabled,
+            self.marks | other.marks,
+            self.first_depth,
+            tuple([*one, *more] for one, more in zip(self.observations, other.observations, strict=True)),
+            self.has_messages or other.has_messages,
+        )
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The events that happened, and the marks that were made."""
+        return self.enabled.union(self.marks)
+
+    def as_fields(self, space: StateSpace) -> dict[str, Any]:
+        """Return the fields of a report that say what happened."""
+        return {
+            "marks": Counter(dict(sorted(self.marks.items()))),
+            "events": Counter(dict(sorted(self.events.items()))),
+            "first_depth": dict(sorted(self.first_depth.items())),
+            "happened": (*sorted(self.enabled), *self._faults(space)),
+            "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in self.enabled),
+            "vacuous": tuple(self._idle_monitors(space)),
+        }
+
+    def _faults(self, space: StateSpace) -> Iterator[str]:
+        """Yield the faults of the network that happened. Nothing but its budget and a message is needed for one."""
+        is_connected = space.network == "tcp"
+        is_possible = {
+            DROPS: self.has_messages and space.allow.drop and not is_connected,
+            DUPLICATES: self.has_messages and space.allow.duplicate and not is_connected,
+            DISCONNECTS: is_connected and len(space.system.actors) > 1,
+        }
+        for budget, event in FAULT_EVENTS.items():
+            if is_possible[budget] and (space.bounds.of(budget) or space.network == "ever-sent"):
+                yield event
+
+    def _idle_monitors(self, space: StateSpace) -> Iterator[str]:
+        """Yield a sentence for each monitor that has seen too little. Those of raftframe say so themselves."""
+        for monitor, seen in zip(space.monitors, self.observations, strict=True):
+            why = None if monitor.why_vacuous is None else monitor.why_vacuous(seen)
+            observe = without_real_types(monitor.observe)
+            is_foreign = origin_of(getattr(getattr(observe, "func", observe), "__module__", None)) == "foreign"
+            if why is None and not seen and is_foreign:
+                why = "its monitor has observed nothing"
+            if why is not None:
+                yield f"{monitor.name} was never at risk: {why}"
+
+
+def _allowed_kinds(space: StateSpace) -> Iterator[str]:
+    """Yield the kinds of local events that the user has allowed, and therefore expects."""
+    for kind in space.system.local_kinds:
+        may_happen = any(space.allow.allows(kind.name, actor) for actor in space.system.actors)
+        if space.bounds.allow(kind) and may_happen and kind.is_expected:
+            yield kind.name
+
+
+def with_witnesses(
+    report: Report, problem: SearchProblem, proof: NetworkAbstraction, real: Sequence[Evidence]
+) -> Report:
+    """Return the *report* of a *proof* with only those events and marks that have a witness.
+
+    For those that *real* lacks, paths of the abstraction are replayed. Then random walks may do a quarter of its work.
+    """
+    found, wanted = reduce(Evidence.__or__, real), Evidence.of(proof).names
+    if not report.violations:
+        for name in sorted(wanted):
+            runs = proof.runs_towards(name)
+            while name not in found.names and (run := next(runs, None)) is not None:
+                found |= Evidence.of_run(run, problem.space)
+        found = _with_walks(found, wanted, problem, most_steps=proof.work / 4 / WORK_OF_A_STEP)
+    fields = found.as_fields(problem.space) | {"never_enabled": report.never_enabled}
+    return evolve(report, **fields, unconfirmed=tuple(sorted(wanted - found.names)))
+
+
+def _with_walks(found: Evidence, wanted: frozenset[str], problem: SearchProblem, most_steps: float) -> Evidence:
+    """Return *found* and the evidence of random walks, which end when all names that are *wanted* have a witness."""
+    if wanted <= found.names:
+        return found
+    tables, property_checker = problem.make_tables()
+    watch = evolve(problem.watch, limits=Limits(time_s=problem.watch.limits.time_s), on_progress=None)
+    for seed in range(MOST_BATCHES):
+        walks = RandomWalks(count=WALKS, seed=seed, swarm=True)
+        row = tables.row(problem.space.initial())  # the tables may have got further channels
+        store = WalkStore(row, tables.fingerprint(row), walks, ActionClasses.of(tables))
+        search = RandomWalkSearch(tables, store, property_checker, watch, walks=walks)
+        with closing(search):
+            search.run()
+        more = found | Evidence.of(search)
+        if wanted <= more.names or tables.distinct_steps > most_steps or watch.check_time() is not None:
+            break
+    return more
