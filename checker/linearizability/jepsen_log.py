@@ -42,9 +42,9 @@ def read_log(lines: Iterable[tuple[int, str]]) -> Iterator[JepsenEvent]:
         if event is not None:
             yield event
     if reader.has_prefixes is None:
+        first = "" if reader.first is None else f"; line {reader.first[0]} is {reader.first[1]!r}"
         raise UsageError(
-            "this is no history: no line is an event of raftframe's JSON, or of Jepsen's EDN, JSON or log "
-            "(docs/recordings.md)"
+            f"this is no history: it does not begin as JSON or EDN, and has no line of Jepsen's log{first}"
         )
 
 
@@ -54,6 +54,7 @@ class _LogReader:
     def __init__(self) -> None:
         self.has_prefixes: bool | None = None  # known from the first event on
         self.stray: tuple[int, str] | None = None
+        self.first: tuple[int, str] | None = None  # of all lines that are no events
         self._processes: set[int | str] = set()
         self._is_in_free_text = False
         self._is_in_analysis = False
@@ -88,7 +89,7 @@ class _LogReader:
 
     def _check_other(self, number: int, line: str) -> None:
         """Raise UsageError if *line* may have been an event."""
-        head = line[:_HEAD]
+        head, self.first = line[:_HEAD], self.first or (number, line[:60])
         logger = _LOGGER.search(head)
         body = head[logger.end() :] if logger else head
         is_cut = body.isdigit() and (logger is not None or not self.has_prefixes)

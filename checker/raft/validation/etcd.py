@@ -197,7 +197,7 @@ class _Trace:
         """Repeat *line*. Return what its server did that the protocol does not do, or None."""
         name, server = line.name, self.servers.get(line.server)
         if server is None and name != "InitState" and (name not in _START or line.term > 1):
-            raise ValueError(f"the first event of server {line.server} must be InitState")
+            raise ValueError(f"the first event of server {line.server} must be InitState, not {name!r:.40}")
         if server is not None and server.is_restarting and name not in _LOADS:
             if server.stored:
                 raise ValueError(f"the restart of server {line.server} lacks its line BecomeFollower")
