@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
 from checker.raft.adapter.system import RaftAdapter
-from checker.raft.system import RaftServer, RaftSystem
+from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import effects as fx
 from raftframe import events as ev
@@ -51,7 +51,8 @@ class _Cluster:
         self._raft = RaftSystem(states, servers=len(names))
         self.actors: tuple[ActorId, ...] = tuple(names)
         plain = ("timeout", "heartbeat", "compact", "crash", "restart", *["expire"] * states.options.check_quorum)
-        self.local_kinds = tuple(EventKind(name, name, name in _NUMBERED) for name in (*plain, *_NUMBERED))
+        deferred = [EventKind(name) for name in (STORE, RECEIPT, APPLY) if states.options.async_storage]
+        self.local_kinds = (*(EventKind(name, name, name in _NUMBERED) for name in (*plain, *_NUMBERED)), *deferred)
 
     def initial(self, actor: ActorId) -> RaftServer:
         return self._raft.initial(actor)

@@ -114,7 +114,8 @@ def _election_restriction(move: Move) -> Reason:
             return "granted its vote to a candidate with an older log (§5.4.1)"
     log = move.after.log
     for _, request in move.sent(REQUEST_VOTE):
-        if (request.log_term or 0, request.index or 0) > (log.last_term, log.last_index):
+        is_current = move.after.role == CANDIDATE and request.term in (None, move.after.term)
+        if is_current and (request.log_term or 0, request.index or 0) > (log.last_term, log.last_index):
             return "asked for votes with a newer log than it has (§5.4.1)"
     return None
 
@@ -219,11 +220,13 @@ def _applying(move: Move) -> Reason:
 
 def _persistence(move: Move) -> Reason:
     """A server may keep in memory what it has told nobody. A leader may send entries before it stores them."""
-    votes = [move.name for _ in move.sent(REQUEST_VOTE)] + [target for target, vote in move.sent(VOTE) if vote.grant]
-    acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant]
-    if "restart" not in move.stepper.events or not (votes or acknowledged):
-        return None
     after = move.after
+    current = (None, after.term)  # a server that stores in the background may send what it said in an earlier term
+    votes = [move.name for _, request in move.sent(REQUEST_VOTE) if request.term in current]
+    votes += [target for target, vote in move.sent(VOTE) if vote.grant and vote.term in current]
+    acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant and view.term in current]
+    if "restart" not in move.stepper.events or not (votes or any(acknowledged)):
+        return None
     for step in move.stepper.recovered(move.name, server_of(move.step.state)):
         stored = move.stepper.reader.server(step.state)
         if stored.term < after.term:

@@ -17,6 +17,7 @@ from checker.raft.adapter.views import (
     LEADER,
     PRE_CANDIDATE,
     PRE_VOTE,
+    REQUEST_VOTE,
     VOTE,
     AdaptedServer,
     AdapterError,
@@ -108,7 +109,7 @@ class Stepper:
         before, after = self.reader.server(state), self.reader.server(step.state)
         return (
             (after.term > before.term and after.role in (CANDIDATE, LEADER))
-            or after.role == PRE_CANDIDATE != before.role
+            or (after.role in (PRE_CANDIDATE, CANDIDATE) and after.role != before.role)
             or any(self.reader.message(send.message).type == PRE_VOTE for send in step.sends)
         )
 
@@ -172,7 +173,8 @@ class Stepper:
             return responds or bool(step.outputs) or self.reader.server(step.state) != self.reader.server(before)
 
         def costs(before: State, step: Step) -> bool:
-            return self._campaigns(before, step) or self._beats(before, step)
+            asks = any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
+            return asks or self._campaigns(before, step) or self._beats(before, step)
 
         found = sequences(self.system, self._actors[name], state, timer, lambda s, t: works(s, t) or costs(s, t))
         return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))

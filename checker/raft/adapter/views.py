@@ -149,7 +149,9 @@ class _Fields:
         try:
             self.given = thing if read is None else read(thing)
         except Exception as error:
-            raise AdapterError(f"the adapter's {argument}= raised {describe_error(error)} on {show(thing)}") from error
+            raise AdapterError(
+                f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
+            ) from error
         if read is not None and isinstance(self.given, Mapping):
             for name in self.given:
                 if name not in known:
@@ -182,8 +184,8 @@ class _Fields:
         """Return the error that the fields have *what*."""
         if self._is_default:
             way_out = f"write {self._argument}=FUNCTION to translate its fields, and {way_out}"
-            return AdapterError(f"the {self._argument} {show(self._thing)} has {what}; {way_out}")
-        return AdapterError(f"the adapter's {self._argument}= returned {what} for {show(self._thing)}; {way_out}")
+            return AdapterError(f"the {self._argument} {_named(self._thing)} has {what}; {way_out}")
+        return AdapterError(f"the adapter's {self._argument}= returned {what} for {_named(self._thing)}; {way_out}")
 
 
 class Reader:
@@ -311,6 +313,11 @@ class Reader:
             None if grant is None or not kind.endswith("Response") else bool(grant),
             terms,
         )
+
+
+def _named(thing: Any) -> str:
+    """Return *thing* as text, without the address that Python's default has."""
+    return f"<{type(thing).__name__}>" if type(thing).__repr__ is object.__repr__ else show(thing)
 
 
 def _word(value: Any) -> str:

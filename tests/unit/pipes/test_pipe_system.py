@@ -130,6 +130,24 @@ def test_a_state_that_lacks_something_is_noticed(tmp_path: Path) -> None:
     )
 
 
+def test_partial_states_are_told_apart_by_their_histories(tmp_path: Path) -> None:
+    """The same program announces that its states lack something. The search reaches its third `go`."""
+    program = f"""
+        import json, sys
+        print('{ANNOUNCEMENT[:-1]}, "partial": true}}', flush=True)
+        for line in sys.stdin:
+            print(json.dumps({{"state": {{"done": len(json.loads(line)["events"]) > 3}}}}), flush=True)
+    """
+
+    def nobody_is_done(nodes: Mapping[str, Any]) -> bool:
+        return not any(node["done"] for node in nodes.values())
+
+    report = check(PipeSystem(_program(tmp_path, program)), properties=[nobody_is_done], bounds=Bounds({"go": 3}))
+
+    (failure,) = report.violations
+    assert (failure.property, len(failure.schedule)) == ("nobody_is_done", 3)
+
+
 def test_an_event_that_only_seems_to_change_nothing_is_noticed(tmp_path: Path) -> None:
     """The program goes nowhere after it was stopped, but its states do not show that. All steps are known by then."""
     program = """

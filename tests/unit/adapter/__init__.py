@@ -1,0 +1,1 @@
+"""Tests of `RaftAdapter` and the portable suite."""

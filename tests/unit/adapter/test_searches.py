@@ -1,0 +1,126 @@
+"""Searches of adapted Rafts: properties, bounds, and the steps that depart from figure 2."""
+
+from __future__ import annotations
+
+import pickle
+
+import pytest
+
+from checker import Bounds, Local, ObjectSystem, RaftAdapter, check
+from checker.raft.adapter.builtin import adapt
+from checker.raft.mutants import find_mutant
+from examples import small_raft
+from raftframe import Options
+
+
+def test_idle_ticks_are_part_of_the_timeout():
+    raft = small_raft.raft
+
+    step = raft.step("s1", raft.initial("s1"), Local("timeout"))
+
+    assert (step.state.role, step.state.term) == ("candidate", 1)
+    assert [raft.describe_message(send.message) for send in step.sends] == ["RequestVote term=1 index=0 log_term=0"] * 2
+
+
+def test_elections_and_heartbeats_have_bounds_of_their_own():
+    raft = small_raft.raft.with_servers(2)
+
+    def states(**bounds):
+        report = check(raft, properties=[*raft.properties, *raft.rules], bounds=Bounds(bounds))
+        assert report.verdict == "pass"
+        return report.states
+
+    assert states(heartbeats=3) == 1
+    assert states(timeouts=1) < states(timeouts=1, heartbeats=1)
+
+
+def test_a_server_that_is_down_shows_its_disk_and_loses_messages():
+    raft = small_raft.raft
+    candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
+
+    down = raft.step("s1", candidate, Local("crash")).state
+
+    assert (down.role, down.term, down.vote) == ("down", 1, "s1")
+    assert raft.step("s1", down, Local("timeout")) is None
+    assert raft.step("s1", down, Local("restart")).state.role == "follower"
+
+
+def test_actors_with_other_names_become_s1_s2_s3():
+    names = (10, 20, 30)
+    raft = RaftAdapter(small_raft.cluster(names), server=small_raft.server)
+
+    step = raft.step("s2", raft.initial("s2"), Local("timeout"))
+
+    assert (step.state.vote, [send.target for send in step.sends]) == ("s2", ["s1", "s3"])
+    assert raft.with_servers(5).actors == ("s1", "s2", "s3")
+
+
+def test_a_log_that_begins_at_0_is_shown_from_1():
+    def server(s):
+        return {**small_raft.server(s), "commit": s.commit - 1}
+
+    def message(m):
+        return {**m, **{name: m[name] - 1 for name in ("index", "commit") if name in m}}
+
+    raft = RaftAdapter(small_raft.cluster, server=server, message=message, first_index=0)
+    raft.validate()
+
+    assert raft.initial("s1").commit == 0
+
+
+def test_an_adapter_travels_by_its_name():
+    assert pickle.loads(pickle.dumps(small_raft.raft.with_servers(5))) is small_raft.raft.with_servers(5)
+
+
+def test_a_client_that_is_answered_too_early_violates_linearizability():
+    class Hasty(small_raft.Server):
+        def propose(self, command):
+            super().propose(command)
+            self.answer({"command": command})
+
+    def make(name, node):
+        server = Hasty(name, ("s1", "s2"), node.send)
+        server.answer = node.reply
+        return server
+
+    system = ObjectSystem(("s1", "s2"), make, Hasty.receive, events={"tick": Hasty.tick, "command": Hasty.propose})
+    raft = RaftAdapter(system, server=small_raft.server, reply=lambda output: output, events={"restart": None})
+
+    report = check(raft, properties=raft.properties, bounds=Bounds({"timeouts": 1, "commands": 1}))
+
+    assert report.violations[0].property == "linearizable"
+    assert report.violations[0].reason.endswith("confirmed command 0, which it has not committed")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "violated", "departure"),
+    [
+        ("ignores_candidate_log", "leader_completeness", "granted its vote to a candidate with an older log (§5.4.1)"),
+        ("commits_alone", "commit_on_majority", "which no follower has acknowledged in term 1 (§5.3)"),
+        ("forgets_vote_on_restart", "one_vote_per_term", "and a restart forgets that vote (figure 2)"),
+    ],
+)
+def test_a_counterexample_marks_the_step_that_departs_from_figure_2(name, violated, departure):
+    mutant = find_mutant(name)
+    raft = adapt(mutant.options, mixin=mutant.rules)
+
+    report = check(raft, properties=raft.properties, bounds=Bounds(mutant.bounds))
+
+    violation = report.violations[0]
+    assert violation.property == violated
+    assert any(one.differences[0].here.endswith(departure) for one in violation.trace.departures.values())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options",
+    [Options(), Options(noop=False, batch=1), Options(prevote=True, pipelining=True)],
+)
+def test_no_rule_objects_to_a_correct_raft(options):
+    raft = adapt(options).with_servers(2)
+    bounds = Bounds({"timeouts": 2, "commands": 1, "restarts": 1})
+
+    report = check(raft, properties=[*raft.properties, *raft.rules], bounds=bounds, network="fifo")
+
+    assert report.verdict == "pass", report.violations[0].reason
