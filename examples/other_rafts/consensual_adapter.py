@@ -12,7 +12,6 @@ from yarl import URL
 
 from checker import Node, ObjectSystem, RaftAdapter
 
-
 # The library applies commands on a thread with a loop of its own. Here the loop of the server does.
 library.event_loops, library.to_commands_executor = defaultdict(type(None)), lambda _loop: None
 

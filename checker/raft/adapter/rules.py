@@ -32,7 +32,7 @@ from checker.raft.adapter.views import (
 
 
 @frozen
-class Move:
+class ServerStep:
     """One step of the server *name*. Without a message, `received` has no fields and `source` is empty."""
 
     stepper: Stepper
@@ -79,7 +79,7 @@ class Move:
         return any(2 * len({self.name, *others}.intersection(voters)) > len(voters) for voters in electorates)
 
 
-def _terms(move: Move) -> Reason:
+def _terms(move: ServerStep) -> Reason:
     """A server may answer a message of any term with a refusal, or not at all."""
     message, before, after = move.received, move.before, move.after
     if message.term is None or message.type not in (REQUEST_VOTE, APPEND, SNAPSHOT):
@@ -93,7 +93,7 @@ def _terms(move: Move) -> Reason:
     return None
 
 
-def _one_vote(move: Move) -> Reason:
+def _one_vote(move: ServerStep) -> Reason:
     """A server may record the leader of its term as its vote: that election is over."""
     before, after = move.before, move.after
     if is_crash(move.event) or after.term != before.term or before.vote is None:
@@ -105,7 +105,7 @@ def _one_vote(move: Move) -> Reason:
     return None
 
 
-def _election_restriction(move: Move) -> Reason:
+def _election_restriction(move: ServerStep) -> Reason:
     """A voter may be stricter than the paper, and a candidate more modest."""
     message, log = move.received, move.before.log
     if message.type == REQUEST_VOTE and move.grants(VOTE) and message.log_term is not None:
@@ -120,7 +120,7 @@ def _election_restriction(move: Move) -> Reason:
     return None
 
 
-def _majority_of_votes(move: Move) -> Reason:
+def _majority_of_votes(move: ServerStep) -> Reason:
     before, after = move.before, move.after
     if after.role != LEADER or (before.role, before.term) == (LEADER, after.term) or is_crash(move.event):
         return None
@@ -131,7 +131,7 @@ def _majority_of_votes(move: Move) -> Reason:
     return f"became the leader of term {after.term} with the votes of {', '.join(sorted({move.name, *voters}))} (§5.2)"
 
 
-def _consistency_check(move: Move) -> Reason:
+def _consistency_check(move: ServerStep) -> Reason:
     """A follower may acknowledge what it has committed, and more than the message if the leader has written it."""
     message, before, after = move.received, move.before.log, move.after.log
     response = move.grants(APPENDED)
@@ -152,7 +152,7 @@ def _consistency_check(move: Move) -> Reason:
     return None
 
 
-def _truncation(move: Move) -> Reason:
+def _truncation(move: ServerStep) -> Reason:
     """A follower may remove uncommitted entries of earlier terms: it cannot always tell whether the leader has them."""
     before, after = move.before, move.after
     if move.received.type not in (APPEND, SNAPSHOT) or after.log.starts_with(before.log):
@@ -165,7 +165,7 @@ def _truncation(move: Move) -> Reason:
     return None
 
 
-def _follower_commit(move: Move) -> Reason:
+def _follower_commit(move: ServerStep) -> Reason:
     """A follower may commit beyond the message if the entry is of the leader's term: the leader has written it.
 
     Read literally, figure 2 lets a short message with a higher commit index lower that of the follower.
@@ -186,7 +186,7 @@ def _follower_commit(move: Move) -> Reason:
     return None
 
 
-def _leader_commit(move: Move) -> Reason:
+def _leader_commit(move: ServerStep) -> Reason:
     """A leader may commit an entry of an earlier term that every server has (§5.4.2)."""
     before, after = move.before, move.after
     if not before.role == after.role == LEADER or before.term != after.term or after.commit <= before.commit:
@@ -204,7 +204,7 @@ def _leader_commit(move: Move) -> Reason:
     return None
 
 
-def _applying(move: Move) -> Reason:
+def _applying(move: ServerStep) -> Reason:
     """A restarted server may keep what it has applied, and learn its commit index again."""
     before, after = move.before, move.after
     if after.applied is None or before.applied is None or is_crash(move.event):
@@ -218,7 +218,7 @@ def _applying(move: Move) -> Reason:
     )
 
 
-def _persistence(move: Move) -> Reason:
+def _persistence(move: ServerStep) -> Reason:
     """A server may keep in memory what it has told nobody. A leader may send entries before it stores them."""
     after = move.after
     current = (None, after.term)  # a server that stores in the background may send what it said in an earlier term
@@ -243,7 +243,7 @@ def _persistence(move: Move) -> Reason:
 class Rule:
     """A rule of figure 2. *check* returns what the server did, without its name. *demand* says what it should do."""
 
-    check: Callable[[Move], Reason]
+    check: Callable[[ServerStep], Reason]
     demand: str
 
 
@@ -271,5 +271,7 @@ class Figure2:
     def __call__(self, actor: ActorId, before: State, event: Event, step: Step) -> Reason:
         """Return the sentence that says how *step* breaks the rule, or None."""
         server = server_of(before)
-        reason = RULES[self.name].check(Move(self.stepper, str(actor), server, event, step)) if server.is_up else None
+        reason = (
+            RULES[self.name].check(ServerStep(self.stepper, str(actor), server, event, step)) if server.is_up else None
+        )
         return None if reason is None else f"{actor} {reason}"
