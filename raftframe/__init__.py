@@ -4,7 +4,7 @@ The protocol does no I/O, reads no clock and draws no random numbers. The caller
 one `ServerState` per server and must keep this contract:
 
 1. Create the first state with `start`, or after a crash with `recover` from the stored `DurableState`. Both return a
-   follower. Start its election timer.
+   follower. Start its `first_timers`.
 2. Turn everything that happens into an event: a message arrived, a timer fired, a client sent a command. Call `step`
    for one event at a time.
 3. Carry out `StepResult.effects` in their order. Writes come first, then `Sync`, then messages, applied entries,
@@ -15,7 +15,8 @@ The whole loop of a driver, for a cluster of one server:
 
     states = StandardStateMap(app)
     state = start("s1", Configuration(("s1",)), states)
-    timers.start(Timer.ELECTION)
+    for first in first_timers(state):
+        timers.start(first.timer)
     while True:
         result = step(state, events.get(), states)
         for effect in result.effects:
@@ -40,22 +41,27 @@ from raftframe.api import AppAPI
 from raftframe.api.app import Applied, RecordingApp
 from raftframe.api.comms import CommsAPI
 from raftframe.configuration import Configuration
-from raftframe.effects import Done, Expired, Redirected, Refused, Unknown
+from raftframe.effects import AnswerLost, Done, Expired, Redirected, Refused, Unknown
 from raftframe.entries import NOOP, Command, Entry
-from raftframe.events import ClientRequest, ElectionTimeout, HeartbeatTimeout, MessageReceived
+from raftframe.events import ClientRequest, ElectionTimeout, HeartbeatTimeout, MessageReceived, WriteFailed
 from raftframe.exports import lazy_getattr
 from raftframe.log import Log
+from raftframe.membership import Change
+from raftframe.messages import AppendEntries
 from raftframe.options import Options
-from raftframe.protocol import StepResult, recover, start, step
+from raftframe.own_fields import ServerField
+from raftframe.protocol import StepResult, first_timers, recover, start, step
 from raftframe.server_state import DurableState, Role, ServerState
+from raftframe.states import BaseState, CandidateState, FollowerState, LeaderState, PreCandidateState
 from raftframe.states.state_map import StandardStateMap
 
 if TYPE_CHECKING:  # imported when they are first used
-    from raftframe.client import Client
+    from raftframe.client import Client, ClientPort, RequestError
     from raftframe.clusters.pause_points import AtMessage, OnApply, OnCommit, OnCondition, OnMark, OnRole, OnTimer
     from raftframe.clusters.pausing import PausingCluster
     from raftframe.clusters.processes import ProcessCluster
     from raftframe.comms.keys import ClusterKey
+    from raftframe.comms.memory import MessagePattern, MessageStage
     from raftframe.comms.udp import UDPComms, loopback_addresses
     from raftframe.comms.wire import Codec
     from raftframe.server import Server, Timing
@@ -66,10 +72,16 @@ else:
 
 __all__ = [
     "NOOP",
+    "AnswerLost",
     "AppAPI",
+    "AppendEntries",
     "Applied",
     "AtMessage",
+    "BaseState",
+    "CandidateState",
+    "Change",
     "Client",
+    "ClientPort",
     "ClientRequest",
     "ClusterKey",
     "Codec",
@@ -81,9 +93,13 @@ __all__ = [
     "ElectionTimeout",
     "Entry",
     "Expired",
+    "FollowerState",
     "HeartbeatTimeout",
+    "LeaderState",
     "Log",
+    "MessagePattern",
     "MessageReceived",
+    "MessageStage",
     "OnApply",
     "OnCommit",
     "OnCondition",
@@ -92,12 +108,15 @@ __all__ = [
     "OnTimer",
     "Options",
     "PausingCluster",
+    "PreCandidateState",
     "ProcessCluster",
     "RecordingApp",
     "Redirected",
     "Refused",
+    "RequestError",
     "Role",
     "Server",
+    "ServerField",
     "ServerState",
     "SqliteLogStore",
     "StandardStateMap",
@@ -106,6 +125,8 @@ __all__ = [
     "Timing",
     "UDPComms",
     "Unknown",
+    "WriteFailed",
+    "first_timers",
     "loopback_addresses",
     "recover",
     "start",

@@ -63,6 +63,7 @@ _CLASSES: Final[Mapping[str, type]] = {
 }
 _WITHOUT_DATA: Final[Mapping[str, Callable[[Any], object]]] = {  # Any: the application's own
     "app_state": lambda _state: None,
+    "own_fields": lambda _values: [],
     "part": lambda _part: None,
     "parts": lambda parts: [None] * len(parts),
     "answers": lambda answers: [[serial, None] for serial, _answer in answers],

@@ -114,6 +114,9 @@ KILLED_BY: Final = {
     "takes_newcomers_for_silent": ("membership/q10_check_quorum_with_removed_peers", "expect"),
     "leads_learners_alone": ("check_quorum/learners_are_no_majority", "expect"),
     "campaigns_as_a_learner": ("membership/m13_learner_does_not_campaign_or_count", "expect"),
+    # fields of a state map
+    "keeps_its_transfer_flag": ("transfer/deposed_during_a_transfer", "expect"),
+    "waits_for_a_lost_command": ("clients/retry_of_an_overwritten_command", "expect"),
     # snapshots
     "discards_a_longer_log": ("snapshots/s15_retained_suffix_when_matching", "commit_on_majority"),
     "keeps_entries_that_differ": ("snapshots/s15_discarded_suffix_when_different", "expect"),

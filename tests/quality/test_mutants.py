@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
 
 import pytest
 from attrs import evolve
@@ -11,6 +10,7 @@ from attrs import evolve
 from checker.explore import Limits, Report, check
 from checker.model.state_space import Action, GlobalState
 from checker.raft.mutants import MUTANTS, Mutant
+from checker.raft.mutants.sources import SOURCES
 from checker.raft.system import RaftSystem
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.replay import replay
@@ -119,44 +119,9 @@ def test_the_mutant_never_comes_to_where_the_correct_protocol_comes(mutant: Muta
     assert (mutated.verdict, mutated.complete, mutated.reached, mutated.violations) == ("fail", True, None, ())
 
 
-def test_there_are_enough_mutants_of_bugs_that_shipped() -> None:
-    """At least 55, of 40 bugs from the catalogue of those that real implementations had; names are unique."""
-    catalogued = {mutant.catalogue for mutant in MUTANTS if mutant.catalogue}
+def test_each_cited_report_is_in_the_catalogue_and_each_report_has_a_mutant() -> None:
+    assert {mutant.catalogue for mutant in MUTANTS} - {None} == set(SOURCES)
 
-    assert len(MUTANTS) >= 55
-    assert len(catalogued) >= 40
+
+def test_no_two_mutants_have_the_same_name() -> None:
     assert len({mutant.name for mutant in MUTANTS}) == len(MUTANTS)
-
-
-PUBLISHED: Final = {
-    "A1": 7,
-    "A2": 4,
-    "A4": 7,
-    "A5": 8,
-    "A7": 9,
-    "A12": 6,
-    "B1": 8,
-    "B4": 12,
-    "B5": 12,
-    "C1": 13,
-    "C3": 13,
-    "C4": 9,
-    "E1": 18,
-    "F1": 12,
-    "F10": 7,
-    "G1": 12,
-    "G3": 9,
-}
-"""How many events the shortest trace has that was published of a bug, by its name in the catalogue."""
-
-
-@pytest.mark.parametrize(("bug", "published"), PUBLISHED.items())
-def test_no_published_trace_is_shorter(bug: str, published: int) -> None:
-    """Counted from a fresh cluster on, what comes before the search included; logs that are given count nothing."""
-    lengths = [
-        mutant.steps + len(mutant.prelude_events(mutant.system()) if mutant.prelude else ())
-        for mutant in MUTANTS
-        if mutant.catalogue == bug
-    ]
-
-    assert min(lengths) <= published

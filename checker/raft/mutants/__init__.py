@@ -15,6 +15,7 @@ from checker.raft.mutants import (
     leases,
     liveness,
     membership,
+    own_fields,
     reads,
     replication,
     sessions,
@@ -36,6 +37,7 @@ _TOPICS = (
     membership,
     async_storage,
     snapshots,
+    own_fields,
 )
 
 MUTANTS = tuple(mutant for topic in _TOPICS for mutant in PLANTED if mutant.rules.__module__ == topic.__name__)
@@ -47,5 +49,5 @@ def find_mutant(name: str) -> Mutant:
     for mutant in MUTANTS:
         if mutant.name == name:
             return mutant
-    hint = did_you_mean(name, (mutant.name for mutant in MUTANTS), listed_in="docs/raft.md")
+    hint = did_you_mean(name, (mutant.name for mutant in MUTANTS), listed_in="`raftframe help mutants`")
     raise UsageError(f"there is no mutant {name!r}; {hint}")

@@ -98,6 +98,7 @@ class LeadsBeforeItIsStored(BaseState):
 
 
 @Mutant(
+    catalogue="H6",
     breaks="election_safety",
     steps=8,
     bounds={"timeouts": 2, "stores": 2, "crashes": 1, "restarts": 1},
@@ -118,7 +119,6 @@ class CountsItsVoteBeforeItIsStored(CandidateState):
 
 
 @Mutant(
-    catalogue="H2",
     breaks="commit_on_majority",
     steps=4,
     bounds={"commands": 1, "stores": 2, "receipts": 2},

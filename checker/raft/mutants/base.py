@@ -9,6 +9,7 @@ from typing import Final, TypeVar
 from attrs import evolve, field, frozen
 
 from checker.model.properties import Predicate
+from checker.raft.mutants.sources import SOURCES
 from checker.raft.spaces import Space
 from checker.raft.system import OperatorEvent, RaftSystem
 from raftframe import Options, Role, StandardStateMap
@@ -35,7 +36,7 @@ class Mutant(Space):
     describes the damage.
 
     `breaks` is the property that is violated first, by a shortest trace of `steps` actions. `catalogue` names the
-    published bug that this one reproduces, if any.
+    public report in `sources.SOURCES` that this bug restates, if any.
 
     A bug that violates no property has a `goal`. The correct rules reach it in `steps` actions. With the bug, no state
     of the complete space satisfies it. `breaks` is then the name of the goal.
@@ -67,6 +68,11 @@ class Mutant(Space):
         """The first line of the class's docstring, as part of a sentence."""
         text = inspect.getdoc(self.rules) or ""
         return text[:1].lower() + text[1:].partition("\n")[0].removesuffix(".")
+
+    @property
+    def source(self) -> str | None:
+        """The public reports of this kind of bug, or None."""
+        return SOURCES.get(self.catalogue or "")
 
     def states(self, app: AppAPI, options: Options | None = None) -> StandardStateMap:
         """Return a state map with the bug in it."""

@@ -66,7 +66,6 @@ class CountsStaleAcknowledgements(BaseState):
 
 
 @Mutant(
-    catalogue="C8",
     breaks="no_handler_error",
     steps=8,
     bounds={"timeouts": 1, "heartbeats": 2},
@@ -94,7 +93,7 @@ class BelievesLateRejections(LeaderState):
         return message.index == progress.next_index - 1
 
 
-@Mutant(catalogue="C9", breaks="commit_on_majority", steps=6, bounds={"timeouts": 1, "commands": 1})
+@Mutant(breaks="commit_on_majority", steps=6, bounds={"timeouts": 1, "commands": 1})
 class CountsEntriesNotCarried(LeaderState):
     """The answer to a heartbeat commits an entry that was not in it."""
 
@@ -102,7 +101,7 @@ class CountsEntriesNotCarried(LeaderState):
         return max(progress.match_index, progress.next_index)
 
 
-@Mutant(catalogue="H2", breaks="commit_on_majority", steps=6, bounds={"timeouts": 1, "commands": 1})
+@Mutant(breaks="commit_on_majority", steps=6, bounds={"timeouts": 1, "commands": 1})
 class CountsOwnEntryBeforeSync(LeaderState):
     """A leader commits an entry that is on the disks of a minority."""
 

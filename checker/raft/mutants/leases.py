@@ -20,6 +20,7 @@ _S2_BACKS_THE_LEASE: Final = "heartbeat s1; AppendEntries s1 s2 1; AppendEntries
 
 
 @Mutant(
+    catalogue="G11",
     breaks="linearizable",
     steps=7,
     bounds={"commands": 2},
@@ -35,6 +36,7 @@ class ForgetsItsLeaderOnALateResponse(BaseState):
 
 
 @Mutant(
+    catalogue="G10",
     breaks="linearizable",
     steps=8,
     bounds={"commands": 2, "crashes": 1, "restarts": 1},

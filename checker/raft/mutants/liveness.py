@@ -337,7 +337,6 @@ class RefusesShorterLogs(BaseState):
 
 
 @Mutant(
-    catalogue="C10",
     goal=s1_has_the_entry,
     steps=6,
     initial_logs={"s2": (1,), "s3": (1,)},

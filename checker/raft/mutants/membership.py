@@ -417,6 +417,7 @@ class CampaignsAsALearner(BaseState):
 
 
 @Mutant(
+    catalogue="E11",
     breaks="newcomers_begin_empty",
     steps=2,
     bounds={"changes": 1},
