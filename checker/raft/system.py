@@ -6,7 +6,7 @@ keeps written and synced data apart. A crash in a search is a power failure: onl
 Bounds: timeouts, heartbeats, commands, crashes, restarts, and for the network drops and duplicates. With the option
 `check_quorum` also leases: the number of times that a follower forgets a silent leader. With `async_storage` also
 stores, receipts and applies, which count deferred writes, their completions and deferred applies, and tears, which
-count crashes between two writes.
+count crashes between two writes; and failed_writes, if the rules override `on_write_failed`.
 """
 
 from __future__ import annotations
@@ -34,6 +34,7 @@ from checker.model.system import (
     State,
     Step,
 )
+from checker.raft.failed_writes import FAIL_WRITE, after_failed_write, handles_failed_writes
 from checker.raft.features import command_features, option_features, request_features
 from checker.raft.logs import describe_log, describe_terms
 from checker.traces.trace import ActorLog
@@ -147,7 +148,7 @@ WIPE: Final = "wipe"
 """The machine dies, and its disk is replaced by an empty one."""
 TORN: Final = tuple(f"crash after write {number}" for number in (1, 2, 3))
 """The machine dies over what was due to be stored next, when so many of its writes had reached the disk."""
-DEFERRED: Final = frozenset({STORE, APPLY, RECEIPT, *TORN})
+DEFERRED: Final = frozenset({STORE, APPLY, RECEIPT, FAIL_WRITE, *TORN})
 DEFERRED_KINDS: Final = (
     EventKind(STORE, budget="stores"),
     EventKind(APPLY, budget="applies"),
@@ -204,6 +205,10 @@ def _transfer_to(server: str) -> OperatorEvent:
 def _checked(states: StandardStateMap) -> StandardStateMap:
     """Wrap the application of *states* in a `CheckedApp`."""
     return states if isinstance(states.app, CheckedApp) else states.with_app(checked(states.app))
+
+
+def _can_fail_writes(states: StandardStateMap) -> bool:
+    return states.options.async_storage and handles_failed_writes(states)
 
 
 def _standard(states: StandardStateMap) -> StandardStateMap:
@@ -272,6 +277,7 @@ class RaftSystem:
             *(() if requests else (EventKind("command", budget="commands", numbered=True),)),
             *(EventKind(order.kind, budget=order.budget) for order in every_order),
             *(DEFERRED_KINDS if states.options.async_storage else ()),
+            *((EventKind(FAIL_WRITE, budget="failed_writes"),) if _can_fail_writes(states) else ()),
             EventKind("crash", budget="crashes"),
             EventKind("restart", budget="restarts"),
             *((EventKind(WIPE, budget="wipes"),) if lost_disks else ()),
@@ -370,6 +376,10 @@ class RaftSystem:
             return None
         if kind == STORE:
             return _step_of(*self.complete_store(server))
+        if kind == FAIL_WRITE:
+            survived = after_failed_write(self, server, "the disk fails")
+            crashed = Step(self.crashed(server, losing_unsynced=False), marks=("crashed",))
+            return crashed if survived is None else _step_of(*survived)
         count = TORN.index(kind) + 1
         return Step(self.torn(server, count), marks=("crashed",)) if count <= len(server.stores[0].writes) else None
 
@@ -488,7 +498,8 @@ class RaftSystem:
             shown["pending"] = f"{len(state.stores)}/{len(state.receipts)}/{len(state.applies)}"
         if self.states.options.membership:
             shown["config"] = "-" if server is None else str(server.configuration)
-        return shown
+        own_fields = (*durable.own_fields, *(() if server is None else server.own_fields))
+        return {**{name: text_of(value) for name, value in own_fields}, **shown} if own_fields else shown
 
     def describe_details(self, actor: ActorId, state: State) -> Mapping[str, str]:
         """Return the content of the disk, as a crash of the process leaves it and as a power failure does."""

@@ -127,7 +127,10 @@ def test_tags_select(call: Call) -> None:
         (["check", "--bound", "timeouts=1", "--reduce", ""], "there is no reduction ''"),
         (["check", "--html", "."], "is a directory"),
         (["check", "--trace", "x", "--html", "./x"], "--trace x: --html writes the same file"),
-        (["check", "--bound", "timeouts=1", "--mutant", "nope"], "there is no mutant 'nope'; docs/raft.md lists all 1"),
+        (
+            ["check", "--bound", "timeouts=1", "--mutant", "nope"],
+            "there is no mutant 'nope'; `raftframe help mutants` lists all 1",
+        ),
         (["check", "--app", "bnk"], "write bank, or package.module:Class"),
         (["check", "--mutant", "forgets_vote"], "did you mean 'forgets_"),
         (["check", "--option", "nop=off"], "did you mean 'noop'"),
