@@ -33,7 +33,8 @@ class AdapterGuide(RaftGuide):
         view, log = server.view, server.view.log
         rest = f"{len(view.members)} {actor in view.members}" if self._has_members and view.members else ""
         members = view.members if self._has_members else None
-        return ServerShape(server.role, view.term, log.terms, view.commit, log.base_index, members, 0, rest)
+        base = log.base_index, log.base_term
+        return ServerShape(server.role, view.term, log.terms, view.commit, *base, members, 0, rest)
 
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Look for the confirmation of the command. An adapter does not tell refusals."""

@@ -38,12 +38,20 @@ class BuiltinGuide(RaftGuide):
         server = server_of(state)
         running, log, term = server.state, server.durable.log, server.durable.term
         if running is None:
-            return ServerShape(DOWN, term, log.terms, 0, log.base_index)
+            return ServerShape(DOWN, term, log.terms, 0, log.base_index, log.base_term)
         waiting = len(running.reads) + bool(server.stores or server.receipts)
         members = running.configuration.members
         commit = running.commit_index
         return ServerShape(
-            str(running.role), term, log.terms, commit, log.base_index, members, waiting, self._rest(running)
+            str(running.role),
+            term,
+            log.terms,
+            commit,
+            log.base_index,
+            log.base_term,
+            members,
+            waiting,
+            self._rest(running),
         )
 
     def _rest(self, server: ServerState) -> str:
@@ -54,8 +62,9 @@ class BuiltinGuide(RaftGuide):
             parts.append(f"{sizes} {server.configuration.is_voter(server.identity)} {is_committed}")
         if isinstance(data, FollowerData) and data.incoming_snapshot is not None:
             parts.append(f"part {min(2, len(data.incoming_snapshot.parts))}")
-        if isinstance(data, LeaderData) and data.successor is not None:
-            parts.append("transfer")
+        if isinstance(data, LeaderData):
+            flags = {"transfer": data.successor, "rounds": data.last_round, "lease": data.lease.acks}
+            parts += [name for name, value in flags.items() if value]
         return " ".join(parts)
 
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:

@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Hashable, Sequence
+from collections.abc import Collection, Hashable, Iterator, Sequence
+from functools import lru_cache
 from itertools import takewhile
+from random import Random
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from checker.model.system import ActorId, EventKind, State
 from checker.raft.unbounded.recovery import Calm
+from checker.raft.unbounded.reigns import Reigns
 from checker.search.phases.guide import Guide, Inconclusive
+from checker.search.phases.phase import Style
 
 if TYPE_CHECKING:
     from checker.search.phases.run import Run
+    from checker.search.phases.steps import StepTable
 
 LEADER, CANDIDATE, DOWN = "leader", "candidate", "down"
 WEIGHTS: Final = {
@@ -25,12 +30,13 @@ WEIGHTS: Final = {
     "heartbeats": 0.7,
 }
 """Most bugs need some elections and some entries. A server that is down does nothing, so crashes are rarer."""
+ROLE_WEIGHTS: Final = {LEADER: 3.0, "follower": 1.0}
 
 
 class ServerShape(NamedTuple):
     """What the guide knows of a server.
 
-    log: the terms of its entries, behind the `base` entries that a snapshot covers.
+    log: the terms of its entries, behind the `base` entries that a snapshot covers, whose last has `base_term`.
     members: the servers that it replicates to if it leads; None for all.
     waiting: the number of things that it has begun and not finished, such as reads.
     rest: anything else that tells kinds of states apart. It should name no term.
@@ -41,6 +47,7 @@ class ServerShape(NamedTuple):
     log: tuple[int, ...]
     commit: int
     base: int = 0
+    base_term: int = 0
     members: tuple[ActorId, ...] | None = None
     waiting: int = 0
     rest: str = ""
@@ -77,6 +84,10 @@ class RaftGuide(Guide, ABC):
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Return True if *outputs* answer the event *demand* with this *number*, False if they refuse it, else None."""
 
+    def style(self, table: StepTable, random: Random, focus: int) -> Style:
+        """Draw the habits of a run: mostly reigns, and sometimes blind phases, which assume less."""
+        return Reigns(self, table, random, focus) if random.random() < 0.8 else Style(table, random, focus)
+
     def follow_up(self, kind: EventKind) -> str | None:
         """Return the restart for a crash."""
         return self.restart if kind.name == self.crash else None
@@ -92,26 +103,14 @@ class RaftGuide(Guide, ABC):
         waiting = sum((shape.role in (CANDIDATE, DOWN)) + shape.waiting for shape in shapes)
         return repr(kind), len(terms) + max(shape.last_index for shape in shapes) + 2 * waiting
 
-    def situations(self, own: ServerShape, other: ServerShape) -> Sequence[Hashable]:
-        """Compare the logs of two servers, their commit indexes, their snapshots, and the rest."""
-        first = max(own.base, other.base)
-        pairs = zip(own.log[first - own.base :], other.log[first - other.base :], strict=False)
-        common = min(first + sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs)), own.last_index)
-        ahead, behind = min(2, own.last_index - common), _clipped(other.last_index - common, 0)
-        roles, age = (own.role, other.role == LEADER), _clipped(other.term - own.term, -1, 1)
-        return (
-            ("logs", roles, age, ahead, behind, own.log[-1:] < other.log[-1:]),
-            (
-                "commits",
-                roles,
-                age,
-                _clipped(other.commit - own.commit, 0),
-                own.commit < own.last_index,
-                own.waiting > 0,
-            ),
-            ("snapshots", roles, own.base > 0, _clipped(other.base - common, -1) if other.base else None, ahead),
-            ("rest", roles, own.rest, own.members == other.members, behind > 0),
-        )
+    def situations(self, shapes: Sequence[Any]) -> Iterator[tuple[int, Hashable, float]]:
+        """Compare each server with each other one. A leader decides the most, so its situations weigh more."""
+        for place, own in enumerate(shapes):
+            if own.role != DOWN:
+                is_alone = sum(one.log[-1:] == own.log[-1:] and one.last_index == own.last_index for one in shapes) < 2
+                for other in [*shapes[:place], *shapes[place + 1 :]] or [own]:
+                    for situation in _compared(own, other, is_alone=is_alone):
+                        yield place, situation, ROLE_WEIGHTS.get(own.role, 0.5)
 
     def recovery_problem(self, run: Run, ending: int) -> str | None:
         """Demand a leader, answers and equal logs. Old messages still arrive in the ending 0, and are lost in all
@@ -136,6 +135,31 @@ class RaftGuide(Guide, ABC):
     def can_do_without(self, run: Run, gone: Collection[int]) -> bool:
         """Check whether the servers but those at the places *gone* are a majority, whatever the cluster does next."""
         return 2 * len(gone) < len(run.states)
+
+
+@lru_cache(maxsize=1 << 16)
+def _compared(own: ServerShape, other: ServerShape, *, is_alone: bool) -> tuple[Hashable, ...]:
+    """Compare the logs of two servers, their commit indexes, their snapshots, and the rest.
+
+    *is_alone* says that no other log ends with the last entry of *own*.
+    """
+    first = max(own.base, other.base)
+    pairs = zip(own.log[first - own.base :], other.log[first - other.base :], strict=False)
+    common = min(first + sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs)), own.last_index)
+    if own.base < other.base <= own.last_index:
+        common -= own.log[other.base - own.base - 1] != other.base_term
+    ahead, behind = min(2, own.last_index - common), _clipped(other.last_index - common, 0)
+    roles, age = (own.role, other.role == LEADER), _clipped(other.term - own.term, -1, 1)
+    missed, is_shared = _clipped(other.commit - own.commit, 0), bool(ahead and behind and not is_alone)
+    found: list[Hashable] = [
+        ("logs", roles, age > 0, ahead, behind, own.log[-1:] < other.log[-1:], is_shared),
+        ("commits", roles, age, missed, own.commit < own.last_index, own.waiting > 0),
+    ]
+    if other.base:
+        found.append(("snapshots", roles, own.base > 0, _clipped(other.base - common, 0), ahead, is_shared))
+    if own.rest:
+        found.append(("rest", roles, own.rest, own.members == other.members, missed))
+    return tuple(found)
 
 
 def _clipped(number: int, least: int, most: int = 2) -> int:

@@ -28,7 +28,6 @@ class Calm:
     def __init__(self, guide: RaftGuide, run: Run, gone: Collection[int]) -> None:
         self._guide, self._run, self._gone = guide, run, gone
         self._servers = [server for server in range(len(run.states)) if server not in gone]
-        self._background = [kind.name for kind in run.table.kinds if guide.is_background(kind)]
         self._heard: set[int] = set()
         self._turn = 0
         self._demands = list(guide.demands)
@@ -94,7 +93,7 @@ class Calm:
                 if deliver_in_turn(run, message):
                     self._note(stimuli[message].source, stimuli[message].target)
             for server in self._servers:
-                for name in self._background:
+                for name in run.table.background:
                     run.happen(server, name)
             if len(run.moves) == before:
                 return

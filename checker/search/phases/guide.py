@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from random import Random
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from checker.history import PossibleOrders
 from checker.model.system import ActorId, EventKind, State, System
+from checker.search.phases.phase import Style
 
 if TYPE_CHECKING:
     from checker.search.phases.run import Run
+    from checker.search.phases.steps import StepTable
 
 RECOVERS = "recovers"
 """The property that a system works again when the faults have ended."""
@@ -36,6 +39,10 @@ class Guide:
     def is_background(self, kind: EventKind) -> bool:
         """Check whether events of *kind* happen by themselves soon."""
         return (kind.budget or kind.name) in self.background
+
+    def style(self, table: StepTable, random: Random, focus: int) -> Style:
+        """Draw the habits of a run. Its first late messages go to the actor at the place *focus* more often."""
+        return Style(table, random, focus)
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
         """Return the local events that clear the way for an event of *kind*. Each comes with True if it should happen
@@ -69,12 +76,12 @@ class Guide:
         """Return the kind of a global state whose actors have *shapes*, and its size. Small kinds come first."""
         return tuple(shapes), 0.0
 
-    def situations(self, own: Any, other: Any) -> Sequence[Hashable]:
-        """Return coarse descriptions of how an actor with the shape *own* stands towards one with the shape *other*.
+    def situations(self, shapes: Sequence[Hashable]) -> Iterator[tuple[int, Hashable, float]]:
+        """Yield coarse descriptions of the actors with *shapes*, each with the actor's place and a weight.
 
-        Each gets the same share of the time, so there should be some hundreds in all.
+        Each situation gets time by its weight, however seldom it occurs. There should be some hundreds in all.
         """
-        return (own,)
+        return ((place, shape, 1.0) for place, shape in enumerate(shapes))
 
     def recovery_problem(self, run: Run, ending: int) -> str | None:
         """End the faults of *run* in the way number *ending*. Return why it does not recover then, or None."""

@@ -34,9 +34,7 @@ class Style:
     def __init__(self, table: StepTable, random: Random, focus: int = 0) -> None:
         self.random, self.table = random, table
         guide = table.guide
-        self.budgets: dict[str, list[int]] = {}
-        for place, kind in enumerate(table.kinds):
-            self.budgets.setdefault(kind.budget or kind.name, []).append(place)
+        self.budgets = {**table.places_by_budget}
         if table.space.network == "tcp":
             self.budgets.setdefault(DISCONNECTS, [])
         self.names = list(self.budgets)
@@ -44,7 +42,7 @@ class Style:
         self.late = random.choice((0.05, 0.2, 0.4))
         self.complete = random.choice((0.3, 0.6, 0.9))
         self.loyal = random.choice((0.0, 0.5, 0.8))
-        self.background = [kind.name for kind in table.kinds if guide.is_background(kind)]
+        self.background = table.background
         self.echo = random.choice((0.0, 0.0, 0.0, 0.2))
         self.slow = self._draw_slow()
         self.apart: set[int] | None = None  # one side of the partition
@@ -60,16 +58,21 @@ class Style:
         actors = random.choices(range(count), k=random.choice((0, 1, 1, 2))) if self.background else ()
         return {(actor, name) for actor in actors for name in self.background if random.random() < 0.7}
 
-    def phase(self, run: Run) -> bool:
-        """Continue *run* by one phase. Return False if nothing was found that can happen."""
+    def begin_phase(self, run: Run) -> None:
+        """Leave all messages of earlier phases in flight."""
         run.sent.clear()
         if self.background and self.random.random() < 0.15:
             self.slow = self._draw_slow()
+
+    def phase(self, run: Run) -> bool:
+        """Continue *run* by one phase. Return False if nothing was found that can happen."""
+        self.begin_phase(run)
         if self.random.random() < self.late:
             return self._late_message(run) or self._local_event(run)
         return self._local_event(run) or self._late_message(run) or self._any_message(run)
 
-    def _choice(self) -> int:
+    def choice(self) -> int:
+        """Return a number that picks one of the outcomes of a step."""
         return int(self.random.random() * MOST_CHOICES)
 
     def _local_event(self, run: Run) -> bool:
@@ -77,26 +80,26 @@ class Style:
         for name in random.choices(self.names, cum_weights=self.weights, k=TRIES) if self.names else ():
             if not self.budgets[name]:
                 if count > 1 and run.cut(*(pair := random.sample(range(count), 2))):
-                    self._spread(run, pair[0])
+                    self.spread(run, pair[0])
                     return True
                 continue
             for place in random.sample(self.budgets[name], min(3, len(self.budgets[name]))):
-                if any(self._begin(run, actor, place) for actor in random.sample(range(count), count)):
+                if any(self.begin_at(run, actor, place) for actor in random.sample(range(count), count)):
                     return True
         return False
 
-    def _begin(self, run: Run, actor: int, place: int) -> bool:
+    def begin_at(self, run: Run, actor: int, place: int) -> bool:
         """Take the phase that begins with the local event at *place*, if it has an effect at *actor*."""
         stimulus, kind = run.local_stimulus(actor, place), self.table.kinds[place]
         if stimulus is None or not has_effect(run, stimulus, sends_count=True):
             return False
         prepare(run, actor, kind, [other for other in range(len(run.states)) if self.random.random() < 0.85])
-        if not run.happen(actor, kind.name, self._choice()):
+        if not run.happen(actor, kind.name, self.choice()):
             return False
         follow_up = self.table.guide.follow_up(kind)
         if follow_up is not None and self.random.random() < 0.7:
-            run.happen(actor, follow_up, self._choice())
-        self._spread(run, actor)
+            run.happen(actor, follow_up, self.choice())
+        self.spread(run, actor)
         return True
 
     def _late_message(self, run: Run) -> bool:
@@ -115,30 +118,38 @@ class Style:
         return any(self._begin_with(run, message) for message in self.random.sample(run.flight, len(run.flight)))
 
     def _begin_with(self, run: Run, message: int) -> bool:
-        if not run.deliver(message, self._choice()):
+        if not run.deliver(message, self.choice()):
             return False
-        self._spread(run, self.table.stimuli[message].target)
+        self.spread(run, self.table.stimuli[message].target)
         return True
 
-    def _spread(self, run: Run, actor: int) -> None:
+    def spread(self, run: Run, actor: int) -> None:
         """Deliver what follows from the event at *actor*, wave by wave."""
         random, stimuli = self.random, self.table.stimuli
         self.latest = actor
-        work_off(run, (actor,), self.background, self.slow)
-        unreached = self._unreached(actor, {stimuli[message].target for message in run.sent})
+        self.work(run, (actor,))
+        unreached = self.unreached(actor, {stimuli[message].target for message in run.sent})
         group = [other for other in range(len(run.states)) if other not in unreached]
         waves = MOST_WAVES if random.random() < self.complete else random.choice((0, 1, 1, 2, 2, 2, 3, 3, 4, 5, 6))
         for _ in range(waves):
-            wave = [one for one in run.sent if stimuli[one].target in group]
-            if not wave:
+            if not self.wave(run, group):
                 return
-            run.sent.clear()
-            for message in wave:
-                if deliver_in_turn(run, message, self._choice()) and self.echo and random.random() < self.echo:
-                    run.deliver(message, self._choice())
-            work_off(run, group, self.background, self.slow)
 
-    def _unreached(self, actor: int, addressed: set[int]) -> Collection[int]:
+    def wave(self, run: Run, group: Collection[int]) -> bool:
+        """Deliver the latest messages to the actors in *group*. Return False if there are none."""
+        wave = [one for one in run.sent if self.table.stimuli[one].target in group]
+        run.sent.clear()
+        for message in wave:
+            if deliver_in_turn(run, message, self.choice()) and self.echo and self.random.random() < self.echo:
+                run.deliver(message, self.choice())
+        self.work(run, group)
+        return bool(wave)
+
+    def work(self, run: Run, actors: Collection[int]) -> None:
+        """Let the background events of *actors* happen, except for the slow ones."""
+        work_off(run, actors, self.background, self.slow)
+
+    def unreached(self, actor: int, addressed: set[int]) -> Collection[int]:
         """Return the actors that take no part in this phase. A partition often lasts, so they are often the same."""
         random, others = self.random, sorted(addressed - {actor})
         if not others:
@@ -147,6 +158,11 @@ class Style:
             minority = len(others) // 2
             count = random.choice((0, minority, minority, minority, random.randint(0, len(others))))
             apart = set(random.sample(others, count))
+            if len(others) == 1 and random.random() < 0.5:  # those that this one addresses in turn may be cut off
+                everybody = [other for other in range(len(self.table.actors)) if other != others[0]]
+                apart = set(random.sample(everybody, (len(everybody) + 1) // 2))
+                self.apart = apart
+                return apart
             if self.apart is not None and random.random() < 0.3:
                 return apart
             self.apart = apart

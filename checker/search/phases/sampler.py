@@ -15,14 +15,14 @@ from checker.model.sample import Sample
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import EventFilter, StateSpace
 from checker.search.phases.guide import RECOVERS, Inconclusive, guide_of
-from checker.search.phases.methods import every_phase, random_runs, rare_situations
+from checker.search.phases.methods import random_runs, rare_situations, small_kinds
 from checker.search.phases.run import NO_BOUND, Found, Run
 from checker.search.phases.shrink import Finding, shrunk
 from checker.search.phases.steps import StepTable
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 
-METHODS: Final = (random_runs, rare_situations, every_phase)
+METHODS: Final = {random_runs: 1, rare_situations: 4, small_kinds: 1}  # each with its share of the work
 RECOVERY_SHARE: Final = 0.12  # of the work
 STEP_BYTES: Final = 1_500  # a step in the table, with its share of states and views
 MOST_STEPS: Final = 400_000  # in a table; then the worker begins anew, so that its memory stops growing
@@ -94,7 +94,7 @@ class Sampler:
         self._table = StepTable(task.space, task.properties, task.predicates, self._guide, self._sample)
         self._table.muted |= {finding.name for finding in self._own.findings}
         self._methods: list[Iterator[Run]] = [method(self._table, self._random) for method in METHODS]
-        self._spent = [0] * len(METHODS)
+        self._spent = [0.0] * len(METHODS)
         self._spent_on_recovery = 0
 
     @property
@@ -156,7 +156,7 @@ class Sampler:
             Run(table).check()
         run = next(self._methods[turn])
         own.longest = max(own.longest, len(run.moves))
-        self._spent[turn] += table.work - before + 1
+        self._spent[turn] += (table.work - before + 1) / [*METHODS.values()][turn]
         if self._endings and RECOVERS not in table.muted and self._spent_on_recovery <= RECOVERY_SHARE * table.work:
             before = table.work
             self._test_recovery(run, is_interrupted)

@@ -7,9 +7,8 @@ new messages all the time, so these tables are plain dictionaries.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterator, Sequence
-from itertools import permutations
-from typing import Any, Final, NamedTuple
+from collections.abc import Callable, Hashable, Sequence
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
@@ -19,9 +18,11 @@ from checker.model.second_process import RecordedStep
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import StepOutcome, StepRunner, StepViolation, advance_monitor, describe_error
 from checker.model.system import Deliver, Disconnected, Event, Local, Step, SupportsHistories, as_result
-from checker.search.phases.guide import Guide
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
+
+if TYPE_CHECKING:
+    from checker.search.phases.guide import Guide
 
 MOST_OPEN_CALLS: Final = 4  # the monitor `linearizable` takes time exponential in the calls that wait
 STEP_WORK: Final = 12  # a step that runs the system's code takes about as long as so many that are looked up
@@ -67,6 +68,10 @@ class StepTable:
         self.space, self.guide, self.sample = space, guide, sample
         self.actors = space.system.actors
         self.kinds = space.system.local_kinds
+        self.background = [kind.name for kind in self.kinds if guide.is_background(kind)]
+        self.places_by_budget: dict[str, list[int]] = {}  # of the kinds; a kind without a budget stands alone
+        for place, kind in enumerate(self.kinds):
+            self.places_by_budget.setdefault(kind.budget or kind.name, []).append(place)
         self.conditions: tuple[Invariant | Predicate, ...] = (*properties.invariants, *predicates.all)
         self.predicates = predicates
         self.muted = set(properties.silent)
@@ -90,7 +95,6 @@ class StepTable:
         self._moves: dict[tuple[int, int, int], tuple[int, str | None]] = {}
         self._views: dict[int, tuple[int, ...]] = {}
         self._shapes: dict[int, Hashable] = {}
-        self._situations: dict[tuple[Hashable, Hashable], Sequence[Hashable]] = {}
         self._verdicts: dict[tuple[int, tuple[int, ...], int], str | None] = {}
         self._read = [-1 if one.monitor is None else space.monitors.index(one.monitor) for one in self.conditions]
 
@@ -210,17 +214,6 @@ class StepTable:
         if shape is None:
             shape = self._shapes[state] = self.guide.shape(self.actors[self._owners[state]], self.states[state])
         return shape
-
-    def situations(self, states: Sequence[int]) -> Iterator[tuple[int, Hashable]]:
-        """Yield the place of each actor with each situation that it is in towards another one."""
-        shapes = [self.shape(state) for state in states]
-        for actor, other in permutations(range(len(states)), 2) if len(states) > 1 else ((0, 0),):
-            pair = shapes[actor], shapes[other]
-            known = self._situations.get(pair)
-            if known is None:
-                known = self._situations[pair] = self.guide.situations(*pair)
-            for situation in known:
-                yield actor, situation
 
     def findings(self, states: Sequence[int], monitors: Sequence[int]) -> list[StepViolation]:
         """Return the invariants that do not hold, with their reasons, and the predicates that hold."""

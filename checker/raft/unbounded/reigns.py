@@ -1,0 +1,123 @@
+"""Random runs of Raft that consist of reigns: an election, and then a few events at the leader.
+
+Of phases that are drawn blindly, most fail: the candidate has no majority, or the next timeout deposes the leader
+before it has done anything. Here nearly every election succeeds, and the leader decides what follows. The chances go
+to the question which servers hear of what, on which the safety of Raft depends.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from random import Random
+from typing import TYPE_CHECKING, Any, Final
+
+from checker.search.phases.expansion import probe
+from checker.search.phases.phase import MOST_WAVES, TRIES, Style, prepare
+
+if TYPE_CHECKING:
+    from checker.raft.unbounded.guide import RaftGuide
+    from checker.search.phases.run import Run
+    from checker.search.phases.steps import StepTable
+
+REIGN_LENGTHS: Final = (0, 1, 1, 2, 2, 3, 4, 6)  # in phases
+ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
+
+
+class Reigns(Style):
+    """The habits of a run of reigns."""
+
+    def __init__(self, guide: RaftGuide, table: StepTable, random: Random, focus: int) -> None:
+        super().__init__(table, random, focus)
+        self._guide, self._servers = guide, range(len(table.actors))
+        self._noise = random.choice((0.0, 0.15, 0.4))  # the share of blind phases
+        self.complete = random.choice((0.6, 0.9))
+        self._left = random.choice(REIGN_LENGTHS)
+        self._voters: list[int] = []  # that have elected the leader
+        self._reached: list[int] = []  # by its last phase
+        self._members: list[int] = [*self._servers]
+
+    def phase(self, run: Run) -> bool:
+        """Continue *run* by an event at its newest leader, or by the next election."""
+        shapes: list[Any] = [self.table.shape(state) for state in run.states]
+        leaders = sorted((one for one in self._servers if shapes[one].role == "leader"), key=lambda at: shapes[at].term)
+        newest = shapes[leaders[-1]] if leaders else max(shapes, key=_freshness)
+        self._members = [
+            at for at in self._servers if newest.members is None or self.table.actors[at] in newest.members
+        ]
+        if self.random.random() < self._noise:
+            return super().phase(run)
+        self.begin_phase(run)
+        if leaders and self._left > 0:
+            self._left -= 1
+            return self._rule(run, leaders[-1])
+        for deposed in leaders[:-1]:
+            probe(run, deposed, self.random)
+        if self.random.random() < 0.2:
+            probe(run, self.random.choice(self._servers), self.random)
+        self._left = self.random.choice(REIGN_LENGTHS)
+        return self._elect(run, shapes, leaders[-1:])
+
+    def _rule(self, run: Run, leader: int) -> bool:
+        """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
+        random = self.random
+        for name in random.choices(self.names, cum_weights=self.weights, k=TRIES):
+            place = random.choice(self.budgets[name] or [None])
+            if place is not None and self.table.kinds[place].name != self._guide.timeout:
+                is_fault = self._guide.follow_up(self.table.kinds[place]) is not None
+                actor = random.choice(self._servers) if is_fault or random.random() < 0.2 else leader
+                if self.begin_at(run, actor, place) or self.begin_at(run, leader, place):
+                    return True
+        return False
+
+    def _elect(self, run: Run, shapes: list[Any], leaders: list[int]) -> bool:
+        random, guide = self.random, self._guide
+        order = random.sample(self._members, len(self._members))
+        if random.random() < 0.6:  # those that know least of the last reign
+            order.sort(key=lambda one: (one in leaders, _freshness(shapes[one])))
+        voters = order if random.random() < 0.15 else order[: len(order) // 2 + 1]
+        able = [one for one in random.sample(voters, len(voters)) if one not in leaders]
+        if not able:
+            return super().phase(run)
+        candidate = able[0] if random.random() < 0.15 else max(able, key=lambda one: _freshness(shapes[one]))
+        self._voters = self._reached = voters
+        for server in voters:
+            if shapes[server].role == "down":
+                run.happen(server, guide.restart)
+        for _ in range(ATTEMPTS):
+            prepare(run, candidate, self.table.kinds[run.rules.places[guide.timeout]], voters)
+            if not run.happen(candidate, guide.timeout, self.choice()):
+                return False
+            if self._wins(run, candidate, voters):
+                probe(run, candidate, random, is_short=True)
+                self.spread(run, candidate)
+                break
+        return True
+
+    def _wins(self, run: Run, candidate: int, voters: Collection[int]) -> bool:
+        """Deliver the messages of an election until *candidate* leads."""
+        self.work(run, (candidate,))
+        for _ in range(MOST_WAVES):
+            shape: Any = self.table.shape(run.states[candidate])
+            if shape.role == "leader":
+                return True
+            if not self.wave(run, voters):
+                break
+        return False
+
+    def unreached(self, actor: int, addressed: set[int]) -> Collection[int]:
+        """Reach the same servers as before, or the voters, or all, or too few."""
+        random = self.random
+        if len(addressed) == 1 and len(self._members) > 2:
+            self._reached = [*addressed, *(one for one in self._servers if random.random() < 0.6)]
+        elif actor not in self._reached or random.random() < 0.45:
+            others = [one for one in self._servers if one != actor and (one in addressed or one in self._members)]
+            majority = random.sample(others, (len(others) + 1) // 2)
+            voters = self._voters if actor in self._voters else majority
+            few = majority[: len(majority) - 1]
+            self._reached = [actor, *random.choice((voters, voters, majority, others, others, few, few))]
+        return [one for one in self._servers if one not in self._reached]
+
+
+def _freshness(shape: Any) -> tuple[int, int]:
+    """Return the order in which voters prefer logs (Raft §5.4.1)."""
+    return shape.log[-1] if shape.log else shape.base_term, shape.last_index
