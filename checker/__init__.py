@@ -43,6 +43,7 @@ if TYPE_CHECKING:  # imported when they are first used
         RandomWalks,
         Reduced,
         Report,
+        Unbounded,
         Witness,
         check,
         check_deepening,
@@ -56,6 +57,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.raft.mutants import MUTANTS, find_mutant
     from checker.raft.system import RaftSystem
     from checker.raft.timers import votes_restart_the_timer
+    from checker.raft.unbounded.cluster import open_cluster, promised_properties
     from checker.regression import check_schedule
     from checker.spilling import Spill
     from checker.traces.minimise import minimise
@@ -114,6 +116,7 @@ __all__ = [
     "StepRule",
     "Strength",
     "System",
+    "Unbounded",
     "UsageError",
     "WhenQuiet",
     "Witness",
@@ -124,6 +127,8 @@ __all__ = [
     "linearizable",
     "make_state",
     "minimise",
+    "open_cluster",
+    "promised_properties",
     "rename_actors",
     "replay",
     "votes_restart_the_timer",

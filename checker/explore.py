@@ -52,6 +52,7 @@ from checker.reductions.choice import ReductionChoice, choose_reductions
 from checker.reductions.symmetry import may_derive_images
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness, strategy_for_liveness
+from checker.search.phases.search import explore_unbounded, without_bounds
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Counterexample, Report, SometimesResult, Witness
@@ -59,7 +60,7 @@ from checker.search.run_search import run_search, shortened
 from checker.search.scope import warn_in_tests, with_scope
 from checker.search.step_comparison import compared
 from checker.search.stored_steps import StoredSteps, SystemCache
-from checker.search.strategy import Distributed, EveryTransition, ExactStates, Full, Reduced, Strategy
+from checker.search.strategy import Distributed, EveryTransition, ExactStates, Full, Reduced, Strategy, Unbounded
 from checker.traces.replay import Properties
 
 NO_LIMITS = Limits()
@@ -101,7 +102,8 @@ def check(
     finishes a level before a violation or a goal ends it.
 
     *limits* stop the search early. The limit on time does not count the time without machine code. *strategy*
-    is `Reduced(...)`, `Full(...)`, `RandomWalks(...)` or `Distributed(...)`. The number of workers changes nothing in
+    is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
+    *bounds* do not name has no bound. In a complete search, the number of workers changes nothing in
     the report but its times. The checker runs a sample of the distinct steps twice, to test that they are
     deterministic, or all with *test_every_step*. With *reuse_steps*, the search begins with the steps that earlier ones
     of the same system have kept on disk, and keeps its own (see docs/ci.md). *progress* is called with a
@@ -111,6 +113,8 @@ def check(
     _validate_strategy(strategy)
     predicates = Predicates.of(goal, sometimes, prune)
     plain, liveness = _split_properties(properties, fairness, predicates)
+    if isinstance(strategy, Unbounded):
+        bounds = without_bounds(system, network, bounds, has_temporal=liveness is not None)
     strategy = strategy if liveness is None else strategy_for_liveness(strategy)
     checked = Properties.by_shape(plain, _monitors_read(predicates, liveness))
     _validate_names(checked, predicates)
@@ -140,9 +144,15 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool) -> 
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
     with relaxed_gc():  # else each pause between two searches ends in a collection
+        if isinstance(strategy, Unbounded):
+            return explore_unbounded(problem, strategy, _explore_reduced)
         if reuse_steps and _may_reuse_steps(problem, strategy):
             return _explore_with_cache(problem, strategy, reductions)
         return _explore_and_compare(problem, strategy, reductions)
+
+
+def _explore_reduced(problem: SearchProblem) -> Report:
+    return _explore(problem, ALL_REDUCTIONS, _choose_reductions(problem, ALL_REDUCTIONS))
 
 
 def _monitors_read(predicates: Predicates, liveness: LivenessProblem | None) -> Iterator[Monitor | None]:
@@ -263,8 +273,8 @@ def _validate_limits(limits: Limits) -> None:
 
 
 def _validate_strategy(strategy: Strategy) -> None:
-    if not isinstance(strategy, Reduced | Full | RandomWalks | Distributed):
-        known = "Reduced(...), Full(...), RandomWalks(...) or Distributed(...), from checker.explore"
+    if not isinstance(strategy, Reduced | Full | RandomWalks | Distributed | Unbounded):
+        known = "Reduced(...), Full(...), RandomWalks(...), Distributed(...) or Unbounded(...), from checker.explore"
         raise UsageError(f"strategy is {strategy!r}; write {known}")
     if isinstance(strategy, Full) and not isinstance(
         strategy.storage, ExactStates | EveryTransition | Checkpoint | None
@@ -426,6 +436,7 @@ __all__ = [
     "Reduced",
     "Report",
     "SometimesResult",
+    "Unbounded",
     "Witness",
     "check",
     "check_deepening",

@@ -28,6 +28,8 @@ class BuiltinGuide(RaftGuide):
     def __init__(self, system: RaftSystem) -> None:
         super().__init__(system.actors)
         self._system, self._options = system, system.states.options
+        if self._options.lease_reads:  # each heartbeat begins a lease
+            self.weights = {**self.weights, "heartbeats": 2.0}
         first_of_budget: dict[str, str] = {}
         for kind, request in system.requests.items():
             first_of_budget.setdefault(request.budget, kind)

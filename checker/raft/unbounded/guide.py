@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Hashable, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import takewhile
 from random import Random
@@ -67,7 +67,7 @@ class RaftGuide(Guide, ABC):
     turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
     """
 
-    weights = WEIGHTS
+    weights: Mapping[str, float] = WEIGHTS
     timeout, heartbeat, expire, crash, restart = "timeout", "heartbeat", "expire", "crash", "restart"
     demands: Sequence[str] = ()
     turns = 6

@@ -31,7 +31,7 @@ class Reigns(Style):
         self._guide, self._servers = guide, range(len(table.actors))
         self._noise = random.choice((0.0, 0.15, 0.4))  # the share of blind phases
         self.complete = random.choice((0.6, 0.9))
-        self._left = random.choice(REIGN_LENGTHS)
+        self._term, self._left = -1, 0  # the newest reign, and the phases that it has left
         self._voters: list[int] = []  # that have elected the leader
         self._reached: list[int] = []  # by its last phase
         self._members: list[int] = [*self._servers]
@@ -44,6 +44,8 @@ class Reigns(Style):
         self._members = [
             at for at in self._servers if newest.members is None or self.table.actors[at] in newest.members
         ]
+        if leaders and newest.term != self._term:
+            self._term, self._left = newest.term, self.random.choice(REIGN_LENGTHS)
         if self.random.random() < self._noise:
             return super().phase(run)
         self.begin_phase(run)
@@ -54,18 +56,17 @@ class Reigns(Style):
             probe(run, deposed, self.random)
         if self.random.random() < 0.2:
             probe(run, self.random.choice(self._servers), self.random)
-        self._left = self.random.choice(REIGN_LENGTHS)
         return self._elect(run, shapes, leaders[-1:])
 
     def _rule(self, run: Run, leader: int) -> bool:
         """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
         random = self.random
         for name in random.choices(self.names, cum_weights=self.weights, k=TRIES):
-            place = random.choice(self.budgets[name] or [None])
-            if place is not None and self.table.kinds[place].name != self._guide.timeout:
-                is_fault = self._guide.follow_up(self.table.kinds[place]) is not None
+            for place in random.sample(self.budgets[name], min(3, len(self.budgets[name]))):
+                kind = self.table.kinds[place]
+                is_fault = self._guide.follow_up(kind) is not None
                 actor = random.choice(self._servers) if is_fault or random.random() < 0.2 else leader
-                if self.begin_at(run, actor, place) or self.begin_at(run, leader, place):
+                if kind.name != self._guide.timeout and any(self.begin_at(run, one, place) for one in (actor, leader)):
                     return True
         return False
 

@@ -48,7 +48,7 @@ def _with_messages(start: Run, messages: Sequence[int], random: Random) -> Itera
 
 
 def probe(start: Run, actor: int, random: Random, *, is_short: bool = False) -> None:
-    """Try each late message at *actor*; unless *is_short*, also after each local event. A violation raises `Found`."""
+    """Try each late message at *actor*; unless *is_short*, also before and after each local event."""
     stimuli = start.table.stimuli
     messages = _some(
         [one for one in (*start.flight, *start.arrived) if stimuli[one].target == actor], MOST_LATE, random
@@ -57,8 +57,10 @@ def probe(start: Run, actor: int, random: Random, *, is_short: bool = False) -> 
     for run, _ in ((start, actor), *_with_local_events(start, () if is_short else (actor,), random)):
         if run.states[actor] not in tried:
             tried.add(run.states[actor])
-            for _ in _with_messages(run, messages, random):
-                pass
+            changed = [after for after, _ in _with_messages(run, messages, random)]
+            for after in changed if run is start and not is_short else ():
+                for _ in _with_local_events(after, (actor,), random):
+                    pass
 
 
 def next_phases(start: Run, random: Random) -> Iterator[Run]:

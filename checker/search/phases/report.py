@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 
 from attrs import frozen
 
+from checker.search.phases.guide import RECOVERS
 from checker.search.report import Report
 
 
@@ -53,28 +54,33 @@ class SampledReport(Report):
         ending = ", then it was interrupted" if "interrupted" in self.limits_hit else ""
         return f"nothing was found in {self.seconds:.0f} s without bounds{ending}; this is no proof"
 
-    def coverage(self) -> Iterator[str]:
-        """Yield sentences about the runs that were searched, that were sampled, and that never occurred."""
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """Return the reasons why the verdict says less than it seems to. Advice on bounds does not apply."""
+        return tuple(text.partition("; try --bound")[0].partition("; try larger")[0] for text in super().warnings)
+
+    @property
+    def next_step(self) -> str | None:
+        """Return what to try if the verdict is `unknown`."""
+        return "give it more time, with --limit time=SECONDS" if self.verdict == "unknown" else None
+
+    def _scope(self) -> dict[str, list[str]]:
         sampling = self.sampling
-        if sampling.complete_within is None:
-            yield "searched completely: nothing"
-        else:
-            within = " ".join(f"{name}={count}" for name, count in sampling.complete_within.items())
-            yield f"searched completely: every run within {within or 'no events that have a budget'}"
-        size = f"{sampling.events:,} events in all, {sampling.longest:,} in the longest"
+        within = " ".join(f"{name}={count}" for name, count in (sampling.complete_within or {}).items())
+        whole = "nothing" if sampling.complete_within is None else f"every run within {within or 'bounds of 0'}"
         where = f" by {sampling.workers} workers" * (sampling.workers > 1)
         where += f" on {sampling.machines} machines" * (sampling.machines > 1)
-        yield f"only sampled: {sampling.runs:,} deeper runs{where}, with {size}; seed {sampling.seed}"
-        if sampling.recoveries or sampling.inconclusive:
-            unclear = f"; {sampling.inconclusive:,} more gave no result" if sampling.inconclusive else ""
-            yield f"recovered: {sampling.recoveries:,} times after the faults ended{unclear}"
-        else:
-            yield "recovery was not checked"
-        if self.never_enabled:
-            yield f"events that never occurred: {', '.join(self.never_enabled)}"
-        if sampling.never_marked:
-            yield f"rules that never occurred: {', '.join(sampling.never_marked)}"
-
-    def __str__(self) -> str:
-        """Return the counterexample, the verdict, and what it covers."""
-        return "\n".join([super().__str__(), *(() if self.violations else self.coverage())])
+        sizes = f"{sampling.events:,} events in all", f"{sampling.longest:,} in the longest"
+        recovered = [f"{sampling.recoveries:,} times after the faults ended"] * bool(sampling.recoveries)
+        recovered += [f"{sampling.inconclusive:,} tries gave no result"] * bool(sampling.inconclusive)
+        return {
+            "checked": [*self.properties, *[RECOVERS] * bool(sampling.recoveries)],
+            "searched completely": [whole],
+            "only sampled": [f"{sampling.runs:,} deeper runs{where}", *sizes, f"seed {sampling.seed}"],
+            "recovered": recovered,
+            "events that never occurred": [*self.never_enabled] or ["none"],
+            "rules that never occurred": [*sampling.never_marked],
+            "options that are off": [
+                name.removeprefix("option ") for name, flag in self.not_exercised.items() if flag.startswith("--option")
+            ],
+        }

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Mapping
 from typing import Final, TypeAlias
@@ -15,7 +16,7 @@ from checker.search.phases.guide import Guide
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
-FIRST_SLICE_S: Final = 0.5
+FIRST_SLICE_S: Final = 1.0
 MOST_MEMORY_BYTES: Final = 1 << 30
 
 Explore: TypeAlias = Callable[[SearchProblem], Report]
@@ -75,8 +76,7 @@ class Rounds:
 
     def take_next(self, is_over: Callable[[], bool]) -> Report:
         """Search the next space for at most a slice, or until *is_over*. Return its report."""
-        candidates = [name for name in self._raisable() if name not in self._stalled]
-        name = min(candidates, key=self._cost, default=None)
+        name = min(self._candidates(), key=self._cost, default=None)
         bounds, limit = dict(self.bounds), self._problem.space.bounds.of
         for raised in () if name is None else (name, *self._companions.get(name, ())):
             bounds[raised] = min(limit(raised), bounds.get(raised, 0) + 1)
@@ -85,12 +85,15 @@ class Rounds:
             self.bounds, self.report = {name: count for name, count in bounds.items() if count}, report
         elif name is not None:
             self._stalled.add(name)
-        if not report.complete and self._stalled >= set(self._raisable()):
+        if not self._candidates() and (self._stalled or not report.complete):
             self._stalled.clear()
             self.slice_s *= 2
-        elif self._stalled >= set(self._raisable()):
-            self._stalled.clear()
         return report
+
+    def _candidates(self) -> list[str]:
+        """Return the bounds that may rise. None runs far ahead of a stalled one, without which it may mean nothing."""
+        most = 2.5 * min(map(self._cost, self._stalled), default=math.inf)
+        return [name for name in self._raisable() if name not in self._stalled and self._cost(name) <= most]
 
     def _cost(self, name: str) -> float:
         return (self.bounds.get(name, 0) + 1) / self._guide.weights.get(name, 1.0)
@@ -98,7 +101,8 @@ class Rounds:
     def _search(self, bounds: Mapping[str, int], is_over: Callable[[], bool]) -> Report:
         problem, begin_s = self._problem, time.perf_counter()
         memory = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES
-        watch = Watchdog(Limits(time_s=self.slice_s, memory_bytes=memory), should_stop=is_over)
+        end_s = begin_s + self.slice_s
+        watch = Watchdog(Limits(memory_bytes=memory), should_stop=lambda: time.perf_counter() > end_s or is_over())
         space = evolve(problem.space, bounds=Bounds(dict(bounds)))
         report = self._explore(evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[]))
         self.spent_s += time.perf_counter() - begin_s

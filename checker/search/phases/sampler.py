@@ -22,7 +22,7 @@ from checker.search.phases.steps import StepTable
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 
-METHODS: Final = {random_runs: 1, rare_situations: 4, small_kinds: 1}  # each with its share of the work
+METHODS: Final = {random_runs: 3, rare_situations: 3, small_kinds: 1}  # each with its share of the work
 RECOVERY_SHARE: Final = 0.12  # of the work
 STEP_BYTES: Final = 1_500  # a step in the table, with its share of states and views
 MOST_STEPS: Final = 400_000  # in a table; then the worker begins anew, so that its memory stops growing

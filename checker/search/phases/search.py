@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
 from collections.abc import Iterable
@@ -52,8 +53,10 @@ SHOWN_OF_RECOVERY: Final = 30  # events after the faults have ended; the others 
 LEAST_TESTED_HISTORIES: Final = 1_000
 
 
-def without_bounds(system: System, network: str, bounds: Bounds | None) -> Bounds:
+def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_temporal: bool) -> Bounds:
     """Return *bounds*, with no bound for each budget that they do not name."""
+    if has_temporal:
+        raise UsageError("a temporal property needs a complete search: give bounds, and leave Unbounded out")
     validate_system(system)
     expect("bounds", bounds or Bounds(), Bounds)
     names = (*(kind.budget for kind in system.local_kinds if kind.budget is not None), *FAULTS.get(network, ()))
@@ -63,12 +66,8 @@ def without_bounds(system: System, network: str, bounds: Bounds | None) -> Bound
 def explore_unbounded(problem: SearchProblem, strategy: Unbounded, explore: Explore) -> SampledReport:
     """Search *problem* until its time is up. *explore* searches a problem with bounds completely."""
     limits = problem.watch.limits
-    if problem.liveness is not None:
-        raise UsageError("a temporal property needs a complete search: give bounds, and leave Unbounded out")
     if limits.depth is not None or limits.states is not None:
         raise UsageError("a search without bounds ends by its time: leave the limits depth and states out")
-    if limits.time_s is None and strategy.runs is None:
-        problem.watch.limits = evolve(limits, time_s=DEFAULT_TIME_S)
     return _Search(problem, strategy, explore).run()
 
 
@@ -94,13 +93,13 @@ class _Search:
         self._comparison: dict[str, Any] = {}
         self._differing: list[Finding] = []
         self._begin_s = time.perf_counter()
+        self._time_s = problem.watch.limits.time_s or (DEFAULT_TIME_S if strategy.runs is None else math.inf)
 
     def run(self) -> SampledReport:
         strategy, watch = self._strategy, self._problem.watch
         seeds = range(strategy.seed + (not strategy.ray), strategy.seed + strategy.workers)
         with closing(Workers(self._task, seeds, strategy.ray)) as workers:
-            watch.call_time += time.perf_counter() - self._begin_s  # Ray takes seconds to start
-            self._begin_s, self._workers = time.perf_counter(), workers
+            self._begin_s, self._workers = time.perf_counter(), workers  # Ray takes seconds to start
             watch.start()
             while not self._is_over():
                 self._take_turn()
@@ -116,6 +115,11 @@ class _Search:
     def _is_interrupted(self) -> bool:
         return self._problem.watch.check_time() == "interrupted"
 
+    def _limit_hit(self) -> str | None:
+        """Go by the wall clock. The watchdog's stops while kernels are compiled, and sampling needs none."""
+        is_late = time.perf_counter() - self._begin_s > self._time_s
+        return "interrupted" if self._is_interrupted() else "max_time_s" if is_late else None
+
     def _is_decided(self) -> bool:
         goal = self._problem.predicates.goal
         found = [one.name for tally in self._workers.tallies.values() for one in tally.findings]
@@ -127,7 +131,7 @@ class _Search:
     def _is_over(self) -> bool:
         is_spent = self._strategy.runs is not None and not self._workers.are_busy and not self._samples_here()
         is_whole = self._rounds.is_whole and not (self._guide.endings and self._strategy.recovery)
-        return self._is_decided() or is_spent or is_whole or self._problem.watch.check_time() is not None
+        return self._is_decided() or is_spent or is_whole or self._limit_hit() is not None
 
     def _samples_here(self) -> bool:
         """With Ray, this process takes only the steps that another process is to repeat."""
@@ -139,7 +143,7 @@ class _Search:
         self._workers.raise_failure()
         rounds, now_s = self._rounds, time.perf_counter()
         share = 1.0 if self._strategy.ray and self._comparison else COMPLETE_SHARE
-        is_due = rounds.spent_s + rounds.slice_s / 2 <= share * (now_s - self._begin_s)
+        is_due = rounds.spent_s + rounds.slice_s / 4 <= share * (now_s - self._begin_s)
         if self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
             report = rounds.take_next(self._is_over)
             self._decisive += [report] if report.violations or report.reached else []
@@ -195,9 +199,9 @@ class _Search:
             reached = self._replay(wanted).witness(Discovery(wanted.name, 0, None, None, depth=1), wanted.actions)
         searched = [report for report in (rounds.report, *self._decisive) if report is not None]
         marks = sum((Counter(report.marks) for report in searched), tally.marks)
-        events = sum((Counter(report.events) for report in searched[:1]), tally.events)
+        events = self._events(tally)
         first = next(iter(findings), wanted) if not self._decisive else None
-        limit = problem.watch.check_time()
+        limit = self._limit_hit()
         own: dict[str, Any] = {
             "verdict": self._verdict(is_broken=bool(violations), is_reached=reached is not None, tally=tally),
             "complete": rounds.is_whole,
@@ -211,6 +215,7 @@ class _Search:
             "sometimes": {one.name: self._sometimes(one.name, tally) for one in problem.predicates.sometimes},
             "marks": dict(sorted(marks.items())),
             "events": dict(sorted(events.items())),
+            "happened": tuple(sorted(events)),
             "never_enabled": self._never_enabled(tally),
             "shortest": first is None and all(one.shortest for one in self._decisive),
             "sampling": self._sampling(tally, marks, first),
@@ -225,6 +230,11 @@ class _Search:
         has_searched = tally.moves > 0 or self._rounds.is_whole
         return "pass" if has_searched and not self._is_interrupted() else "unknown"
 
+    def _events(self, tally: Tally) -> Counter[str]:
+        """Return the distinct steps of sampled runs by event, under the names of other searches."""
+        local = {kind.name for kind in self._system.local_kinds}
+        return Counter({name if name in local else f"deliver {name}": count for name, count in tally.events.items()})
+
     def _sometimes(self, name: str, tally: Tally) -> SometimesResult:
         known = SometimesResult(0, None) if self._rounds.report is None else self._rounds.report.sometimes[name]
         return evolve(known, count=max(known.count, tally.matches[name]))
@@ -235,7 +245,8 @@ class _Search:
         return tuple(
             kind.name
             for kind in space.system.local_kinds
-            if space.bounds.allow(kind) and any(space.allow.allows(kind.name, one) for one in space.system.actors)
+            if kind.is_expected and space.bounds.allow(kind)
+            if any(space.allow.allows(kind.name, one) for one in space.system.actors)
             if not tally.events[kind.name]
             if report is None or not searched.allow(kind) or kind.name in report.never_enabled
         )
