@@ -31,6 +31,7 @@ from checker.objects.node import Node
 from checker.objects.replacements import LoopTimer
 from checker.objects.sockets import SPLIT_GAP, Sockets
 from checker.objects.stand_ins import STAND_INS
+from checker.objects.time_jumps import note_plain_times
 from checker.objects.turns import STEP, Unfinished, is_service_callback, name_of, place_of, position_of, task_of
 
 _CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
@@ -229,6 +230,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if not self.timers:
             return False
         STEP.has_run_service = False
+        note_plain_times(self.node)
         possible = self.timers[:1] if in_order else self.timers
         chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
         timer = self.timers.pop(chosen.place)

@@ -24,6 +24,7 @@ class ThreadCall:
     def __init__(self, executor: Any, function: Callable[[], Any], future: asyncio.Future[Any]) -> None:
         self.executor, self.function, self.future = executor, function, future
         self.outcome: tuple[Any, BaseException | None] | None = None
+        self.is_ready = False  # it runs in the next turn of the loop
 
     def __repr__(self) -> str:
         return f"{name_of(self.function)} in a thread"
@@ -43,14 +44,16 @@ class Threads:
         if getattr(executor, "_shutdown", False):
             raise RuntimeError("cannot schedule new futures after shutdown")
         call = ThreadCall(executor, function, loop.create_future())
-        must_wait = may_defer and any(other.executor is executor for other in self._calls if executor is not None)
+        must_wait = may_defer and executor is not None and any(self._waits_for(executor, one) for one in self._calls)
         if may_defer:
             self._node.gaps.add(THREAD_GAP)
+            STEP.call_count += 1
+            text = f"{call!r}{f' #{STEP.call_count}' if STEP.call_count > 1 else ''} waits"
             # If one call waits, so do the next ones. `loop_turn` tries their orders.
-            STEP.has_deferred_call = must_wait or STEP.has_deferred_call or self._node.choices.decide(f"{call!r} waits")
-        if STEP.has_deferred_call:
-            self._calls.append(call)
-        else:
+            STEP.has_deferred_call = must_wait or STEP.has_deferred_call or self._node.choices.decide(text)
+        self._calls.append(call)
+        if not STEP.has_deferred_call:
+            call.is_ready = True
             loop.call_soon(self._run_at_once, call)
         return call.future
 
@@ -58,10 +61,14 @@ class Threads:
         """Yield each call that has a thread. An executor with few threads keeps the later calls waiting."""
         for place, call in enumerate(self._calls):
             before = sum(other.executor is call.executor for other in self._calls[:place])
-            if before < getattr(call.executor, "_max_workers", place + 1):
+            if not call.is_ready and before < getattr(call.executor, "_max_workers", place + 1):
                 yield Unfinished(f"{call!r} {'runs' if call.outcome is None else 'returns'}", partial(self._go, call))
 
+    def _waits_for(self, executor: Any, call: ThreadCall) -> bool:
+        return call.executor is executor and not call.is_ready
+
     def _run_at_once(self, call: ThreadCall) -> None:
+        self._calls.remove(call)
         _run(call)
         _hand_over(call)
 

@@ -7,6 +7,7 @@ and from each stored moment. It also tries a long time, after which everything h
 
 from __future__ import annotations
 
+import datetime
 import sys
 import types
 from collections.abc import Iterable, Iterator
@@ -15,7 +16,7 @@ from typing import Any, Final, Protocol
 from attrs import frozen
 
 from checker.model.real_types import codes_in
-from checker.objects.clock import Instant
+from checker.objects.clock import START, Instant
 from checker.objects.libraries import is_service_module
 from checker.objects.paths import MAX_OBJECTS, attributes, identity, parts
 
@@ -26,6 +27,7 @@ class NodeWithClock(Protocol):
     memory: dict[str, Any]
     now: float
     gaps: set[str]
+    has_read_clock: bool
 
     def choose(self, options: Iterable[Amount]) -> Amount:
         """Return one of *options*."""
@@ -40,9 +42,14 @@ CLOCK_GAP: Final = (
     "the code reads the clock, but no time passed between its timers and sleeps, so no lease or deadline ran out "
     "there: the budget time_jumps lets time pass (--bound time_jumps=1)"
 )
+PLAIN_TIME_GAP: Final = (
+    "the code keeps a time as a date or a rounded number, so states that differ only in how long ago it was counted "
+    "as one: the budget time_jumps tries a later time, and a float from time.time() or time.monotonic() is exact"
+)
 MARGIN_S: Final = 0.001  # beyond a deadline, so that both `>` and `>=` see it
 LONG_S: Final = 366 * 86_400.0
 MAX_AMOUNTS: Final = 32
+_UNITS: Final = (1, 10**3, 10**6, 10**9)  # in a second
 _CLOCK_NAMES: Final = frozenset(
     {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "perf_counter_ns", "now", "utcnow"}
 )
@@ -76,6 +83,25 @@ def jump(node: NodeWithClock) -> None:
     if len(amounts) > MAX_AMOUNTS:
         node.gaps.add(f"a time jump could end behind more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
     node.sleep(node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds)
+    if any(_is_plain_time(thing, node.now) for thing in things):
+        node.memory["jumped to"] = float(node.now)  # else nothing would tell this state from the one before
+
+
+def note_plain_times(node: NodeWithClock) -> None:
+    """Name the gap if a node whose timer fires keeps a time that is no `Instant`."""
+    if node.has_read_clock and PLAIN_TIME_GAP not in node.gaps:
+        things = _reachable([node.memory["object"], node.memory.get("variables")])
+        if any(_is_plain_time(thing, node.now) for thing in things):
+            node.gaps.add(PLAIN_TIME_GAP)
+
+
+def _is_plain_time(thing: Any, now: float) -> bool:
+    """Check whether *thing* is a date or a plain number that was computed from the clock."""
+    if isinstance(thing, datetime.datetime):
+        thing = (thing if thing.tzinfo else thing.replace(tzinfo=datetime.UTC)).timestamp()
+    return type(thing) in (int, float) and any(
+        (START - LONG_S) * unit <= thing <= (now + 10 * LONG_S) * unit for unit in _UNITS
+    )
 
 
 def _reachable(things: list[Any]) -> Iterator[Any]:

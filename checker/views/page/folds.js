@@ -16,7 +16,7 @@ const ROUTINE = 6;
 function ranksOf(run, marked) {
   const roles = new Map(run.phases.flat().filter(({ role }) => role).map(({ step, role }) => [step, role]));
   const ranks = [0, ...run.steps.map((step, place) => {
-    if (step.kind === "note") return 1;
+    if (step.kind === "note") return run.text(step.text).startsWith("section") ? 1 : 3;
     if (roles.get(place + 1) === "leader" || ["crash", "restart", "network"].includes(step.kind)) return 2;
     if (step.outputs || step.departure || ["pause", "resume"].includes(step.kind)) return 3;
     if (roles.has(place + 1) || step.logs) return 4;
@@ -84,7 +84,8 @@ function contentsOf(run, { first, last }) {
   const counts = new Map();
   for (let step = first; step <= last; step++) {
     const { verb, kind, rest } = eventOf(run, step);
-    const name = verb || kind || rest.replace(/^deliver /, "").split(" ")[0];
+    const name = run.steps[step - 1].kind === "note" ? "note" : verb ||
+      kind || rest.replace(/^deliver /, "").split(" ")[0];
     counts.set(name, (counts.get(name) || 0) + 1);
   }
   return [...counts].sort((one, other) => other[1] - one[1]).map(([name, count]) => `${count} ${name}`);
