@@ -7,11 +7,11 @@ States are numbered in order of discovery, 0 being the initial one. `check` keep
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from io import BytesIO
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 import numpy as np
 from attrs import frozen
@@ -30,9 +30,25 @@ if TYPE_CHECKING:
     import networkx
 
 MAX_DRAWN = 100_000  # states: an export needs an object for each
-FORMATS = ("graphml", "dot", "json")
+FORMATS = ("graphml", "dot", "json", "svg", "html")
 
 StatesPredicate = Callable[[Mapping[ActorId, State]], bool]
+
+
+class MarkedRun(Protocol):
+    """The part of a `Counterexample` that a drawing shows."""
+
+    @property
+    def schedule(self) -> Sequence[Action]:
+        """Return the actions of the run."""
+
+    @property
+    def reason(self) -> str:
+        """Return what is wrong at its end."""
+
+    @property
+    def property(self) -> str:
+        """Return the name of the violated property."""
 
 
 @frozen(eq=False)
@@ -154,25 +170,31 @@ class Graph:
 
     # --- exports ------------------------------------------------------------------------------------------------------
 
-    def to_networkx(self) -> networkx.MultiDiGraph:
+    def to_networkx(self, *, objects: bool = False) -> networkx.MultiDiGraph:
         """Return a networkx graph: nodes by number with `label` and each actor's text, edges with `event`.
 
-        Raises LimitError for more than 100,000 states.
+        With *objects*, a node has `states`, the state of each actor as a property gets it, and `state`, the
+        `GlobalState`, in place of the actors' texts. An edge also has its `action`. The file formats of networkx take
+        only texts. Raises LimitError for more than 100,000 states.
         """
         import networkx
 
         self._check_size("to_networkx")
         drawn = networkx.MultiDiGraph()
         for ordinal in range(self.states):
-            drawn.add_node(ordinal, **self._node(ordinal))
-        for source, target, event in self._edge_texts():
-            drawn.add_edge(source, target, event=event)
+            texts = self._node(ordinal)
+            if objects:
+                texts = {"label": texts["label"], "states": self.actor_states(ordinal), "state": self.state(ordinal)}
+            drawn.add_nodes_from([(ordinal, texts)])
+        for edge, (source, target, event) in enumerate(self._edge_texts()):
+            drawn.add_edge(source, target, event=event, **({"action": self.event(edge)} if objects else {}))
         return drawn
 
-    def write(self, path: Path | str, format: str | None = None) -> None:
-        """Write the graph as GraphML, DOT or JSON, by *format* or the file's ending.
+    def write(self, path: Path | str, format: str | None = None, *, mark: MarkedRun | None = None) -> None:
+        """Write the graph as GraphML, DOT, JSON, SVG or HTML, by *format* or the file's ending.
 
-        Raises UsageError for another format or if the file cannot be written, LimitError for more than 100,000 states.
+        SVG and HTML show the run of *mark*, one of `report.violations`, in red. Raises UsageError for another format or
+        if the file cannot be written, LimitError for more than 100,000 states, or more than 500 in a drawing.
         """
         file = Path(path)
         wanted = format or file.suffix.removeprefix(".")
@@ -184,7 +206,39 @@ class Graph:
             networkx.write_graphml(self.to_networkx(), drawn := BytesIO())
             write_file(file, drawn.getvalue())
             return
+        if wanted in ("svg", "html"):
+            write_file(file, self._draw(wanted, mark))
+            return
         write_file(file, self.to_dot() if wanted == "dot" else self.to_json())
+
+    def _draw(self, wanted: str, mark: MarkedRun | None) -> str:
+        from checker.views import state_graph
+
+        if self.states > state_graph.MAX_STATES:
+            raise LimitError(
+                f"a drawing of {self.states:,} states shows nothing, the most is {state_graph.MAX_STATES}: lower the "
+                f"bounds, or write .graphml or .dot for a program that draws large graphs"
+            )
+        system, edges = self.tables.system, [state_graph.GraphEdge(*edge) for edge in self._edge_texts()]
+        states = [
+            {str(actor): describe_state(system, actor, state) for actor, state in self.actor_states(ordinal).items()}
+            for ordinal in range(self.states)
+        ]
+        marked = [] if mark is None else [edges[edge] for edge in self.edges_of(mark.schedule)]
+        caption = "" if mark is None else f"{mark.property}: {mark.reason}".partition("\n")[0]
+        texts = state_graph.GraphTexts(states, edges, marked, caption)
+        return state_graph.render_graph_svg(texts) if wanted == "svg" else state_graph.render_graph_html(texts)
+
+    def edges_of(self, schedule: Sequence[Action]) -> list[int]:
+        """Return the edges of a run from the initial state. Raises UsageError if the graph lacks one."""
+        edges: list[int] = []
+        for action in schedule:
+            leaving = self.edges_from(int(self.target[edges[-1]]) if edges else 0)
+            edge = next((edge for edge in leaving if self.event(edge) == action), None)
+            if edge is None:
+                raise UsageError(f"step {len(edges) + 1} of the run is not in this graph: take both from one report")
+            edges.append(edge)
+        return edges
 
     def to_dot(self) -> str:
         """Return the graph for Graphviz. Raises LimitError for more than 100,000 states."""

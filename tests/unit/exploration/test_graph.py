@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
+from xml.etree import ElementTree
 
 import networkx
 import pytest
+from attrs import evolve
 
+from checker import EventuallyAlways, StepRule
 from checker.engine import graph as graph_module
 from checker.engine.graph import Graph
 from checker.errors import LimitError, UsageError
 from checker.explore import ExactStates, Full, check
 from checker.model.state_space import LocalEvent, StateSpace
 from checker.model.system import Bounds
+from checker.objects import ObjectSystem
+from examples.mutex import Mutex, one_holder
 from examples.raft_core import Role, Server, raft_core
 
 from .toys import Counters
@@ -129,3 +134,74 @@ def test_messages_have_texts() -> None:
         lambda states: any(isinstance(state, Server) and state.role is Role.LEADER for state in states.values())
     )
     assert 0 < len(leaders) < graph.states
+
+
+@pytest.fixture(scope="module")
+def broken_mutex():
+    pair = ObjectSystem(
+        ("ann", "bob"),
+        lambda name, node: Mutex(name, [{"ann": "bob", "bob": "ann"}[name]], node.send),
+        Mutex.on_message,
+        events={"want": Mutex.want},
+    )
+    return check(pair, properties=[one_holder], bounds=Bounds({"want": 2}), strategy=Full(ExactStates(graph=True)))
+
+
+def test_networkx_has_the_real_states_and_actions(broken_mutex):
+    (violation,), graph = broken_mutex.violations, broken_mutex.graph.to_networkx(objects=True)
+
+    (end,) = (number for number, nodes in graph.nodes(data="states") if one_holder(nodes))
+
+    assert networkx.shortest_path_length(graph, 0, end) == len(violation.schedule)
+    for source, target, action in graph.edges(data="action"):
+        assert violation.space.apply(graph.nodes[source]["state"], action).state == graph.nodes[target]["state"]
+
+
+def test_a_drawing_has_each_state_and_marks_the_run_to_the_violation(broken_mutex, tmp_path):
+    (violation,), graph = broken_mutex.violations, broken_mutex.graph
+
+    graph.write(tmp_path / "states.svg", mark=violation)
+
+    parts = list(ElementTree.parse(tmp_path / "states.svg").getroot())
+    looks = [set(part.get("class", "").split()) for part in parts]
+    marked = [part[0].text for part, look in zip(parts, looks, strict=True) if look == {"edge", "marked"}]
+    (broken,) = (part[0].text for part, look in zip(parts, looks, strict=True) if "broken" in look)
+    assert [sum(name in look for look in looks) for name in ("state", "edge")] == [graph.states, graph.transitions]
+    assert len(marked) == len(violation.schedule)
+    assert broken.startswith("one_holder: ann and bob hold the lock")
+
+
+def test_texts_with_markup_stay_texts_on_the_page_of_a_graph(broken_mutex, tmp_path):
+    hostile = evolve(broken_mutex.violations[0], reason="<script>alert(1)</script>")
+
+    broken_mutex.graph.write(tmp_path / "states.html", mark=hostile)
+
+    page = (tmp_path / "states.html").read_text(encoding="utf-8")
+    assert "<script" not in page
+    assert page.count('<tr id="state-') == broken_mutex.states
+
+
+def test_a_graph_that_is_too_large_to_draw_names_the_way_out(counters, monkeypatch, tmp_path):
+    monkeypatch.setattr("checker.views.state_graph.MAX_STATES", 8)
+
+    with pytest.raises(LimitError, match="lower the bounds, or write"):
+        counters.write(tmp_path / "states.svg")
+
+
+@pytest.mark.parametrize(
+    "violated",
+    [
+        StepRule("never", lambda _actor, _before, _event, _step: "a step was taken"),
+        EventuallyAlways(lambda _states: False),
+        lambda _states: False,
+    ],
+    ids=["step", "run", "initial state"],
+)
+def test_each_kind_of_violation_is_marked(violated, tmp_path):
+    strategy = Full(ExactStates(graph=True))
+    report = check(Counters(limit=2), properties=[violated], bounds=Bounds({"goes": 2}), strategy=strategy)
+
+    report.graph.write(tmp_path / "states.svg", mark=report.violations[0])
+
+    drawing = (tmp_path / "states.svg").read_text(encoding="utf-8")
+    assert (drawing.count("edge marked"), drawing.count("✗")) == (len(report.violations[0].schedule), 1)
