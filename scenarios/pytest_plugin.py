@@ -42,13 +42,19 @@ class ScenarioFile(pytest.File):
         from scenarios.language.diagnostics import render_all
         from scenarios.language.loader import load_if_fit
         from scenarios.language.project import is_scenario
+        from scenarios.runner.setting_up import vocabulary_by_import
 
         with self.path.open("rb") as file:
             start = file.read(MOST_HEADER_BYTES).decode("utf-8", errors="replace")
         if not start.strip() or not is_scenario(start):
             pytest.skip("not a scenario of raftframe: it has no line `scenario: TITLE`", allow_module_level=True)
         path = _shown(self.path, self.config.invocation_params.dir)
-        loaded = load_if_fit(path, mode=self.config.getoption("--scenario-mode"))
+        loaded = load_if_fit(
+            path,
+            mode=self.config.getoption("--scenario-mode"),
+            vocabulary_of=vocabulary_by_import,
+            system=self.config.getoption("--scenario-system", None),
+        )
         if loaded.errors:
             raise BadScenario(render_all(loaded.errors))
         for instance in loaded.instances:
@@ -73,7 +79,9 @@ class ScenarioItem(pytest.Item):
         result = run_instance(
             self.instance,
             seed=self.config.getoption("--scenario-seed"),
-            state_map=self.config.getoption("--scenario-state-map") if self.instance.header.state_map is None else None,
+            state_map=self.config.getoption("--scenario-state-map")
+            if (self.instance.header.state_map or self.instance.header.system) is None
+            else None,
             text=self.loaded.text,
         )
         _conclude(result)

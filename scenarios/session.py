@@ -21,23 +21,26 @@ from typing import TYPE_CHECKING, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.model.state_space import FAULTS
 from checker.traces.trace import Trace
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic
 from scenarios.language.editing import text_before, text_of_instance, with_headers, without_plain_lines
-from scenarios.language.features import BUDGETS
 from scenarios.language.loaded import Instance, LoadedFile
-from scenarios.runner.cluster.setup import Setup, code_folders, parts_from_statements, setup_of
-from scenarios.runner.cluster.simulated import SimCluster
+from scenarios.language.text import name_in_line
+from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.copying import copy_run
+from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import ActionError, SetupError, explanation_of
 from scenarios.runner.execution import begin_run
+from scenarios.runner.files import load_to_run
 from scenarios.runner.importing import importing_from
 from scenarios.runner.next_events import NextEvent, next_events
-from scenarios.runner.replay import SearchReplay
 from scenarios.runner.reporting import Sources
 from scenarios.runner.results import Failure
-from scenarios.runner.run import Run, StopRun
+from scenarios.runner.run import AnyRun, StopRun
+from scenarios.runner.setting_up import code_folders, dialect_of, parts_from_statements
+from scenarios.runner.user_code import reference_for
 from scenarios.runner.verbs import HANDLERS
 
 if TYPE_CHECKING:
@@ -45,7 +48,6 @@ if TYPE_CHECKING:
     from checker.model.state_space import Action
 
 UNTITLED: Final = "untitled.scenario"
-_KINDS: Final = {budget: kind for kind, budget in BUDGETS.items() if budget != "commands"}
 
 
 class LineError(UsageError):
@@ -80,8 +82,12 @@ class ScenarioSession:
         *state_map* and *seed* override the header.
         """
         self.path = instance.path
-        self._state_map, self._seed = state_map, seed
+        self._overrides = Overrides(seed, state_map)
         self._text = text_of_instance(text, instance)
+        if instance.header.is_system_replaced:
+            self._text = with_headers(
+                self.path, self._text, {"system": reference_for(Path(self.path), str(instance.header.system))}
+            )
         self._instance = self._load(self._text)
         self._run, self._position = self._begin(self._instance), 0
         self._parts = parts_from_statements(self._instance)
@@ -93,6 +99,16 @@ class ScenarioSession:
         """Return a session with new servers. *app* and *state_map* are those of a scenario's header."""
         text = f"scenario: {servers} servers that have just started\nservers: {servers}\napp: {app}\n\n"
         return cls(_first_instance(_loaded(UNTITLED, text)), text, state_map=state_map, seed=seed)
+
+    @classmethod
+    def of_system(
+        cls, system: str, *, invariants: Sequence[str] = (), network: str | None = None, servers: int | None = None
+    ) -> ScenarioSession:
+        """Return a session with the actors of *system*. The arguments are those of a scenario's header."""
+        lines = {"system": system, "servers": servers, "network": network, "invariant": ", ".join(invariants)}
+        header = "".join(f"{key}: {value}\n" for key, value in lines.items() if value)
+        text = f"scenario: {system} has just started\n{header}\n"
+        return cls(_first_instance(_loaded(UNTITLED, text)), text)
 
     @classmethod
     def open(cls, path: str | Path, *, state_map: str | None = None, seed: int | None = None) -> ScenarioSession:
@@ -109,8 +125,10 @@ class ScenarioSession:
     @property
     def text(self) -> str:
         """The scenario that ends in this state."""
-        seed = None if self._seed is None else str(self._seed)
-        headers = {key: value for key, value in (("state_map", self._state_map), ("seed", seed)) if value is not None}
+        seed = None if self._overrides.seed is None else str(self._overrides.seed)
+        headers = {
+            key: value for key, value in (("state_map", self._overrides.state_map), ("seed", seed)) if value is not None
+        }
         return with_headers(self.path, self._text_so_far, headers) if headers else self._text_so_far
 
     @property
@@ -131,14 +149,13 @@ class ScenarioSession:
         return tuple((span.line, self._run.reporter.sources.text(span)) for span in spans)
 
     @property
-    def cluster(self) -> SimCluster:
+    def cluster(self) -> Cluster:
         """The cluster in this state. Only read it: the session may share it with its copies."""
-        assert isinstance(self._run.cluster, SimCluster)
         return self._run.cluster
 
     @property
-    def setup(self) -> Setup:
-        """The application, the rules and the options."""
+    def setup(self) -> Dialect:
+        """The system and its properties."""
         return self._run.setup
 
     @property
@@ -152,7 +169,7 @@ class ScenarioSession:
 
     def events(self) -> tuple[NextEvent, ...]:
         """Return the events that can happen now, with the effect that each would have."""
-        with self._importing():
+        with self.importing():
             return tuple(next_events(self.cluster))
 
     # Going on
@@ -183,7 +200,7 @@ class ScenarioSession:
         instance, parts = self._read(before, line)
         statements = instance.statements[self._position :]
         if not statements:
-            raise LineError("write a line of the scenario language, such as: timeout s1")
+            raise LineError("write a line of the scenario language, such as: settle")
         run = copy_run(self._run) if parts == self._parts else self._again(instance)
         run.instance = instance
         run.reporter.sources.texts[self.path] = [*before.splitlines(), *line.splitlines()]
@@ -207,7 +224,7 @@ class ScenarioSession:
         needs = tuple(sorted({*self._instance.needs, *short.needs}))
         return evolve(short, statements=(*known, *fresh), needs=needs), self._parts | parts
 
-    def _again(self, instance: Instance) -> Run:
+    def _again(self, instance: Instance) -> AnyRun:
         """Return the run so far with the setup of *instance*, whose last line brings in a server or a feature."""
         try:
             run = self._begin(instance)
@@ -219,18 +236,19 @@ class ScenarioSession:
     def _load(self, text: str) -> Instance:
         return _first_instance(_loaded(self.path, text))
 
-    def _begin(self, instance: Instance) -> Run:
-        with self._importing():
-            setup = setup_of(instance, seed=self._seed, state_map=self._state_map)
+    def _begin(self, instance: Instance) -> AnyRun:
+        with self.importing():
+            setup = dialect_of(instance, self._overrides)
             sources = Sources({self.path: self._text.splitlines()})
-            return begin_run(instance, setup, sources, HANDLERS, seed=self._seed, state_map=self._state_map)
+            return begin_run(instance, setup, sources, HANDLERS, self._overrides)
 
-    def _importing(self) -> AbstractContextManager[None]:
-        return importing_from(code_folders(self._instance, self._state_map))
+    def importing(self) -> AbstractContextManager[None]:
+        """Return the context in which the user's modules can be imported."""
+        return importing_from(code_folders(self._instance, self._overrides.state_map))
 
-    def _execute(self, run: Run, statements: Iterable[tree.Statement]) -> None:
+    def _execute(self, run: AnyRun, statements: Iterable[tree.Statement]) -> None:
         """Execute *statements* in *run*. Raise LineError if one cannot be carried out; then *run* is of no more use."""
-        with self._importing():
+        with self.importing():
             try:
                 run.execute_all(statements)
             except StopRun:
@@ -260,7 +278,7 @@ class ScenarioSession:
         from scenarios.runner.exploration import search_from  # slow to import: the compiled kernel
 
         statement = self._search_statement(bounds, goal, commands, time_s)
-        with self._importing():
+        with self.importing():
             try:
                 report = search_from(self._run, statement, progress=progress, stop=stop or (lambda: False))
             except ActionError as error:
@@ -276,17 +294,31 @@ class ScenarioSession:
             report.complete,
         )
 
+    @property
+    def budgets(self) -> tuple[str, ...]:
+        """The budgets that `search` takes."""
+        budgets = self._instance.vocabulary.budgets
+        own = {kind.budget for kind in self.setup.kinds.values()} | {*FAULTS[self.setup.network]}
+        has_clients = self.setup.client_lines(self.cluster) is not None
+        wanted = (one for kind, one in budgets.items() if one in own and not (has_clients and kind == "client"))
+        return tuple(dict.fromkeys(filter(None, wanted)))
+
+    def _kinds(self, budget: str | None) -> list[str]:
+        """Return the kinds of events that spend *budget*."""
+        return [kind for kind, own in self._instance.vocabulary.budgets.items() if own == budget]
+
     def _search_statement(
         self, bounds: Mapping[str, int], goal: str | None, commands: Sequence[str], time_s: int
     ) -> tree.Explore | tree.Reach:
-        if "commands" in bounds:
+        if "commands" in bounds and "commands" not in self.budgets:
             raise UsageError("a search needs the commands, not their number: write commands=['c1 credit 5']")
-        wrong = [budget for budget in bounds if budget not in _KINDS]
+        wrong = [budget for budget in bounds if budget not in self.budgets]
         if wrong:
-            raise UsageError(f"no search has a budget {wrong[0]!r}; write one of {', '.join(_KINDS)}")
+            raise UsageError(f"no search has a budget {wrong[0]!r}; write one of {', '.join(self.budgets)}")
         allowed = {budget: amount for budget, amount in bounds.items() if amount}
-        kinds = ["deliver", *(_KINDS[budget] for budget in allowed), *(f"client {command}" for command in commands)]
-        limits = [f"time {time_s}s", *(f"{budget} {amount}" for budget, amount in allowed.items())]
+        own = [kind for budget in (None, *allowed) for kind in self._kinds(budget)]
+        kinds = ["deliver", *map(name_in_line, own), *(f"client {command}" for command in commands)]
+        limits = [f"time {time_s}s", *(f"{name_in_line(budget)} {amount}" for budget, amount in allowed.items())]
         head = "explore" if goal is None else f"reach {goal}"
         text = f"{self._text_so_far}{head}\n  vary {', '.join(kinds)}\n  limit {', '.join(limits)}\n"
         statement = self._load(text).statements[-1]
@@ -296,9 +328,8 @@ class ScenarioSession:
     def _lines_for(self, actions: Iterable[Action]) -> tuple[str, ...]:
         """Return the lines that carry out the *actions* of a search."""
         cluster = copy_run(self._run).cluster
-        cluster.pauses.points = []
         known = len(cluster.recorder.replayable_events)
-        SearchReplay(cluster).execute_all(actions)
+        self.setup.replayer_class(cluster).perform_all(actions)
         events = cluster.recorder.replayable_events[known:]
         return tuple(self._possible(map(str, events)))
 
@@ -320,9 +351,7 @@ class ScenarioSession:
 
 def _loaded(path: str, text: str | None = None) -> LoadedFile:
     """Load *text*, or the file at *path*. Raise LineError if it has errors."""
-    from scenarios.language.loader import load  # slow to import: lark
-
-    loaded = load(path, text=text, may_be_empty=True)
+    loaded = load_to_run(path, text=text, may_be_empty=True)
     if loaded.errors:
         error = loaded.errors[0]
         raise LineError(f"{error.message}{f'; {error.label}' if error.label else ''}", error)

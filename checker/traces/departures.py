@@ -9,48 +9,81 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Protocol, runtime_checkable
 
 from attrs import evolve
 
 from checker.model.description import differences
 from checker.model.state_space import GlobalState, Transition, event_of
 from checker.model.step_differences import MAX_DIFFERENCES, describe_fields
-from checker.model.step_runner import NO_HANDLER_ERROR, StepObservers, describe_event, run_step
-from checker.model.system import ActorId, Reference, State, Step, SupportsDetails, SupportsReference, System
+from checker.model.step_runner import NO_HANDLER_ERROR, StepObservers, StepViolation, describe_event, run_step
+from checker.model.system import ActorId, Event, Reference, State, Step, SupportsDetails, SupportsReference, System
 from checker.traces.recording import describe_message, describe_state
 from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, TraceStep
+
+
+@runtime_checkable
+class SupportsDepartures(Protocol):
+    """Optional, in place of `SupportsReference`: a system that judges its own steps by rules."""
+
+    def departure(self, actor: ActorId, before: State, event: Event, step: Step) -> Departure | None:
+        """Return how *step* departs from the rules, or None if it does not."""
+
+
+def has_departures(system: System) -> bool:
+    """Check whether the steps of *system* are compared with anything."""
+    return isinstance(system, SupportsDepartures) or _reference_of(system) is not None
+
+
+def _reference_of(system: System) -> Reference | None:
+    return system.reference() if isinstance(system, SupportsReference) else None
 
 
 def mark_departures(
     system: System, steps: Sequence[TraceStep], states: Sequence[GlobalState], transitions: Sequence[Transition]
 ) -> tuple[TraceStep, ...]:
     """Return *steps* with their departures. Each of *transitions* starts in the state at the same place in *states*."""
-    reference = system.reference() if isinstance(system, SupportsReference) else None
-    if reference is None:
+    if not has_departures(system):
         return tuple(steps)
     return tuple(
-        evolve(step, departure=_departure_in(system, reference, state, transition))
+        evolve(step, departure=_departure_in(system, state, transition))
         for step, state, transition in zip(steps, states, transitions, strict=False)
     )
 
 
-def _departure_in(system: System, reference: Reference, state: GlobalState, transition: Transition) -> Departure | None:
+def _departure_in(system: System, state: GlobalState, transition: Transition) -> Departure | None:
     event = event_of(system, state, transition.action)
     if event is None or transition.step is None:
         return None
     actor, handled = event
-    before, here = state.states[system.actors.index(actor)], transition.step
-    outcomes = run_step(reference.system, actor, before, handled, StepObservers())
+    result = result_of(actor, handled, transition.step, transition.violations)
+    return departure_of(system, actor, state.states[system.actors.index(actor)], handled, result)
+
+
+def result_of(actor: ActorId, event: Event, step: Step, violations: Iterable[StepViolation]) -> Step | str:
+    """Return the error that *actor* raised on *event*, if *violations* have one, and else *step*."""
+    errors = [found.reason for found in violations if found.property == NO_HANDLER_ERROR]
+    return errors[0].removeprefix(f"{actor} raised ").removesuffix(f" on {describe_event(event)}") if errors else step
+
+
+def departure_of(system: System, actor: ActorId, before: State, event: Event, result: Step | str) -> Departure | None:
+    """Return how the reaction of *actor* to *event* departs, or None.
+
+    *result* is a step, or the error that it raised.
+    """
+    if isinstance(system, SupportsDepartures):
+        return None if isinstance(result, str) else system.departure(actor, before, event, result)
+    reference = _reference_of(system)
+    if reference is None:
+        return None
+    outcomes = run_step(reference.system, actor, before, event, StepObservers())
     if any(outcome.violations for outcome in outcomes):
         return None  # its rules do not know what the others have made of the state
-    errors = [found.reason for found in transition.violations if found.property == NO_HANDLER_ERROR]
-    if errors:
-        return raised(
-            reference, errors[0].removeprefix(f"{actor} raised ").removesuffix(f" on {describe_event(handled)}")
-        )
+    if isinstance(result, str):
+        return raised(reference, result)
     steps = [outcome.step for outcome in outcomes] or [Step(before)]
-    there = next((step for step in steps if step.choice == here.choice), steps[0])
-    return compare_steps(system, reference, actor, here, there)
+    there = next((step for step in steps if step.choice == result.choice), steps[0])
+    return compare_steps(system, reference, actor, result, there)
 
 
 def raised(reference: Reference, error: str) -> Departure:

@@ -43,7 +43,7 @@ class SupportsLogs(Protocol):
         """Return the log of *actor*, or None if it has none, as a client."""
 
 
-_OWN_KINDS = {"crash": StepKind.CRASH, "restart": StepKind.RESTART}
+OWN_KINDS = {"crash": StepKind.CRASH, "restart": StepKind.RESTART}
 
 
 def make_trace(
@@ -59,11 +59,8 @@ def make_trace(
     """Return the trace of the execution through *states*. *transitions* lead from each state to the next."""
     flight = _MessagesInFlight(system)
     in_flight = flight.begin(states[0])
-    first = tuple(zip(system.actors, states[0].states, strict=True))
-    return Trace(
-        title=title,
-        actors=tuple(map(str, system.actors)),
-        before={str(actor): describe_state(system, actor, state) for actor, state in first},
+    return evolve(
+        empty_trace(system, dict(zip(system.actors, states[0].states, strict=True)), title),
         steps=tuple(
             _step(system, flight, before, transition) for before, transition in zip(states, transitions, strict=False)
         ),
@@ -71,8 +68,17 @@ def make_trace(
         about=dict(about or {}),
         in_flight=in_flight,
         others=tuple(others),
+    )
+
+
+def empty_trace(system: System, states: Mapping[ActorId, State], title: str) -> Trace:
+    """Return the trace of an execution that begins in *states*, before its first step."""
+    return Trace(
+        title=title,
+        actors=tuple(map(str, system.actors)),
+        before={str(actor): describe_state(system, actor, state) for actor, state in states.items()},
         described=isinstance(system, SupportsStateDescription),
-        logs=_logs(system, first),
+        logs=_logs(system, states.items()),
     )
 
 
@@ -176,7 +182,7 @@ def choice_text(choice: str) -> str:
 def _step(system: System, flight: _MessagesInFlight, before: GlobalState, transition: Transition) -> TraceStep:
     match transition.action:
         case LocalEvent(actor, kind, choice):
-            what = _OWN_KINDS.get(kind, StepKind.LOCAL)
+            what = OWN_KINDS.get(kind, StepKind.LOCAL)
             bare = TraceStep(what, f"{kind}{choice_text(choice)}", str(actor))
             return _with_step(system, flight, before, transition, actor, bare)
         case Delivery(source, target, _message, choice) as event:
@@ -215,25 +221,17 @@ def _with_step(
     assert step is not None
     sent, lost = _sent(flight, transition.state, actor, step)
     was = before.states[system.actors.index(actor)]
-    after: dict[str, Mapping[str, str]] = {}
-    changes: tuple[FieldChange, ...] = ()
-    logs: Mapping[str, ActorLog] = {}
-    if step.state != was:
-        old, new = (_description(system, actor, state) for state in (was, step.state))
-        after[str(actor)] = _fields(system, new)
-        changes = tuple(FieldChange(str(actor), *difference) for difference in differences(old, new))
-        logs = _logs(system, [(actor, step.state)])
-        logs = {} if logs == _logs(system, [(actor, was)]) else logs
-    return evolve(
-        bare,
-        sent=sent,
-        marks=step.marks,
-        outputs=tuple(map(str, step.outputs)),
-        after=after,
-        lost=lost,
-        changes=changes,
-        logs=logs,
-    )
+    recorded = evolve(bare, sent=sent, marks=step.marks, outputs=tuple(map(str, step.outputs)), lost=lost)
+    return recorded if step.state == was else with_change(system, recorded, actor, was, step.state)
+
+
+def with_change(system: System, step: TraceStep, actor: ActorId, was: State, now: State) -> TraceStep:
+    """Return *step* with the fields, the changes and the log of *actor*, whose state it changed."""
+    old, new = (_description(system, actor, state) for state in (was, now))
+    changes = tuple(FieldChange(str(actor), *difference) for difference in differences(old, new))
+    logs = _logs(system, [(actor, now)])
+    logs = {} if logs == _logs(system, [(actor, was)]) else logs
+    return evolve(step, after={str(actor): _fields(system, new)}, changes=changes, logs=logs)
 
 
 def _sent(

@@ -22,7 +22,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
 
     Exits 1 if a scenario fails or names an unknown id, or if no scenario covers a rule.
     """
-    from scenarios.language.catalogue import coverage
+    from scenarios.raft.catalogue import coverage
     from scenarios.runner.files import run_loaded
 
     selections = load_all(paths)
@@ -61,7 +61,7 @@ def mark_hits(results: Iterable[FileResult]) -> dict[str, list[str]]:
 
 
 def _print(rows: Iterable[Any], marks: dict[str, list[str]], failed: list[str]) -> None:
-    from scenarios.language.catalogue import exceptions
+    from scenarios.raft.catalogue import exceptions
 
     for row in rows:
         click.echo(str(row))

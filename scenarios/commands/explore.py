@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import webbrowser
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -13,7 +12,6 @@ from checker.errors import UsageError
 from scenarios.commands.common import GroupedCommand, network_option, rules_options
 
 if TYPE_CHECKING:
-    from checker.traces.trace import Trace
     from scenarios.explorer.explorer import Explorer
 
 HEADINGS = {"--at": "What it shows", "--system": "Your own system instead of Raft", "--port": "The page"}
@@ -28,7 +26,7 @@ HEADINGS = {"--at": "What it shows", "--system": "Your own system instead of Raf
 @click.option("--app", metavar="FILE.py:CLASS", help="Your application without a file (default: the example bank).")
 @rules_options
 @click.option("--seed", type=int, metavar="N", help="Replace the seed of the scenario.")
-@click.option("--system", "reference", metavar="FILE.py:NAME", help="Explore this system.")
+@click.option("--system", "reference", metavar="FILE.py:NAME", help="Explore this system, or run FILE on it.")
 @click.option("--invariant", "invariants", multiple=True, metavar="FILE.py:NAME", help="Check this property of it.")
 @network_option
 @click.option(
@@ -60,18 +58,19 @@ def command(
     """
     from scenarios.explorer.server import ExplorerServer
 
-    if reference is None:
-        _refuse(invariant=bool(invariants), needed="--system; for Raft, name a FILE with `invariant:` in its header")
-        _refuse(network=network != "unordered", needed="--system FILE.py:NAME")
+    if reference is None or file is not None:
+        _refuse(invariant=bool(invariants), needed="--system without a FILE; a FILE has `invariant:` in its header")
+        _refuse(network=network != "unordered", needed="--system FILE.py:NAME without a FILE")
         _refuse(at=file is None and at_line is not None, needed="a FILE")
         if file is not None and (servers is not None or app is not None):
             raise UsageError(f"--{'app' if servers is None else 'servers'} is for new servers; {file} has its own")
         if file is None:
             explorer = _explore_new(servers or 3, app or "bank", state_map, seed)
         else:
-            explorer = _explore_file(file, at_line, state_map, seed)
+            explorer = _explore_file(file, at_line, state_map, seed, reference)
     else:
-        given = {"at": at_line, "app": app, "mutant": state_map, "seed": seed, "FILE": file}
+        _refuse(at=at_line is not None, needed="a FILE")
+        given = {"app": app, "mutant": state_map, "seed": seed}
         _refuse(**{name: value is not None for name, value in given.items()}, needed="Raft: leave out --system")
         explorer = _explore_system(reference, servers, invariants, network)
     try:
@@ -107,7 +106,9 @@ def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None
     return Explorer(RunTree.of(ScenarioPosition(session, title)), Path.cwd())
 
 
-def _explore_file(file: str, at_line: int | None, state_map: str | None, seed: int | None) -> Explorer:
+def _explore_file(
+    file: str, at_line: int | None, state_map: str | None, seed: int | None, system: str | None
+) -> Explorer:
     """Return an explorer of the run of *file*."""
     from scenarios.commands.loading import one_instance
     from scenarios.explorer.explorer import Explorer
@@ -115,7 +116,7 @@ def _explore_file(file: str, at_line: int | None, state_map: str | None, seed: i
     from scenarios.explorer.tree import RunTree
     from scenarios.session import ScenarioSession
 
-    instance = one_instance(file, state_map)
+    instance = one_instance(file, state_map, system)
     text = Path(instance.path).read_text(encoding="utf-8")
     start = ScenarioPosition(ScenarioSession(instance, text, state_map=state_map, seed=seed), instance.header.title)
     tree = RunTree.of(start)
@@ -124,27 +125,12 @@ def _explore_file(file: str, at_line: int | None, state_map: str | None, seed: i
 
 
 def _explore_system(reference: str, servers: int | None, invariants: tuple[str, ...], network: str) -> Explorer:
-    from scenarios.commands.systems import folders_of_files, load_name, load_system
+    """Return an explorer of actors that have just started."""
     from scenarios.explorer.explorer import Explorer
-    from scenarios.explorer.system_position import ExploredSystem
+    from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
-    from scenarios.runner.importing import importing_from
+    from scenarios.session import ScenarioSession
 
-    click.get_current_context().with_resource(importing_from(folders_of_files((reference, *invariants))))
-    system = load_system(reference, servers)
-    properties = tuple(load_name(each, "an invariant") for each in invariants)
-    as_test = partial(_as_test, reference, servers, invariants)
-    explored = ExploredSystem(reference, system, properties, network, as_test)
-    return Explorer(RunTree.of(explored.begin()), Path.cwd())
-
-
-def _as_test(reference: str, servers: int | None, invariants: tuple[str, ...], trace: Trace, path: Path) -> str:
-    """Return *trace* as a test for pytest in the file at *path*."""
-    from checker.model.properties import as_property
-    from checker.traces.pytest_file import render_pytest
-    from scenarios.commands.systems import importable_name, load_name
-
-    assert trace.violation is not None, "refused before"
-    names = (each for each in invariants if as_property(load_name(each, "")).name == trace.violation.property)
-    system = importable_name(reference, arguments="" if servers is None else f"servers={servers}")
-    return render_pytest(trace, path, system=system, violated=next(map(importable_name, names), None))
+    chosen = None if network == "unordered" else network
+    session = ScenarioSession.of_system(reference, invariants=invariants, network=chosen, servers=servers)
+    return Explorer(RunTree.of(ScenarioPosition(session, reference)), Path.cwd())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import click
+from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from scenarios.commands.common import json_option, print_json
@@ -13,10 +14,18 @@ from scenarios.commands.common import json_option, print_json
 @json_option
 def command(word: str | None, as_json: bool) -> None:
     """Explain one VERB of the scenario language, its conditions or its message patterns. List all verbs by default."""
-    from scenarios.language.help_text import TOPICS, help_text
-    from scenarios.language.verbs import VERBS
+    from scenarios.dialects import standard_vocabulary
+    from scenarios.language.help_text import help_text, topics_of
+    from scenarios.language.vocabulary import Vocabulary
 
-    words = (*VERBS, *TOPICS)
+    standard = standard_vocabulary()
+    every = {
+        **standard.verbs,
+        **{name: verb for name, verb in Vocabulary().verbs.items() if name not in standard.verbs},
+    }
+    groups = list(dict.fromkeys(verb.group for verb in every.values()))
+    vocabulary = evolve(standard, verbs=dict(sorted(every.items(), key=lambda row: groups.index(row[1].group))))
+    words = (*vocabulary.verbs, *topics_of(vocabulary))
     if word is not None and word not in words:
         raise UsageError(f"there is no verb {word!r}; {did_you_mean(word, words)}")
     if as_json:
@@ -28,15 +37,15 @@ def command(word: str | None, as_json: bool) -> None:
                 "example": verb.example,
                 "modes": list(verb.modes),
             }
-            for verb in VERBS.values()
+            for verb in vocabulary.verbs.values()
             if word in (None, verb.name)
         ]
         topics = {
             name: [{"forms": list(forms), "meaning": meaning} for forms, meaning in topic.items()]
             if word in (None, name)
             else []
-            for name, (_introduction, topic) in TOPICS.items()
+            for name, (_introduction, topic) in topics_of(vocabulary).items()
         }
         print_json({"format": 1, "verbs": verbs, **topics})
     else:
-        click.echo(help_text(word), nl=False)
+        click.echo(help_text(vocabulary, word), nl=False)

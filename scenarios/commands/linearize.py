@@ -116,8 +116,8 @@ def _find_model(name: str) -> BuiltInModel | ClassModel:
     if name in MODELS:
         return MODELS[name]
     if ":" in name:
-        from scenarios.commands.systems import folders_of_files, load_name
         from scenarios.runner.importing import importing_from
+        from scenarios.runner.user_code import folders_of_files, load_name
 
         click.get_current_context().with_resource(importing_from(folders_of_files([name])))
         return model_of_class(load_name(name, "a class"))

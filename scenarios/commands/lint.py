@@ -26,7 +26,7 @@ def command(paths: tuple[str, ...], mode: str, as_json: bool) -> None:
     """
     from scenarios.language.diagnostics import render
 
-    loaded = [each.file for each in load_all(paths, mode=mode)]
+    loaded = [each.file for each in load_all(paths, mode=mode, imports=False)]
     errors = [diagnostic for file in loaded for diagnostic in (*file.errors, *header_errors(file))]
     warnings = [diagnostic for file in loaded for diagnostic in file.warnings]
     if as_json:
@@ -42,7 +42,7 @@ def command(paths: tuple[str, ...], mode: str, as_json: bool) -> None:
 
 def header_errors(file: LoadedFile) -> Iterable[Diagnostic]:
     """Return an error for each missing thing that the header of *file* names. The user's code is not imported."""
-    from scenarios.runner.cluster.setup import diagnostic_of, errors_in_header
+    from scenarios.runner.setting_up import diagnostic_of, errors_in_header
 
     found: dict[str, Diagnostic] = {}
     for instance in file.instances:

@@ -24,7 +24,7 @@ LOG = 3  # entries: a new leader appends one, and the storm before may leave oth
 def temporal_properties(references: tuple[str, ...]) -> tuple[TemporalProperty, ...]:
     """Return the objects that *references* name. A plain function of the actors' states must hold eventually."""
     from checker.model.temporal import Eventually, TemporalProperty
-    from scenarios.commands.systems import load_name
+    from scenarios.runner.user_code import load_name
 
     found = [load_name(reference, "a condition or a temporal property") for reference in references]
     return tuple(one if isinstance(one, TemporalProperty) else Eventually(one) for one in found)
@@ -33,7 +33,7 @@ def temporal_properties(references: tuple[str, ...]) -> tuple[TemporalProperty, 
 def importable_property(reference: str) -> ImportableName:
     """Return how a test imports the temporal property that *reference* names, as `temporal_properties` reads it."""
     from checker.model.temporal import TemporalProperty
-    from scenarios.commands.systems import importable_name, load_name
+    from scenarios.runner.user_code import importable_name, load_name
 
     is_property = isinstance(load_name(reference, "a temporal property"), TemporalProperty)
     return evolve(importable_name(reference), wrapper=None if is_property else "Eventually")

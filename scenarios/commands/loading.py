@@ -30,12 +30,18 @@ class FileSelection:
         return self.binding is None or instance.id.endswith(f"[{self.binding}]")
 
 
-def load_all(paths: Iterable[str], *, mode: str = "sim") -> list[FileSelection]:
+def load_all(
+    paths: Iterable[str], *, mode: str = "sim", system: str | None = None, imports: bool = True
+) -> list[FileSelection]:
     """Load the scenario files in *paths*, and in sorted order those below each folder. Raise UsageError if one of
     *paths* does not exist.
-    """
-    from scenarios.language.loader import load, load_if_fit
 
+    *system* replaces that of the headers. Without *imports*, no system is imported, and only its syntax is checked.
+    """
+    from scenarios.language.loader import load, load_if_fit, vocabulary_without_import
+    from scenarios.runner.setting_up import vocabulary_by_import
+
+    words = vocabulary_by_import if imports else vocabulary_without_import
     selections: list[FileSelection] = []
     for text in paths:
         name, bracket, binding = text.partition("[")
@@ -47,16 +53,21 @@ def load_all(paths: Iterable[str], *, mode: str = "sim") -> list[FileSelection]:
             raise UsageError(f"there is no .scenario file below {name}")
         chosen = binding.removesuffix("]") if bracket else None
         read = load_if_fit if place.is_dir() else load  # a named file must fit the mode
-        selections += [FileSelection(read(file, mode=mode), chosen, is_named=not place.is_dir()) for file in files]
+        selections += [
+            FileSelection(
+                read(file, mode=mode, vocabulary_of=words, system=system), chosen, is_named=not place.is_dir()
+            )
+            for file in files
+        ]
     return selections
 
 
-def one_instance(source: str, state_map: str | None) -> Instance:
+def one_instance(source: str, state_map: str | None, system: str | None = None) -> Instance:
     """Return the instance that *source* names. If there are several, return the first and print the others.
 
     Raise UsageError if there is none, and exit with code 2 if it cannot be set up with *state_map*.
     """
-    (selection,) = load_all([source])
+    (selection,) = load_all([source], system=system)
     refuse_errors([selection])
     refuse_unknown_instances([selection])
     chosen = [instance for instance in selection.file.instances if selection.picks(instance)]
@@ -75,7 +86,7 @@ def with_header_errors(selections: Iterable[FileSelection], state_map: str | Non
 
     Files with such an error have no instances; the others can run. Raise UsageError if *state_map* does not exist.
     """
-    from scenarios.runner.cluster.setup import check_state_map
+    from scenarios.raft.builtin.setup import check_state_map
 
     if state_map is not None and ":" not in state_map:
         check_state_map(state_map, ())
@@ -85,14 +96,16 @@ def with_header_errors(selections: Iterable[FileSelection], state_map: str | Non
 def _checked(selection: FileSelection, state_map: str | None) -> FileSelection:
     """Return *selection*, without instances if one of them cannot be set up."""
     from scenarios.language.diagnostics import render
-    from scenarios.runner.cluster.setup import diagnostic_of, setup_of
+    from scenarios.runner.dialect import Overrides
     from scenarios.runner.errors import SetupError
+    from scenarios.runner.setting_up import diagnostic_of, dialect_of
 
     found: dict[str, Diagnostic] = {}
     for instance in selection.file.instances:
         if selection.picks(instance) and instance.skip_reason is None:
             try:
-                setup_of(instance, state_map=state_map)
+                keeps_its_own = instance.header.system is not None and not selection.is_named
+                dialect_of(instance, Overrides(state_map=None if keeps_its_own else state_map))
             except SetupError as error:
                 found.setdefault(str(error), diagnostic_of(error, instance))
     if not found:

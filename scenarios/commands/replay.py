@@ -17,8 +17,11 @@ from scenarios.commands.loading import one_instance
 @click.option("--to", "to_line", type=click.IntRange(1), help="Stop before the first line after this one.")
 @rules_options
 @click.option("--seed", type=int, help="Use this seed instead of the scenario's own.")
+@click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
 @json_option
-def command(source: str, to_line: int | None, state_map: str | None, seed: int | None, as_json: bool) -> None:
+def command(
+    source: str, to_line: int | None, state_map: str | None, seed: int | None, as_json: bool, system: str | None
+) -> None:
     """Run SOURCE again, and print every step: a scenario, or a trace that `raftframe check --trace` wrote.
 
     Exits 1 if a property is violated, even if the file expects it. Exits 3 if the code no longer does what the trace
@@ -27,11 +30,11 @@ def command(source: str, to_line: int | None, state_map: str | None, seed: int |
     if not source.partition("[")[0].endswith(".scenario"):
         if to_line is not None or seed is not None:
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
-        _replay_trace(source, state_map, as_json)
+        _replay_trace(source, state_map, system, as_json)
     from checker.views import print_text
     from scenarios.runner.files import run_instance
 
-    instance = one_instance(source, state_map)
+    instance = one_instance(source, state_map, system)
     result = run_instance(instance, to_line=to_line, state_map=state_map, seed=seed)
     if as_json:
         print_json({"format": 1, **result.as_json()})
@@ -44,7 +47,7 @@ def command(source: str, to_line: int | None, state_map: str | None, seed: int |
     raise click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
-def _replay_trace(source: str, state_map: str | None, as_json: bool) -> None:
+def _replay_trace(source: str, state_map: str | None, reference: str | None, as_json: bool) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.liveness.endless_run import EndlessRun
     from checker.model.temporal import split_properties
@@ -63,6 +66,8 @@ def _replay_trace(source: str, state_map: str | None, as_json: bool) -> None:
     options = read_command_line(trace.about[FOUND_BY])
     if state_map is not None:
         options = evolve(options, state_map=state_map)
+    if reference is not None:
+        options = evolve(options, reference=reference)
     if options.eventually and options.reference is None:
         raise UsageError(f"{source} has a run of Raft that never ends: write it as a scenario, with --write")
     with importing_from(options.folders()):

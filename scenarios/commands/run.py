@@ -42,6 +42,7 @@ HEADINGS = {"--mode": "What runs", "--write": "Output"}
     help="Servers: simulated (sim, default), threads, or processes (udp).",
 )
 @click.option("-m", "tags", metavar="TAGS", help="Run only scenarios with these tags, such as 'crash and not slow'.")
+@click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
 @rules_options
 @click.option("--seed", type=int, metavar="N", help="Replace the seed of the scenarios.")
 @click.option("--to", "to_line", type=click.IntRange(1), metavar="LINE", help="Stop after this line.")
@@ -83,10 +84,12 @@ def command(
     event_logs: Path | None,
     verbose: bool,
     form: str,
+    system: str | None,
 ) -> None:
     """Run scenarios. Each of PATHS is a file, a folder, or one instance such as file.scenario[N=3].
 
-    --mutant and --state-map do not change scenarios in a folder that have a `state_map:` of their own.
+    --mutant and --state-map do not change scenarios in a folder that have a `state_map:` or a `system:` of their own,
+    and neither does --system change the latter.
 
     \b
     raftframe run vote.scenario
@@ -97,7 +100,7 @@ def command(
         raise click.UsageError(f"--check-determinism compares byte by byte, and only sim is deterministic, not {mode}")
     if event_logs is not None and mode == "sim":
         raise click.UsageError("--event-logs is for real servers: add --mode threads or --mode udp")
-    selections = load_all(paths, mode=mode)
+    selections = load_all(paths, mode=mode, system=system)
     _annotate_errors(form, selections)
     refuse_errors(selections)
     refuse_files_without_steps(selections)
@@ -183,7 +186,7 @@ class _RunOptions:
 
         A file found in a folder keeps its own: its checks are about that bug, and not about another one.
         """
-        stays = instance.header.state_map is not None and instance.path not in self.named
+        stays = (instance.header.state_map or instance.header.system) is not None and instance.path not in self.named
         return None if stays else self.state_map
 
     def refuse_unused_tags(self, selections: Iterable[FileSelection]) -> None:
@@ -320,18 +323,19 @@ class _Files:
 
 def _write_counterexample(failed: InstanceResult, choice: _RunOptions, instance: Instance, folder: Path) -> list[str]:
     """Write a minimised scenario below *folder* if the instance violated a property. Return a line about it."""
-    from scenarios.runner.cluster.setup import code_folders, setup_of
-    from scenarios.runner.counterexample import counterexample_of
+    from scenarios.runner.counterexample import counterexample_of, replayable_events_of
+    from scenarios.runner.dialect import Overrides
     from scenarios.runner.importing import importing_from
     from scenarios.runner.results import report_name
+    from scenarios.runner.setting_up import code_folders, dialect_of
     from scenarios.runner.verbs import HANDLERS
 
     if not failed.failures or failed.failures[0].check == "setup":
         return []
     state_map = choice.state_map_of(instance)
-    setup = setup_of(instance, seed=choice.seed, state_map=state_map)
-    properties = {each.name: each for each in setup.properties}
-    broken = next((failure for failure in failed.failures if failure.check in properties), None)
+    setup = dialect_of(instance, Overrides(choice.seed, state_map))
+    names = {"no_handler_error", *(each.name for each in setup.properties)}
+    broken = next((failure for failure in failed.failures if failure.check in names), None)
     if broken is None:
         return []
     path = folder / f"{report_name(failed.id)}_{broken.check}.scenario"
@@ -340,18 +344,8 @@ def _write_counterexample(failed: InstanceResult, choice: _RunOptions, instance:
         with importing_from(code_folders(instance, state_map)):
             events = failed.replayable_events
             if broken.explored is not None:
-                from scenarios.runner.replay import extend_schedule  # slow to import: the checker's Raft
-
-                events = extend_schedule(setup, broken.explored.before, broken.explored.events)
-            example = counterexample_of(
-                setup,
-                events,
-                broken.check,
-                handlers=HANDLERS,
-                properties=properties.values(),
-                headers=origin,
-                place=path,
-            )
+                events = replayable_events_of(setup, broken.explored.events, given=broken.explored.before)
+            example = counterexample_of(setup, events, broken.check, handlers=HANDLERS, headers=origin, place=path)
         write_file(path, str(example))
     except ValueError as error:
         return [f"not written: {error}"]

@@ -9,8 +9,8 @@ from urllib.parse import quote
 
 from scenarios.commands.annotations import Annotation
 from scenarios.commands.github import path_in_repository
-from scenarios.language.features import INVARIANTS
 from scenarios.language.terms import Span
+from scenarios.raft.words import INVARIANTS
 
 SCHEMA: Final = "https://json.schemastore.org/sarif-2.1.0.json"
 

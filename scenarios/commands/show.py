@@ -27,14 +27,21 @@ if TYPE_CHECKING:
 @click.option("-o", "--output", type=click.Path(path_type=Path), help="Write here, not to the terminal.")
 @rules_options
 @click.option("--seed", type=int, help="In place of the scenario's own seed.")
+@click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
 def command(
-    source: str, form: str, as_json: bool, output: Path | None, state_map: str | None, seed: int | None
+    source: str,
+    form: str,
+    as_json: bool,
+    output: Path | None,
+    state_map: str | None,
+    seed: int | None,
+    system: str | None,
 ) -> None:
     """Draw SOURCE: a trace as JSON (from --trace), or a scenario, which is run first (file.scenario[N=3] for one
     instance).
     """
     with redirect_stdout(sys.stderr):  # for what the user's code prints
-        trace = trace_of(source, state_map=state_map, seed=seed)
+        trace = trace_of(source, state_map=state_map, seed=seed, system=system)
     form = "json" if as_json else form
     if output is None and form == "text":
         from checker.views import print_text
@@ -49,11 +56,15 @@ def command(
         click.echo(f"wrote {output}", err=True)
 
 
-def trace_of(source: str, *, state_map: str | None = None, seed: int | None = None) -> Trace:
+def trace_of(source: str, *, state_map: str | None = None, seed: int | None = None, system: str | None = None) -> Trace:
     """Return the trace in *source*, or the trace of a scenario's first instance. Raise UsageError without one."""
     if not source.partition("[")[0].endswith(".scenario"):
         from checker.traces.json_format import TraceFileError, from_json
 
+        if system is not None:
+            raise UsageError(
+                "--system runs a scenario, and a trace is only drawn; `raftframe replay` runs a trace again"
+            )
         path = Path(source)
         if not path.is_file():
             raise UsageError(f"there is no file {source}")
@@ -64,7 +75,7 @@ def trace_of(source: str, *, state_map: str | None = None, seed: int | None = No
     from scenarios.commands.loading import one_instance
     from scenarios.runner.files import run_instance
 
-    instance = one_instance(source, state_map)
+    instance = one_instance(source, state_map, system)
     result = run_instance(instance, state_map=state_map, seed=seed)
     if result.trace is None:
         raise UsageError(f"{result.id} did not run: {result.reason or result.verdict}")

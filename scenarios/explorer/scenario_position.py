@@ -9,6 +9,12 @@ from typing import TYPE_CHECKING, Final
 from attrs import frozen
 
 from checker.errors import UsageError
+from checker.model.properties import without_states
+from checker.traces.json_format import to_json
+from checker.traces.lines import kind_of
+from checker.traces.pytest_file import render_pytest
+from checker.traces.recording import SupportsLogs, describe_state
+from checker.traces.replay import ReplayError, replay
 from scenarios.explorer.position import (
     ActorView,
     BrokenProperty,
@@ -19,12 +25,14 @@ from scenarios.explorer.position import (
     WaitingMessage,
 )
 from scenarios.language.editing import with_headers
-from scenarios.language.features import BUDGETS
+from scenarios.language.header import property_name
+from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.messages import Envelope
-from scenarios.runner.counterexample import in_a_line
-from scenarios.runner.files import run_loaded
+from scenarios.runner.counterexample import headers_of, in_a_line
+from scenarios.runner.files import load_to_run, run_loaded
 from scenarios.runner.next_events import NextEvent
 from scenarios.runner.results import Failure
+from scenarios.runner.user_code import importable_name
 from scenarios.session import ScenarioSession
 
 if TYPE_CHECKING:
@@ -32,7 +40,7 @@ if TYPE_CHECKING:
 
 _FAULTS: Final = frozenset({"drop", "duplicate"})
 _PLAIN_EFFECTS: Final = {"flush": "sends its outbox"}
-_STAGES: Final = {"sent": "in the outbox", "in-flight": "", "arrived": "in the inbox"}
+_STAGES: Final = {"sent": "in the outbox", "in-flight": "", "arrived": "in the inbox", "handled": "handled before"}
 
 
 @frozen
@@ -42,17 +50,21 @@ class ScenarioPosition:
     session: ScenarioSession
     title: str
     suffix: str = ".scenario"
-    takes_commands: bool = True
+
+    @property
+    def takes_commands(self) -> bool:
+        return self.session.setup.client_lines(self.session.cluster) is not None
 
     @property
     def example(self) -> str:
-        return "client c1 credit 5 to s1" if self.session.setup.headers.get("app") == "bank" else "timeout s1"
+        if self.session.setup.headers.get("app") == "bank":
+            return "client c1 credit 5 to s1"
+        return next((event.line for event in self.session.events()), "settle")
 
     @property
     def budgets(self) -> Mapping[str, int]:
-        own = {kind.budget for kind in self.session.cluster.system.local_kinds} | {"drops", "duplicates"}
-        possible = (budget for budget in BUDGETS.values() if budget in own and budget != "commands")
-        return {budget: 2 if budget == "timeouts" else 0 for budget in possible}
+        usual = ("timeouts",) if self.takes_commands else {*self.session.budgets} - {*NETWORK_BUDGETS.values()}
+        return {budget: 2 if budget in usual else 0 for budget in self.session.budgets}
 
     def after(self, line: str) -> ScenarioPosition:
         session = self.session.copy()
@@ -76,19 +88,20 @@ class ScenarioPosition:
 
     def _actor(self, name: str, events: list[NextEvent]) -> ActorView:
         cluster = self.session.cluster
-        server = cluster.servers[name]
-        waiting = [envelope for envelope in cluster.messages.live if envelope.target == name]
+        server, system, actor = cluster.servers[name], cluster.system, cluster.setup.actors[name]
+        waiting = [envelope for envelope in cluster.messages.deliverable if envelope.target == name]
         return ActorView(
             name,
-            cluster.system.describe_state(name, server),
+            describe_state(system, actor, server),
             "down" if not cluster.is_up(name) else "up" if cluster.is_running(name) else "paused",
-            cluster.system.log_of(name, server),
+            system.log_of(actor, server) if isinstance(system, SupportsLogs) else None,
             tuple(_choice(event) for event in events if event.message is None),
             tuple(self._message(envelope, events) for envelope in waiting),
         )
 
     def _message(self, envelope: Envelope, events: list[NextEvent]) -> WaitingMessage:
-        kind, _, rest = self.session.cluster.system.describe_message(envelope.message).partition(" ")
+        kind = kind_of(envelope.text)
+        rest = envelope.text.removeprefix(kind).strip()
         own = [event for event in events if event.message == envelope.number]
         held = f"held by {' '.join(sorted(envelope.held_by))}" if envelope.held_by else ""
         return WaitingMessage(
@@ -104,10 +117,7 @@ class ScenarioPosition:
         return tuple(map(_broken_by, self.session.failures))
 
     def clients(self) -> tuple[str, ...]:
-        return tuple(
-            f"{operation.client} {operation.text}: {operation.outcome} {operation.answer_text}".rstrip()
-            for operation in self.session.cluster.clients.operations.values()
-        )
+        return tuple(self.session.setup.client_lines(self.session.cluster) or ())
 
     def search(self, request: SearchRequest, progress: ProgressCallback, stop: Callable[[], bool]) -> SearchSummary:
         found = self.session.search(
@@ -121,25 +131,47 @@ class ScenarioPosition:
         return SearchSummary.after(found.lines, found.states, violated=found.violated, is_complete=found.is_complete)
 
     def save(self, title: str, path: Path) -> SavedFile:
-        from scenarios.language.loader import load  # slow to import: lark
-
+        if path.suffix != self.suffix and self.session.setup.references:
+            return self._save_execution(title or self.title, path)
         header = {"scenario": in_a_line(title) or in_a_line(self.title)}
+        named = headers_of(self.session.setup, path)
+        header |= {key: named[key] for key, _ in self.session.setup.references}
         text = with_headers(self.session.path, self.session.text, header)
-        results = run_loaded(load(path, text=text)).instances
+        results = run_loaded(load_to_run(path, text=text)).instances
         if not results:
             raise UsageError("nothing has happened yet, so there is no run to save")
         (result,) = results
         first = f": {result.failures[0].diagnostic.message}" if result.failures else ""
         return SavedFile(text, f"{result.verdict}{first}")
 
+    def _save_execution(self, title: str, path: Path) -> SavedFile:
+        """Return the run as a test for pytest if *path* ends in `.py`, and else as a trace."""
+        setup = self.session.setup
+        events = self.session.cluster.recorder.replayable_events
+        actions = [action for event in events if (action := event.as_action(setup)) is not None]
+        with self.session.importing():
+            try:
+                execution = replay(setup.system, actions, properties=setup.properties, network=setup.network)
+            except ReplayError as error:
+                raise UsageError(f"only a scenario can hold this run: {error}") from error
+            trace, violation = execution.trace(title, {"network": setup.network}), execution.violation
+            if path.suffix != ".py":
+                return SavedFile(to_json(trace), "pass" if violation is None else f"fail: {violation.property}")
+            if violation is None:
+                raise UsageError("a test needs a run that violates a property; end the name in .scenario to save it")
+            (_, system), *properties = setup.references
+            named = (importable_name(each) for _, each in properties if property_name(each) == violation.property)
+            servers = "" if setup.header.server_count is None else f"servers={setup.header.server_count}"
+            text = render_pytest(trace, path, system=importable_name(system, servers), violated=next(named, None))
+        return SavedFile(text, f"fail: {violation.property}")
+
 
 def _broken_by(failure: Failure) -> BrokenProperty:
-    return BrokenProperty(failure.violation.property, failure.violation.reason)
+    return BrokenProperty(failure.violation.property, without_states(failure.violation.reason))
 
 
 def _choice(event: NextEvent) -> Choice:
     effect = event.effect
-    if effect is None or event.verb in ("start", "restart"):
-        departure = "" if effect is None else effect.departure
-        return Choice(event.line, event.verb, _PLAIN_EFFECTS.get(event.verb, ""), departure=departure)
+    if effect is None:
+        return Choice(event.line, event.verb, _PLAIN_EFFECTS.get(event.verb, ""))
     return Choice(event.line, event.verb, str(effect), not effect, bool(effect.violates), effect.departure)

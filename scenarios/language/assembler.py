@@ -20,18 +20,19 @@ from typing import cast
 
 from attrs import evolve, frozen
 
-from scenarios.language import features, tree
+from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
 from scenarios.language.diagnostics import Via, suggest
-from scenarios.language.features import Vocabulary
 from scenarios.language.hints import suggest_line
 from scenarios.language.layout import Block, CodeLine, SourceLine, variables
 from scenarios.language.reader import LineContext, LineReader, Parts
+from scenarios.language.terms import Node
+from scenarios.language.text import unquoted, words_in
 from scenarios.language.tree import Statement
-from scenarios.language.verbs import OPTION_VERBS, STATEMENT_VERBS, VERBS, Verb
+from scenarios.language.verbs import Verb
+from scenarios.language.vocabulary import BUILTIN_PARAMETERS, Vocabulary
 
 _FIRST_WORD = re.compile(r"\S+")
-_ARGUMENT = re.compile(r'"(?:\\.|[^"\\])*"|\[[^\[\]]*\]|\S+')
 
 
 @frozen
@@ -51,6 +52,11 @@ class AssembledStatement:
 
     statement: Statement
     reader: LineReader
+
+    @property
+    def verb(self) -> Verb:
+        """The row of the statement in the verb table."""
+        return self.reader.vocabulary.verb_of(self.statement)
 
 
 @frozen
@@ -94,12 +100,16 @@ class Assembler:
         self._check_variables(reader, scope)
         start, optional = _skip_try(reader.line.text)
         word = cast(re.Match[str], _FIRST_WORD.match(reader.line.text + " ?", start))[0]
-        known = OPTION_VERBS if scope.options else STATEMENT_VERBS
-        if word not in known or word == "try":
+        known = self._vocabulary.option_verbs if scope.options else self._vocabulary.statement_verbs
+        event = None if scope.options else self._event_in(reader, start, word)
+        if event is not None:
+            self._refuse_block(event[0], block, scope)
+            statement = _event(reader, start, *event)
+        elif word not in known or word == "try":
             self._unknown_verb(reader, word, start, scope)
             return None
-        verb = VERBS[word]
-        statement = self._make(verb, start, block, reader, scope)
+        else:
+            statement = self._make(self._vocabulary.verbs[word], start, block, reader, scope)
         if statement is None:
             return None
         if scope.options:
@@ -109,6 +119,31 @@ class Assembler:
         if optional:
             return tree.Try(statement, span=reader.line.span())
         return statement
+
+    def _event_in(self, reader: LineReader, start: int, word: str) -> tuple[str, int] | None:
+        """Return the kind of the local event on the line, and the place where its servers begin, or None.
+
+        A kind may have the name of one of our verbs, such as `release`. Then the line is the event if only servers
+        follow, and `crash` and `restart` are always ours.
+        """
+        words, text = self._vocabulary, reader.line.text
+        verb = words.verbs.get(word)
+        if not words.is_open:
+            kinds = [kind for kind in words.events if kind not in ("crash", "restart")]
+        elif word != "call" and (verb is None or not reader.fits(verb.rule, start + len(word))):
+            found = re.match(r"[\w.-]+( [^\s=<>!\"]+)*?(?= at )|[\w.-]+", text[start:])
+            kinds = [found[0]] if found else []
+        else:
+            kinds = []
+        for kind in sorted(kinds, key=len, reverse=True):
+            found = re.compile(rf"{re.escape(kind)}( +at(?= ))?(?= |$)").match(text, start)
+            if found is None:
+                continue
+            first = unquoted(next((one[0] for one in words_in(text, found.end())), ""))
+            has_servers = words.is_open or first.startswith("$") or words.selector_kind(first) in ("server", "role")
+            if (verb is None and not words.is_open) or (has_servers and reader.fits("actors", found.end())):
+                return kind, found.end()
+        return None
 
     def _make(self, verb: Verb, start: int, block: Block, reader: LineReader, scope: Scope) -> Statement | None:
         span = reader.line.span(start)
@@ -135,10 +170,10 @@ class Assembler:
     ) -> tuple[type[Statement], Parts]:
         """Return the tree class, and the arguments that the lines below *verb* give it."""
         kind = verb.block
-        if kind == "logs" and parts:  # `given all.term = 7`
+        if kind == "rows" and parts:  # the line itself has what its rows would have
             kind = "none"
         if kind == "none":
-            self._refuse_block(verb, block, scope)
+            self._refuse_block(verb.name, block, scope)
             return verb.node, {}
         if kind == "golden":
             lines = tuple(child.line.code.removeprefix("|").removeprefix(" ") for child in block.children)
@@ -149,35 +184,35 @@ class Assembler:
             reader.error(
                 f"`{verb.name}` needs a block", reader.line.span(), "add its lines below, indented by two more spaces"
             )
-        if kind == "logs":
-            return tree.GivenLogs, {"lines": self._log_lines(block, scope)}
+        if verb.table is not None:
+            return verb.table, {"lines": self._rows(verb, block, scope)}
         return verb.node, {"body": self.block(block.children, scope)}
 
-    def _refuse_block(self, verb: Verb, block: Block, scope: Scope) -> None:
+    def _refuse_block(self, verb: str, block: Block, scope: Scope) -> None:
         """Report lines below a verb that has no block, then read them as if they were not indented."""
         if not block.children:
             return
         child = self._reader(block.children[0].line, scope)
-        child.error(f"`{verb.name}` has no block", child.line.span(), "indent this line like the line above")
+        child.error(f"`{verb}` has no block", child.line.span(), "indent this line like the line above")
         self.block(block.children, scope)
 
-    def _log_lines(self, block: Block, scope: Scope) -> tuple[tree.LogLine, ...]:
+    def _rows(self, verb: Verb, block: Block, scope: Scope) -> tuple[Node, ...]:
         lines = []
         for child in block.children:
             reader = self._reader(child.line, scope)
             self._check_variables(reader, scope)
-            lines.append(reader.read("log_line", 0, "s1: 1 1 4"))
-            self._refuse_block(VERBS["given"], child, scope)
+            lines.append(reader.read("row", 0, verb.example.splitlines()[1].strip()))
+            self._refuse_block(verb.name, child, scope)
         return tuple(line for line in lines if line is not None)
 
     def _call(self, block: Block, start: int, reader: LineReader, scope: Scope) -> Statement | None:
-        self._refuse_block(VERBS["call"], block, scope)
-        words = list(_ARGUMENT.finditer(reader.line.text, start))[1:]
+        self._refuse_block("call", block, scope)
+        words = words_in(reader.line.text, start)[1:]
         if not words:
-            reader.error("`call` needs the name of a define", reader.line.span(), "", ("write: call name s1 3",))
+            reader.error("`call` needs the name of a define", reader.line.span(), "", ("write: call name a 3",))
             return None
         name, arguments = words[0][0], tuple(match[0] for match in words[1:])
-        arguments = tuple(word if word[0] == '"' else " ".join(word.split()) for word in arguments)  # `[1  2]`
+        arguments = tuple(word if '"' in word else " ".join(word.split()) for word in arguments)  # `[1  2]`
         self.called.add(name)
         define = self._defines.get(name)
         if define is None:
@@ -199,7 +234,7 @@ class Assembler:
 
     def _inside(self, define: Define, arguments: Sequence[str], line: CodeLine, scope: Scope) -> Scope:
         """Return the scope of a define's body. Variables passed as arguments stay variables."""
-        builtin = {name: scope.values[name] for name in features.BUILTIN_PARAMETERS if name in scope.values}
+        builtin = {name: scope.values[name] for name in BUILTIN_PARAMETERS if name in scope.values}
         values = builtin | dict(zip(define.parameters, arguments, strict=True))
         handed = frozenset(match[1] for argument in arguments for match in variables(argument))
         return Scope(
@@ -228,18 +263,17 @@ class Assembler:
         span = reader.line.span(start, start + len(word))
         if word == "try":
             reader.error("`try` needs a statement", span, "write: try deliver P")
-        elif word in VERBS and scope.options:
+        elif word in self._vocabulary.verbs and scope.options:
             reader.error(f"`{word}` is not a search option", span, "indent it like `explore` or `reach`")
-        elif word in VERBS:
+        elif word in self._vocabulary.verbs:
             reader.error(f"`{word}` is a search option", span, "indent it below `explore` or `reach`")
         elif word.startswith("|"):
             reader.error("recorded output needs a `show` above it", span, "add a `show`, or remove this line")
         elif re.fullmatch(r"[\w-]+:.*", word) and not scope.calls:
             reader.error("a header line after the first statement", span, "move it up to the header")
         else:
-            known = OPTION_VERBS if scope.options else STATEMENT_VERBS
-            kind = "option" if scope.options else "verb"
-            hint = suggest(word, known) if scope.options else suggest_line(reader.line.text[start:], known)
+            words, kind = self._vocabulary, "option" if scope.options else "verb"
+            hint = suggest(word, words.option_verbs) if scope.options else suggest_line(reader.line.text[start:], words)
             hint = hint or "`raftframe help` lists all verbs"
             reader.error(f"unknown {kind} `{word}`", span, hint)
 
@@ -266,3 +300,8 @@ def _with_golden_lines(blocks: Iterable[Block]) -> list[Block]:
         else:
             result.append((block.line, list(block.children)))
     return [Block(line, tuple(children)) for line, children in result]
+
+
+def _event(reader: LineReader, start: int, kind: str, servers_start: int) -> Statement | None:
+    parts = reader.read("actors", servers_start, f"{kind}{' at' if ' ' in kind else ''} n [(choice)]")
+    return None if parts is None or not reader.clean else tree.Event(kind=kind, **parts, span=reader.line.span(start))

@@ -3,22 +3,23 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 from attrs import evolve, frozen
 
-from scenarios.language import catalogue, features
+from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language.diagnostics import Diagnostic, Severity, did_you_mean, suggest
-from scenarios.language.features import FEATURES, INVARIANTS, MODES, OPTION_VALUES, OPTIONS, Vocabulary
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import HEADER_LINE, SourceLine, variables
 from scenarios.language.loaded import Binding, Header, KnownBug
 from scenarios.language.parameters import BadExpression, HeaderText, evaluate
 from scenarios.language.reader import LineContext
+from scenarios.language.vocabulary import BUILTIN_PARAMETERS, MODES, Vocabulary
 
-NEWEST_FORMAT = 1
+NEWEST_FORMAT = 2  # 2 has `system:`
 MOST_SERVERS = 15
+NETWORKS = ("unordered", "fifo", "ever-sent", "tcp")
 
 KEYS: Mapping[str, str] = {
     "scenario": "what it shows, in one sentence",
@@ -26,6 +27,8 @@ KEYS: Mapping[str, str] = {
     "format": "the version of the language",
     "tags": "words that `raftframe run -m` selects",
     "covers": "ids of the scenarios of other projects that it covers",
+    "system": "your own system, as FILE.py:NAME",
+    "network": "the network of your system: unordered, fifo, ever-sent or tcp",
     "servers": "the number of servers",
     "app": "the application, by name or dotted path",
     "options": "settings of the cluster",
@@ -36,17 +39,21 @@ KEYS: Mapping[str, str] = {
     "requires": "features that it needs",
     "seed": "the seed of the scheduler",
     "state_map": "the variant of the protocol to run",
-    "invariant": "properties of your own, as package.module:function",
+    "invariant": "properties of your own, as FILE.py:NAME",
+    "eventually": "temporal properties of your system that each `explore` checks, as FILE.py:NAME",
+    "fairness": "the fairness of events for `eventually:`, as EVENT=none|weak|strong",
     "known-bug": "the check that must fail",
     "generated": "the command that wrote the file",
     "from": "the source of a counterexample",
     "minimised": "how a counterexample was shortened",
 }
 REPEATABLE = frozenset({"param", "assume", "known-bug"})
+OPTIONAL_KEYS = frozenset({"covers", "app", "options", "state_map", "network", "eventually", "fairness"})
+"""The headers that only some dialects have."""
 
 _ITEM = re.compile(r"[^,\s](?:[^,]*[^,\s])?")
 _KNOWN_BUG = re.compile(r"(?P<check>line +\d{1,9}|[\w.]+)(?: +when +(?P<when>[^;]+))?(?: *; *(?P<text>.*))?")
-_PROPERTY = re.compile(r"[A-Za-z_][\w-]*(\.[A-Za-z_]\w*)*:[a-z_]\w*")
+_REFERENCE = re.compile(r"([A-Za-z_][\w-]*(\.[A-Za-z_]\w*)*|[^:,]+\.py):[A-Za-z_]\w*")
 _DOTTED = re.compile(r"[A-Za-z_][\w-]*(\.[A-Za-z_]\w*)*(:[A-Za-z_]\w*)?")
 
 
@@ -56,6 +63,7 @@ class _Context:
 
     vocabulary: Vocabulary
     binding: Binding
+    standard: Collection[str]  # the invariants that the header does not add
 
 
 def header_text(line: SourceLine, values: Mapping[str, str], context: LineContext) -> HeaderText:
@@ -66,30 +74,42 @@ def header_text(line: SourceLine, values: Mapping[str, str], context: LineContex
     return HeaderText(key, reader, start)
 
 
-def check_keys(headers: Iterable[HeaderText]) -> None:
-    """Report unknown headers, repeated headers and headers without a value."""
+def check_keys(headers: Iterable[HeaderText], vocabulary: Vocabulary) -> None:
+    """Report unknown headers, repeated headers and headers without a value, and those that *vocabulary* lacks."""
     seen: dict[str, HeaderText] = {}
     for header in headers:
         span = header.reader.line.span(0, len(header.key))
-        if header.key not in KEYS:
-            hint = suggest_word("header", header.key, KEYS)
+        if header.key not in KEYS and header.key not in vocabulary.headers:
+            hint = suggest_word("header", header.key, KEYS, header.reader.vocabulary)
             header.reader.error(f"unknown header `{header.key}`", span, hint)
+        elif header.key in OPTIONAL_KEYS - {*vocabulary.headers} and not vocabulary.is_open:
+            hint = (
+                "add the header `system:`" if vocabulary.default_servers else "it does not go together with `system:`"
+            )
+            header.reader.error(f"header `{header.key}` has no meaning here", span, hint)
         elif header.key in seen and header.key not in REPEATABLE:
             first = seen[header.key].reader.line.source.number
             header.reader.error(
                 f"header `{header.key}` appears twice", span, f"remove one: the first is on line {first}"
             )
         elif not header.text.strip():
-            header.reader.error(f"header `{header.key}` has no value", span, KEYS[header.key])
+            header.reader.error(f"header `{header.key}` has no value", span, KEYS.get(header.key, ""))
         seen.setdefault(header.key, header)
 
 
 def read_header(headers: Iterable[HeaderText], vocabulary: Vocabulary, binding: Binding) -> Header:
     """Return the header. Lines with errors are reported and ignored."""
     headers = list(headers)
-    own = [item for header in headers if header.key == "invariant" for item in header.text.split(",")]
-    context = _Context(vocabulary.extended(invariants=map(property_name, own)) if own else vocabulary, binding)
-    result = Header(lines={header.key: header.reader.line.source for header in headers})
+    own = [item for header in headers if header.key in ("invariant", "eventually") for item in header.text.split(",")]
+    context = _Context(
+        vocabulary.extended(invariants=map(property_name, own)) if own else vocabulary, binding, vocabulary.invariants
+    )
+    lines = {header.key: header.reader.line.source for header in headers}
+    result = Header(
+        servers=vocabulary.actors or _numbered(vocabulary.default_servers),
+        lines=lines,
+        texts={header.key: header.text.strip() for header in headers},
+    )
     for header in headers:
         read = _READERS.get(header.key)
         if read is not None and header.text.strip():
@@ -142,14 +162,18 @@ def _read_format(header: HeaderText, _context: _Context) -> dict[str, Any]:
     return {} if number is None else {"format": number}
 
 
-def _read_servers(header: HeaderText, _context: _Context) -> dict[str, Any]:
+def _numbered(count: int) -> tuple[str, ...]:
+    return tuple(f"s{place}" for place in range(1, count + 1))
+
+
+def _read_servers(header: HeaderText, context: _Context) -> dict[str, Any]:
     number = _number(header)
     if number is None:
         return {}
     if not 1 <= number <= MOST_SERVERS:
         header.error(f"a cluster has 1 to {MOST_SERVERS} servers, not {number}")
         return {}
-    return {"servers": tuple(f"s{place}" for place in range(1, number + 1))}
+    return {"servers": context.vocabulary.actors or _numbered(number), "server_count": number}
 
 
 def _read_seed(header: HeaderText, _context: _Context) -> dict[str, Any]:
@@ -174,13 +198,13 @@ def _read_pairwise(header: HeaderText, _context: _Context) -> dict[str, Any]:
     return {"pairwise": word == "on"}
 
 
-def _read_covers(header: HeaderText, _context: _Context) -> dict[str, Any]:
-    known = catalogue.entries()
+def _read_covers(header: HeaderText, context: _Context) -> dict[str, Any]:
+    known = context.vocabulary.catalogue()
     for item, start, end in _items(header):
         if item not in known:
             source = item.partition("/")[0] + "/"
             near = [entry for entry in known if entry.startswith(source)]
-            hint = did_you_mean(item, near) if near else suggest(source, {f"{name}/" for name in catalogue.sources()})
+            hint = did_you_mean(item, near) if near else suggest(source, {f"{one.partition('/')[0]}/" for one in known})
             header.error(f"unknown id `{item}`", hint or "`raftframe coverage` lists the sources", start, end)
     return {"covers": tuple(dict.fromkeys(item for item, _start, _end in _items(header)))}
 
@@ -197,8 +221,12 @@ def _read_options(header: HeaderText, context: _Context) -> dict[str, Any]:
             )
         elif name in options:
             header.error(f"option `{name}` appears twice", "remove one", start, end)
-        elif name in OPTION_VALUES and "$" not in value and not re.fullmatch(OPTION_VALUES[name][0], value):
-            header.error(f"option `{name}` cannot be `{value}`", f"it must be {OPTION_VALUES[name][1]}", start, end)
+        elif (
+            name in (values := context.vocabulary.option_values)
+            and "$" not in value
+            and not re.fullmatch(values[name][0], value)
+        ):
+            header.error(f"option `{name}` cannot be `{value}`", f"it must be {values[name][1]}", start, end)
         options[name] = value
     return {"options": tuple(options.items())}
 
@@ -206,7 +234,7 @@ def _read_options(header: HeaderText, context: _Context) -> dict[str, Any]:
 def _dotted(attribute: str) -> Read:
     def read(header: HeaderText, _context: _Context) -> dict[str, Any]:
         word = header.text.strip()
-        if not _DOTTED.fullmatch(word):
+        if not _DOTTED.fullmatch(word) and not _REFERENCE.fullmatch(word):
             header.error(f"`{word}` is neither a name nor a dotted path", "write: package.module:Class", 0, len(word))
         return {attribute: word}
 
@@ -218,18 +246,51 @@ def property_name(reference: str) -> str:
     return reference.strip().rpartition(":")[2]
 
 
-def _read_invariants(header: HeaderText, _context: _Context) -> dict[str, Any]:
+def _read_system(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    word = header.text.strip()
+    if word not in NAMED_SYSTEMS and not _REFERENCE.fullmatch(word):
+        header.error(
+            f"`{word}` is not the path of a system", "write: FILE.py:NAME, or package.module:NAME", 0, len(word)
+        )
+        return {}
+    return {"system": word}
+
+
+def _read_network(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    word = header.text.strip()
+    if word not in NETWORKS:
+        header.error(f"unknown network `{word}`", suggest(word, NETWORKS), 0, len(word))
+    return {"network": word}
+
+
+def _read_fairness(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    pairs = []
+    for item, start, end in _items(header):
+        event, _, strength = (part.strip() for part in item.rpartition("="))
+        if not event or strength not in ("none", "weak", "strong"):
+            header.error(f"`{item}` is no fairness", "write: EVENT=none, EVENT=weak or EVENT=strong", start, end)
+        pairs.append((event, strength))
+    return {"fairness": tuple(pairs)}
+
+
+def _read_requires(header: HeaderText, context: _Context) -> dict[str, Any]:
+    return _closed("feature", "requires", context.vocabulary.features)(header, context)
+
+
+def _read_invariants(header: HeaderText, context: _Context) -> dict[str, Any]:
     found: dict[str, str] = {}
     for item, start, end in _items(header):
         name = property_name(item)
-        if not _PROPERTY.fullmatch(item):
-            header.error(f"`{item}` is not the path of a property", "write: package.module:function", start, end)
-        elif name in INVARIANTS:
+        if not _REFERENCE.fullmatch(item):
+            header.error(
+                f"`{item}` is not the path of a property", "write: FILE.py:NAME, or package.module:NAME", start, end
+            )
+        elif name in context.standard and context.vocabulary.default_servers:
             header.error(f"`{name}` is the name of a built-in invariant", "rename the function", start, end)
         elif name in found:
             header.error(f"two properties are called `{name}`", "rename one of them", start, end)
         found[name] = item
-    return {"invariants": tuple(found.values())}
+    return {"invariants" if header.key == "invariant" else "temporal": tuple(found.values())}
 
 
 def _read_known_bug(header: HeaderText, context: _Context) -> dict[str, Any]:
@@ -239,7 +300,7 @@ def _read_known_bug(header: HeaderText, context: _Context) -> dict[str, Any]:
         return {}
     check = match["check"]
     line = int(check.split()[1]) if check.startswith("line ") else None
-    if line is None and check not in context.vocabulary.invariants:
+    if line is None and check not in context.vocabulary.invariants and not context.vocabulary.is_open:
         header.error(f"unknown invariant `{check}`", suggest(check, context.vocabulary.invariants), 0, len(check))
     try:
         if match["when"] and not evaluate(match["when"], context.binding):
@@ -261,7 +322,11 @@ _READERS: Mapping[str, Read] = {
     "options": _read_options,
     "modes": _closed("mode", "modes", MODES),
     "pairwise": _read_pairwise,
-    "requires": _closed("feature", "requires", FEATURES),
+    "requires": _read_requires,
+    "system": _read_system,
+    "network": _read_network,
+    "eventually": _read_invariants,
+    "fairness": _read_fairness,
     "seed": _read_seed,
     "state_map": _dotted("state_map"),
     "invariant": _read_invariants,
@@ -272,15 +337,14 @@ _READERS: Mapping[str, Read] = {
 }
 
 
-def option_features(header: Header) -> set[str]:
-    """Return the features that the header's options need."""
-    needed = {OPTIONS.get(name) for name, _value in header.options}
-    if header.option("reads") == "lease":
-        needed.add("lease_reads")
+def option_features(header: Header, vocabulary: Vocabulary) -> set[str]:
+    """Return the features that the header's options need, by their names or as `name=value`."""
+    needed = {vocabulary.options.get(name) for name, _value in header.options}
+    needed |= {vocabulary.option_needs.get(f"{name}={value}") for name, value in header.options}
     return {feature for feature in needed if feature is not None}
 
 
 def builtin_parameters(header: Header) -> dict[str, str]:
     """Return `$servers`, `$peers` and `$quorum`. A file without servers counts as one server."""
     count = max(1, len(header.servers))
-    return dict(zip(features.BUILTIN_PARAMETERS, (str(count), str(count - 1), str(count // 2 + 1)), strict=True))
+    return dict(zip(BUILTIN_PARAMETERS, (str(count), str(count - 1), str(count // 2 + 1)), strict=True))

@@ -16,13 +16,12 @@ from attrs import evolve, frozen
 from scenarios.language.assembler import Define
 from scenarios.language.bounds import MOST_FILES, Diagnostics, stop
 from scenarios.language.diagnostics import Via
-from scenarios.language.features import Vocabulary
 from scenarios.language.files import reading_problem
 from scenarios.language.header import check_keys, header_text, newer_format, read_header
 from scenarios.language.layout import Block, SourceLayout, read_layout
 from scenarios.language.project import NO_SCENARIO, is_scenario, problem_with_use, project_of, resolved
 from scenarios.language.reader import LineContext, LineReader
-from scenarios.language.verbs import VERBS
+from scenarios.language.vocabulary import Vocabulary
 
 ReadText = Callable[[Path], str]
 """Returns the text of a file, or raises OSError or UnicodeDecodeError."""
@@ -82,7 +81,7 @@ class Includer:
 
     def _define(self, place: _IncludePosition, block: Block) -> None:
         reader = self._reader(place, block)
-        parts = reader.read("define", len("define"), VERBS["define"].syntax)
+        parts = reader.read("define", len("define"), self._vocabulary.verbs["define"].syntax)
         if parts is None:
             return
         name, parameters = parts["name"], parts["parameters"]
@@ -101,7 +100,7 @@ class Includer:
 
     def _use(self, place: _IncludePosition, block: Block) -> None:
         reader = self._reader(place, block)
-        parts = reader.read("quoted", len("use"), VERBS["use"].syntax)
+        parts = reader.read("quoted", len("use"), self._vocabulary.verbs["use"].syntax)
         if block.children:
             child = self._reader(place, block.children[0])
             child.error("`use` has no block", child.line.span(), "indent this line like the line above")
@@ -146,7 +145,7 @@ class Includer:
         if newer is not None:
             self._found.add(evolve(newer, chain=place.chain))
             return
-        check_keys(headers)
+        check_keys(headers, self._vocabulary)
         read_header(headers, self._vocabulary, ())
         steps, _uses = self._file(place, layout)
         for block in steps[:1]:

@@ -17,7 +17,7 @@ from scenarios.language.terms import Span
 HEADER_LINE = re.compile(r"(?P<key>[A-Za-z][\w-]*) *: *(?P<text>.*)")
 MOST_LINE_CHARACTERS = 10_000
 _MOST_LEVELS = 20
-_VARIABLE = re.compile(r"\$([A-Za-z_]\w*)")
+_VARIABLE = re.compile(r"(?<!\\)\$([A-Za-z_]\w*)")
 
 
 @frozen

@@ -8,10 +8,10 @@ from scenarios.language import tree
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.checks import needed_features, own_nodes
 from scenarios.language.loaded import Header
-from scenarios.language.terms import LogsMatch, MessageCount, Number
-from scenarios.language.verbs import verb_of
+from scenarios.language.terms import MessageCount, Number
+from scenarios.language.text import name_in_line
 
-_STEADYING = (tree.Settle, tree.Await, tree.RunUntil, tree.Eventually, tree.Reach)
+_STEADYING = ("settle", "await", "run", "eventually", "reach")
 _NEUTRAL_GROUPS = ("checks", "structure", "white box", "search options")
 
 
@@ -23,7 +23,7 @@ def lint(entries: Iterable[AssembledStatement], header: Header, modes: Iterable[
     _undeclared_features(statements, header)
     _never_released(statements)
     _last_statements(statements)
-    _vacuous_searches(statements)
+    _vacuous_searches(statements, header)
     for entry in statements:
         _warn_of_pointless(entry)
 
@@ -36,9 +36,9 @@ def _unstable_expects(entries: list[AssembledStatement]) -> None:
         if _depends_on_the_moment(statement) and not steady:
             label = "add settle, await, run until or eventually above it"
             entry.reader.warn("in threads and udp this check races with the servers", statement.span, label)
-        elif isinstance(statement, _STEADYING) or (isinstance(statement, tree.Client) and statement.outcome):
+        elif entry.verb.name in _STEADYING or getattr(statement, "outcome", None):
             steady = True
-        elif verb_of(statement).group not in _NEUTRAL_GROUPS and not isinstance(statement, tree.Pause | tree.Drop):
+        elif entry.verb.group not in _NEUTRAL_GROUPS and not isinstance(statement, tree.Pause | tree.Drop):
             steady = False
 
 
@@ -51,7 +51,7 @@ def _depends_on_the_moment(statement: tree.Statement) -> bool:
 def _undeclared_features(entries: list[AssembledStatement], header: Header) -> None:
     warned: set[str] = set(header.requires)
     for entry in entries:
-        for feature in sorted(needed_features(entry.statement) - warned):
+        for feature in sorted(needed_features(entry) - warned):
             warned.add(feature)
             entry.reader.warn(
                 f"this line needs {feature}", entry.statement.span, f"add it to the header: requires: {feature}"
@@ -70,24 +70,29 @@ def _never_released(entries: list[AssembledStatement]) -> None:
 def _last_statements(entries: list[AssembledStatement]) -> None:
     """Warn about watches, pauses and holds that no step follows."""
     for entry in reversed(entries):
+        if isinstance(getattr(entry.statement, "point", None), tree.PauseOnMessage):
+            return  # it runs the scheduler
         if isinstance(entry.statement, tree.Always | tree.Never | tree.Pause | tree.Hold):
-            verb = verb_of(entry.statement).name
+            verb = entry.verb.name
             entry.reader.warn(f"no step follows this `{verb}`, so it has no effect", entry.statement.span)
-        elif verb_of(entry.statement).group not in ("checks", "structure"):
+        elif entry.verb.group not in ("checks", "structure"):
             return
 
 
-def _vacuous_searches(entries: list[AssembledStatement]) -> None:
+def _vacuous_searches(entries: list[AssembledStatement], header: Header) -> None:
     for entry in entries:
         statement = entry.statement
         if not isinstance(statement, tree.Explore | tree.Reach):
             continue
         if not any(isinstance(option, tree.Vary) for option in statement.options):
-            entry.reader.warn(
-                "without `vary` the search has no events to choose", statement.span, "add: vary deliver, timeout"
+            kinds = ", ".join(["deliver", *map(name_in_line, entry.reader.vocabulary.budgets)][:2])
+            entry.reader.warn("without `vary` the search has no events to choose", statement.span, f"add: vary {kinds}")
+        if (
+            isinstance(statement, tree.Explore)
+            and not header.temporal
+            and not any(
+                isinstance(option, tree.Sometimes | tree.Eventually | tree.Whenever) for option in statement.options
             )
-        if isinstance(statement, tree.Explore) and not any(
-            isinstance(option, tree.Sometimes | tree.Eventually | tree.Whenever) for option in statement.options
         ):
             entry.reader.warn(
                 "without `sometimes` the search can pass without reaching anything", statement.span, "add: sometimes C"
@@ -103,8 +108,6 @@ def _warn_of_pointless(entry: AssembledStatement) -> None:
     if isinstance(statement, tree.Reorder) and statement.order == tuple(range(1, len(statement.order) + 1)):
         entry.reader.warn("this order changes nothing", statement.span)
     for node in own_nodes(statement):
-        if isinstance(node, LogsMatch) and len(node.servers) == 1 and node.servers[0].kind == "server":
-            entry.reader.warn("a single log always matches itself", node.span, "name two servers")
         if isinstance(node, MessageCount) and node.operator == ">=" and node.value == Number(0):
             entry.reader.warn("always true: a count is never below 0", node.span)
 

@@ -9,7 +9,8 @@ from attrs import field, frozen
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.layout import SourceLine
 from scenarios.language.terms import Span
-from scenarios.language.tree import GivenField, GivenLogs, SetField, Statement, walk_all
+from scenarios.language.tree import Statement
+from scenarios.language.vocabulary import Vocabulary
 
 Binding = tuple[tuple[str, str], ...]
 
@@ -26,12 +27,18 @@ class KnownBug:
 
 @frozen
 class Header:
-    """The header with parameters filled in. A library, which has only defines, has no *servers*."""
+    """The header with parameters filled in."""
 
     title: str = ""
     summary: str = ""
     format: int = 1
     servers: tuple[str, ...] = ()
+    server_count: int | None = None  # if the header has `servers:`
+    system: str | None = None
+    is_system_replaced: bool = False  # by `--system`
+    network: str | None = None
+    temporal: tuple[str, ...] = ()
+    fairness: tuple[tuple[str, str], ...] = ()
     tags: tuple[str, ...] = ()
     covers: tuple[str, ...] = ()
     requires: tuple[str, ...] = ()
@@ -46,6 +53,7 @@ class Header:
     generated: str = ""
     origin: str = ""
     minimised: str = ""
+    texts: Mapping[str, str] = field(factory=dict, eq=False, repr=False)  # by key, also of a dialect's own headers
     lines: Mapping[str, SourceLine] = field(factory=dict, eq=False, repr=False)  # by key, for errors about them
 
     def option(self, name: str, default: str | None = None) -> str | None:
@@ -57,7 +65,7 @@ class Instance:
     """One binding of the parameters, ready to run when *skip_reason* is None.
 
     An *id* is for instance `file.scenario[N=3,point=after]`. *needs* has the features that the header requires or the
-    statements use, *missing* those of them that do not exist yet.
+    statements use, *missing* those of them that the system lacks.
     """
 
     id: str
@@ -69,20 +77,16 @@ class Instance:
     missing: tuple[str, ...] = ()
     mode: str = "sim"
     unfit: str | None = None
+    vocabulary: Vocabulary = field(factory=Vocabulary, eq=False, repr=False)
 
     @property
     def skip_reason(self) -> str | None:
         """The reason that this instance cannot run here, with all missing features; None if it can run."""
         if self.missing:
-            return "requires " + ", ".join(self.missing) + " (not built)"
+            return "requires " + ", ".join(self.missing) + ", which this system lacks"
         if self.mode not in self.header.modes:
             return f"mode {self.mode} is not in its `modes:`"
         return self.unfit
-
-    @property
-    def injected(self) -> bool:
-        """True if `given` or `set` write a state that a run may never reach."""
-        return any(isinstance(node, GivenLogs | GivenField | SetField) for node in walk_all(self.statements))
 
 
 @frozen

@@ -12,20 +12,21 @@ share is shown once, with the parameters of the first. A file with an error has 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import pairwise
 from pathlib import Path
+from typing import TypeAlias, cast
 
 from attrs import evolve, frozen
 
+from checker.errors import UsageError
+from scenarios.dialects import NAMED_SYSTEMS, imported, standard_vocabulary
 from scenarios.language.assembler import Assembler, Scope
 from scenarios.language.bounds import BoundReached, Diagnostics
 from scenarios.language.checks import check, needed_features
 from scenarios.language.diagnostics import Diagnostic, Severity, suggest
-from scenarios.language.features import MODES, STANDARD, Vocabulary
 from scenarios.language.files import read_text, reading_problem
 from scenarios.language.header import (
-    MOST_SERVERS,
     builtin_parameters,
     check_keys,
     header_text,
@@ -50,6 +51,20 @@ from scenarios.language.parameters import (
 from scenarios.language.project import NO_SCENARIO, is_scenario
 from scenarios.language.reader import LineContext, LineReader
 from scenarios.language.terms import Span
+from scenarios.language.vocabulary import MODES, Vocabulary
+
+VocabularyOf: TypeAlias = Callable[[str, Header], Vocabulary]
+"""Returns the words for the file at a path with a header. It raises UsageError if the system cannot be made."""
+
+
+def vocabulary_without_import(_path: str, header: Header) -> Vocabulary:
+    """Return the standard vocabulary. For a file with `system:` it is open, so only the syntax is checked."""
+    standard = standard_vocabulary()
+    if header.system is None:
+        return standard
+    if header.system in NAMED_SYSTEMS:
+        return cast(Vocabulary, imported(NAMED_SYSTEMS[header.system][0]))
+    return evolve(standard, verbs={**Vocabulary().verbs, **standard.verbs}, is_open=True, default_servers=0)
 
 
 def load(
@@ -57,14 +72,16 @@ def load(
     *,
     text: str | None = None,
     mode: str = "sim",
-    vocabulary: Vocabulary = STANDARD,
+    vocabulary_of: VocabularyOf = vocabulary_without_import,
+    system: str | None = None,
     read: ReadText = read_text,
     may_be_empty: bool = False,
 ) -> LoadedFile:
     """Load the file at *path*, or *text* as its content. Errors in the file are diagnostics, not exceptions.
 
     Each verb must work in all `modes:` of the header, or in *mode* if the header has none. *read* returns the text of a
-    file, also of the files that are used. A file without statements has instances only if it *may_be_empty*.
+    file, also of the files that are used. A file without statements has instances only if it *may_be_empty*. *system*
+    replaces the header's. *vocabulary_of* chooses the words of an instance; the default imports no code of the user.
     """
     if mode not in MODES:
         raise ValueError(f"unknown mode {mode!r}: {suggest(mode, MODES)}")
@@ -78,22 +95,30 @@ def load(
     if not is_scenario(text):
         found = Diagnostic(Severity.ERROR, NO_SCENARIO, Span(name, 1, 1, 1))  # without its lines, which may be secret
         return LoadedFile(name, text, Header(), (), (found,))
-    return _Loader(name, text, mode, vocabulary, read, may_be_empty).load()
+    return _Loader(name, text, mode, vocabulary_of, system, read, may_be_empty).load()
 
 
-def load_if_fit(path: str | Path, *, mode: str = "sim") -> LoadedFile:
-    """Load a file from a folder of files. If it has no `modes:` and cannot run in *mode*, its instances are skipped.
+def load_if_fit(
+    path: str | Path,
+    *,
+    mode: str = "sim",
+    vocabulary_of: VocabularyOf = vocabulary_without_import,
+    system: str | None = None,
+) -> LoadedFile:
+    """Load a file from a folder of files. It keeps its own `system:`, if it has one.
 
-    They contain the reason, and the file has no error.
+    If it has no errors of its own, but cannot run in *mode* or on *system*, its instances are skipped. They contain the
+    reason.
     """
-    loaded = load(path, mode=mode)
-    if loaded.ok or mode == "sim":
-        return loaded
-    plain = load(path)
-    if not plain.ok:
+    own = load(path, vocabulary_of=vocabulary_of)
+    system = system if own.header.system in (None, *NAMED_SYSTEMS) else None
+    if mode == "sim" and system is None:
+        return own
+    loaded = load(path, mode=mode, vocabulary_of=vocabulary_of, system=system)
+    if loaded.ok or not own.ok:
         return loaded
     reason = f"line {loaded.errors[0].span.line}: {loaded.errors[0].message}"
-    return evolve(plain, instances=tuple(evolve(one, unfit=reason) for one in plain.instances))
+    return evolve(own, instances=tuple(evolve(one, unfit=reason) for one in own.instances))
 
 
 @frozen
@@ -112,15 +137,24 @@ class _Loader:
     """Loads one file."""
 
     def __init__(
-        self, path: str, text: str, mode: str, vocabulary: Vocabulary, read: ReadText, may_be_empty: bool
+        self,
+        path: str,
+        text: str,
+        mode: str,
+        vocabulary_of: VocabularyOf,
+        system: str | None,
+        read: ReadText,
+        may_be_empty: bool,
     ) -> None:
         self._path, self._text, self._mode = path, text, mode
         self._may_be_empty = may_be_empty
-        self._vocabulary = vocabulary
+        self._vocabulary_of, self._system = vocabulary_of, system
+        self._vocabulary = standard_vocabulary()  # for headers and defines, until an instance has its own
+        self._last_vocabulary = self._vocabulary
         self._read = read
         self._found = Diagnostics()
         self._called: set[str] = set()
-        self._context = LineContext(vocabulary, self._found)
+        self._context = LineContext(self._vocabulary, self._found)
 
     def load(self) -> LoadedFile:
         try:
@@ -137,7 +171,6 @@ class _Loader:
         newer = newer_format(raw)
         if newer is not None:  # nothing else about it can be trusted
             return LoadedFile(self._path, self._text, Header(), (), (newer,))
-        check_keys(raw)
         factors = self._factors(raw)
         choices = self._choices(raw, factors, collected.steps)
         instances = [self._instance(choice, layout, collected) for choice in choices]
@@ -214,22 +247,26 @@ class _Loader:
     def _instance(self, choice: _InstanceChoice, layout: SourceLayout, collected: Collected) -> Instance:
         values = dict(choice.binding)
         headers = [header_text(line, values, self._context) for line in layout.header]
-        header = read_header(headers, self._vocabulary, choice.binding)
+        own = self._vocabulary_for(headers)
+        check_keys(headers, own)
+        header = read_header(headers, own, choice.binding)
+        header = self._with_system(header)
         known = values | builtin_parameters(header)
         for text in headers:
             self._check_header_variables(text.reader, known)
         steps = [block for block in collected.steps if not _is_case(block) or choice.case in (None, _title(block))]
-        vocabulary = self._vocabulary.extended(invariants=map(property_name, header.invariants))
+        vocabulary = own.extended(invariants=map(property_name, header.invariants))
+        vocabulary = self._last_vocabulary = evolve(vocabulary, actors=header.servers)
         assembler = Assembler(collected.defines, vocabulary, self._found)
         statements = assembler.block(steps, Scope(known, outermost=True))
         self._called |= assembler.called
         modes = set(header.modes) if _has_modes(layout) else {self._mode}
-        check(assembler.entries, header, modes)
+        check(assembler.entries, header, modes, vocabulary)
         lint(assembler.entries, header, modes)
         unused_let(assembler.entries, assembler.variables_used)
-        needs = set(header.requires) | option_features(header)
+        needs = set(header.requires) | option_features(header, vocabulary)
         for entry in assembler.entries:
-            needs |= needed_features(entry.statement)
+            needs |= needed_features(entry)
         return Instance(
             instance_id(self._path, choice.named),
             self._path,
@@ -237,9 +274,29 @@ class _Loader:
             header if _has_modes(layout) else evolve(header, modes=(self._mode,)),
             statements,
             tuple(sorted(needs)),
-            tuple(sorted(needs - self._vocabulary.built)),
+            tuple(sorted(needs - vocabulary.built)) if not vocabulary.is_open else (),
             self._mode,
+            vocabulary=vocabulary,
         )
+
+    def _vocabulary_for(self, headers: Sequence[HeaderText]) -> Vocabulary:
+        """Return the words of the instance with these *headers*. Report a system that cannot be made."""
+        chosen = [header for header in headers if header.key in ("system", "servers")]
+        header = read_header(chosen, self._vocabulary, ())
+        header = self._with_system(header)
+        line = next((one for one in chosen if one.key == "system"), None)
+        if line is not None and header.system is None:  # which was reported
+            return vocabulary_without_import(self._path, evolve(header, system=""))
+        try:
+            return self._vocabulary_of(self._path, header)
+        except UsageError as error:
+            if line is None or self._system is not None:
+                raise
+            line.error(str(error))
+            return vocabulary_without_import(self._path, header)
+
+    def _with_system(self, header: Header) -> Header:
+        return header if self._system is None else evolve(header, system=self._system, is_system_replaced=True)
 
     def _check_header_variables(self, reader: LineReader, known: Mapping[str, str]) -> None:
         for match in variables(reader.line.text):
@@ -258,18 +315,15 @@ class _Loader:
         keys = {line.code.partition(":")[0].strip() for line in layout.header}
         library = not collected.steps and bool(collected.defines)
         first = Span(self._path, 1, 1, 1)
-        source = self._text.split("\n", 1)[0].replace("\t", " ").rstrip("\r")
+        source = self._text.split("\n", 1)[0].replace("\t", " ").rstrip("\r").removeprefix("\ufeff")
         if "scenario" not in keys:
             hint = "write: scenario: what it shows, in one sentence"
             self._found.add(Diagnostic(Severity.ERROR, "the header has no `scenario:`", first, source, label=hint))
-        if "servers" not in keys and not library:
-            hint = f"write: servers: 3 (1 to {MOST_SERVERS})"
-            self._found.add(Diagnostic(Severity.ERROR, "the header has no `servers:`", first, source, label=hint))
         if not library:
-            if not collected.steps and "servers" in keys:
+            if not collected.steps and "scenario" in keys:
                 self._warn(Span(self._path, 1, 1, 1), source, "the scenario has no statements, so it checks nothing")
             self._unused(layout, collected, factors)
-        self._check_uncalled(layout, collected)
+        self._check_uncalled(collected)
 
     def _warn(self, span: Span, source: str, message: str, label: str = "") -> None:
         self._found.add(Diagnostic(Severity.WARNING, message, span, source, label=label))
@@ -291,10 +345,9 @@ class _Loader:
             line = collected.uses[0].line
             self._warn(line.span(), line.raw, "no define of this file is called")
 
-    def _check_uncalled(self, layout: SourceLayout, collected: Collected) -> None:
+    def _check_uncalled(self, collected: Collected) -> None:
         """Check the defines that nothing calls, except for the lines with parameters."""
-        own = map(property_name, self._quiet_header(layout).invariants)
-        assembler = Assembler(collected.defines, self._vocabulary.extended(invariants=own), self._found)
+        assembler = Assembler(collected.defines, self._last_vocabulary, self._found)
         for define in unused(collected.defines.values(), self._called, self._path):
             lines = [block for block in define.body if not _has_variable(block)]
             assembler.block(lines, Scope({}, chain=define.chain))

@@ -17,15 +17,15 @@ from typing import Any
 
 from attrs import frozen
 
-from scenarios.language.features import BUILTIN_PARAMETERS
 from scenarios.language.layout import SourceLine
 from scenarios.language.loaded import Binding
 from scenarios.language.reader import LineReader
+from scenarios.language.text import split_at, with_single_blanks, words_in
+from scenarios.language.vocabulary import BUILTIN_PARAMETERS
 
 MOST_INSTANCES = 64
 MOST_COMBINATIONS = 10_000
 _NAME = re.compile(r"[A-Za-z_]\w*")
-_CELL = re.compile(r'"(?:\\.|[^"\\])*"|\[[^\[\]]*\]|\S+')
 
 
 @frozen
@@ -81,8 +81,8 @@ def _rows(header: HeaderText, names: tuple[str, ...], right: str) -> tuple[tuple
     offset = len(header.text) - len(right)
     rows: list[tuple[str, ...]] = []
     position = offset
-    for part in _split(right, "," if len(names) == 1 else ";"):
-        cells = (" ".join(part.split()),) if len(names) == 1 else tuple(_CELL.findall(part))
+    for part in split_at(right, "," if len(names) == 1 else ";"):
+        cells = (_one_value(part),) if len(names) == 1 else tuple(word[0] for word in words_in(part))
         if len(cells) != len(names) or not all(cells):
             message = f"a row needs {len(names)} values, not {len(cells)}" if part.strip() else "an empty value"
             header.error(
@@ -100,16 +100,8 @@ def _rows(header: HeaderText, names: tuple[str, ...], right: str) -> tuple[tuple
     return tuple(rows)
 
 
-def _split(text: str, separator: str) -> list[str]:
-    """Split *text* at each separator outside strings and brackets."""
-    pieces = re.findall(rf'(?:"(?:\\.|[^"\\])*"|\[[^\[\]]*\]|[^{separator}])+|{separator}', text)
-    parts = [""]
-    for piece in pieces:
-        if piece == separator:
-            parts.append("")
-        else:
-            parts[-1] += piece
-    return parts
+def _one_value(text: str) -> str:
+    return with_single_blanks(text) if '"' in text else " ".join(text.split())
 
 
 def bindings(factors: Sequence[Factor], assumptions: Sequence[HeaderText], pairwise: bool) -> list[Binding] | None:

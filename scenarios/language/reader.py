@@ -10,35 +10,30 @@ errors. A file with errors never runs, so the value returned after an error does
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from types import MappingProxyType
-from typing import Any, cast
+from typing import Any, ClassVar, cast
 
-from attrs import frozen
+from attrs import evolve, frozen
 from lark import Token, Tree
 
-from scenarios.language import features
 from scenarios.language.bounds import Diagnostics
 from scenarios.language.diagnostics import Diagnostic, Severity, Via, did_you_mean, suggest
-from scenarios.language.features import Vocabulary
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import CodeLine, SourceLine, expand
-from scenarios.language.parsing import SyntaxProblem, parse_line
+from scenarios.language.parsing import SyntaxProblem, parse_line, typed_sign
 from scenarios.language.terms import (
     Amount,
     And,
-    CommittedMatch,
     Compare,
     Condition,
-    Configuration,
     Contains,
     Count,
     Duration,
     FieldRef,
     InvariantHolds,
-    LeaderCount,
-    Log,
-    LogsMatch,
+    Items,
+    Key,
     MarkSeen,
     MessageCount,
     MessageIs,
@@ -48,9 +43,7 @@ from scenarios.language.terms import (
     Number,
     Operator,
     Or,
-    OutcomeIs,
     Pattern,
-    ProgressIs,
     Quiet,
     RoleIs,
     Selector,
@@ -64,21 +57,13 @@ from scenarios.language.terms import (
     Value,
     Word,
 )
-from scenarios.language.tree import (
-    Change,
-    LimitItem,
-    LogLine,
-    Outcome,
-    PauseAtMessage,
-    PauseOn,
-    PausePoint,
-    PauseWhen,
-    VaryItem,
-)
-from scenarios.language.words import UNITS, is_client, selector_kind
+from scenarios.language.text import STRING, is_string, split_at, unquoted, words_in
+from scenarios.language.tree import LimitItem, PauseAtMessage, PauseOnMessage, PausePoint, PauseWhen, VaryItem
+from scenarios.language.vocabulary import NETWORK_BUDGETS, SEARCH_LIMITS, STAGES, UNITS, Vocabulary
 
 Parts = dict[str, Any]  # Any: keyword arguments of whichever class the verb makes
 _LARGEST_NUMBER_DIGITS = 15
+_PATH_PART = re.compile(rf'\. *(\w+)|\[((?:{STRING}|[^\]"])*)\]')
 
 _NODES: Mapping[str, type[Node]] = {
     "negation": Not,
@@ -87,26 +72,19 @@ _NODES: Mapping[str, type[Node]] = {
     "starts": Starts,
     "unchanged": Unchanged,
     "on_condition": PauseWhen,
+    "on_message": PauseOnMessage,
 }
 """Rules whose parts are the attributes of a node."""
 
 _KEYWORDS: Mapping[str, tuple[str, ...]] = {
-    "route": ("source", "target"),
     "from_server": ("source",),
     "to_server": ("target",),
-    "answer": ("answer",),
+    "disconnect": ("first", "second"),
     "advance": ("duration",),
     "one_pattern": ("pattern",),
     "delay": ("pattern", "amount"),
     "hold": ("pattern", "name"),
     "run": ("condition", "within"),
-    "await": ("operation", "outcome"),
-    "leave": ("target",),
-    "link": ("source", "target"),
-    "transfer": ("source", "target"),
-    "snapshot": ("server", "target"),
-    "compact": ("server", "index"),
-    "forget": ("server",),
     "expect": ("condition", "because"),
     "whenever": ("cause", "effect", "because"),
     "let": ("name", "value"),
@@ -128,17 +106,20 @@ class LineContext:
 
     def reader(self, line: SourceLine, values: Mapping[str, str] = MappingProxyType({})) -> LineReader:
         """Return a reader of *line* with the parameters *values* filled in. Raise BoundReached if that is too much."""
-        return LineReader(expand(line, values), self)
+        reader: type[LineReader] = self.vocabulary.reader or LineReader
+        return reader(expand(line, values), self)
 
 
 class LineReader:
-    """Reads one line."""
+    """Reads one line. A dialect adds methods for its rules in a subclass."""
+
+    keyword_rules: ClassVar[Mapping[str, tuple[str, ...]]] = _KEYWORDS
 
     def __init__(self, line: CodeLine, context: LineContext) -> None:
         context.found.count(line, context.chain)
         self.line = line
         self._context = context
-        self._vocabulary = context.vocabulary
+        self.vocabulary = context.vocabulary
         self.clean = True
 
     def error(self, message: str, span: Span, label: str = "", notes: tuple[str, ...] = ()) -> None:
@@ -162,12 +143,24 @@ class LineReader:
         Report a syntax error and return None.
         """
         try:
-            return self._node(parse_line(rule, " " * start + self.line.text[start:]))
+            return self._part(rule, start)
         except SyntaxProblem as problem:
             self._report_syntax(problem if rule != "eventually" else self._misspelt_always(start) or problem, syntax)
         except RecursionError:
             self.error("nested too deeply", self.line.span())
         return None
+
+    def fits(self, rule: str, start: int) -> bool:
+        """Check whether *rule* can read the line from *start*. Report nothing."""
+        try:
+            parse_line(self.vocabulary, rule, " " * start + self.line.text[start:])
+        except SyntaxProblem:
+            return False
+        return True
+
+    def _part(self, rule: str, start: int, end: int | None = None) -> Any:
+        """Read `text[start:end]` with *rule*. Raise SyntaxProblem if it does not fit."""
+        return self._node(parse_line(self.vocabulary, rule, " " * start + self.line.text[start:end]))
 
     def _report_syntax(self, problem: SyntaxProblem, syntax: str) -> None:
         span = self.line.span(problem.start, problem.end)
@@ -189,8 +182,8 @@ class LineReader:
         span = self.line.span() if parsed.meta.empty else self.line.span(parsed.meta.start_pos, parsed.meta.end_pos)
         if parsed.data in _NODES:
             return _NODES[parsed.data](*parts, span=span)
-        if parsed.data in _KEYWORDS:
-            return dict(zip(_KEYWORDS[parsed.data], map(self._argument, parts), strict=True))
+        if parsed.data in self.keyword_rules:
+            return dict(zip(self.keyword_rules[parsed.data], map(self._argument, parts), strict=True))
         return getattr(self, f"_{parsed.data}")(span, *parts)
 
     def _argument(self, part: Any) -> Any:
@@ -201,11 +194,19 @@ class LineReader:
     def _at(self, token: Token) -> Span:
         return self.line.span(token.start_pos or 0, token.end_pos)
 
-    def _choose(self, kind: str, token: Token, choices: Collection[str]) -> str:
-        """Return the word, and report it unless it is one of *choices*."""
-        if token not in choices:
-            self.error(f"unknown {kind} `{token}`", self._at(token), suggest_word(kind, token, choices))
-        return str(token)
+    def _choose(self, kind: str, token: Token, choices: Collection[str] | None) -> str:
+        """Return the word without quotes, and report it unless it is one of *choices*. None allows any word."""
+        word = unquoted(str(token))
+        if choices is not None and word not in choices:
+            self.error(f"unknown {kind} `{word}`", self._at(token), suggest_word(kind, word, choices, self.vocabulary))
+        return word
+
+    def _closed(self, choices: Collection[str] | None) -> Collection[str] | None:
+        """Return *choices*, or None if the system, which was not imported, may have others."""
+        return None if self.vocabulary.is_open else choices
+
+    def _token(self, start: int, end: int) -> Token:
+        return Token("WORD", self.line.text[start:end], start_pos=start, end_pos=end)
 
     def _integer(self, token: Token) -> int:
         if len(token) > _LARGEST_NUMBER_DIGITS:
@@ -216,42 +217,77 @@ class LineReader:
     # --- values -------------------------------------------------------------------------------------------------------
 
     def _selector(self, span: Span, token: Token) -> Selector:
-        if token.type == "VARIABLE":
+        if token.startswith("$"):
             return Selector(str(token[1:]), "variable", span=span)
-        kind = selector_kind(token)
-        # Other words may name operations or invariants. Where only servers fit, `_servers_only` rejects them.
-        return Selector("all" if token == "*" else str(token), cast(SelectorKind, kind or "word"), span=span)
+        name = unquoted(str(token))
+        is_actor = is_string(token) and (name in self.vocabulary.actors or self.vocabulary.is_open)
+        kind = "server" if is_actor else self.vocabulary.selector_kind(name)
+        # Other words may be values or invariants. Where only servers fit, `_servers_only` rejects them.
+        return Selector("all" if token == "*" else name, cast(SelectorKind, kind or "word"), span=span)
 
     def _servers_only(self, selectors: Collection[Selector | None]) -> Selectors:
         kept = tuple(selector for selector in selectors if selector is not None)
         for selector in kept:
-            if selector.kind not in ("server", "client", "role", "group", "variable"):
-                hint = suggest(selector.name, ("leader", "follower", "followers", "candidate", "others", "all"))
-                self.error(f"`{selector.name}` is not a server", selector.span, hint)
+            if is_word(selector) and not self.vocabulary.is_open:
+                self.error(f"`{selector.name}` is not a server", selector.span, self._suggest_server(selector.name))
         return kept
+
+    def _suggest_server(self, word: str) -> str:
+        actors = self.vocabulary.actors
+        number = re.search(r"\d*$", word)
+        numbered = [actor for actor in actors if number and number[0] and actor.endswith(number[0])]
+        if numbered:
+            return f"did you mean `{numbered[0]}`?"
+        return suggest(
+            word, (*actors, *(one for one in self.vocabulary.role_selectors if one[-1] != "s"), "others", "all")
+        )
 
     def _one_server(self, selector: Selector) -> Selector:
         return self._servers_only((selector,))[0]
 
     def _field(self, span: Span, *parts: Any) -> FieldRef:
-        name = self._choose("field", parts[-1], self._vocabulary.fields)
-        return FieldRef(self._servers_only(parts[:-1]), name, span=span)
+        path: list[str | Key] = []
+        name, offset = "", parts[-1].start_pos
+        for part in _PATH_PART.finditer(parts[-1]):
+            start, end = (offset + place for place in part.span(1 if part[1] else 2))
+            if not part[1]:
+                path.append(Key(self._word_value(self._token(start, end)), part[2], span=self.line.span(start, end)))
+            elif part.start():
+                path.append(part[1])
+            else:
+                name = self._choose("field", self._token(start, end), self._closed(self.vocabulary.fields))
+        if not name and self._closed(self.vocabulary.fields) is not None:
+            self.error("a field must come before the brackets", self._at(parts[-1]), "write: .state[...]")
+        return FieldRef(self._servers_only(parts[:-1]), name, tuple(path), span=span)
 
-    def _value(self, span: Span, first: Any, name: Token | None = None) -> Value:
-        if name is not None:
-            return self._field(span, first, name)
-        if isinstance(first, Selector) and cast(str, first.kind) == "word":
+    def _value(self, span: Span, first: Any, path: Token | None = None) -> Value:
+        if path is not None:
+            return self._field(
+                span, self._selector(self._at(first), first) if isinstance(first, Token) else first, path
+            )
+        if isinstance(first, Selector) and is_word(first):
             return Word(first.name, span=span)
-        if isinstance(first, Node):
-            return cast(Value, first)
-        return self._literal(span, first)
+        return first if isinstance(first, Value) else self._literal(span, first)
+
+    def _word_value(self, word: Token) -> Value:
+        """Return the value in a test of a message or in a key. A word that is no value of the language is a text."""
+        start, end = word.start_pos or 0, word.end_pos
+        owner = re.match(r"[\w$]+(?=\.[A-Za-z_])", word)
+        if owner is not None and (word[0] == "$" or self.vocabulary.selector_kind(owner[0])):
+            return cast(Value, self._part("value", start, end))
+        if re.fullmatch(rf"-?\d+(\.\d+)?|\$?[A-Za-z_]\w*|{STRING}", word.strip()) and word.isascii():
+            return cast(Value, self._part("value", start, end))
+        is_in_apostrophes = re.fullmatch(r"'[^']*'", word) is not None
+        return Text(word[1:-1] if is_in_apostrophes else unquoted(str(word)), span=self._at(word))
 
     def _literal(self, span: Span, token: Token) -> Value:
         if token.type == "NUMBER":
             return Number(self._integer(token), span=span)
+        if token.type == "DECIMAL":
+            return Number(float(token) if "." in token else self._integer(token), span=span)
         if token.type == "LENGTH":
             return self._duration(token)
-        return Text(_unquoted(token), span=span)
+        return Text(unquoted(token), span=span)
 
     def _duration(self, token: Token) -> Duration:
         digits = token.rstrip("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
@@ -281,43 +317,62 @@ class LineReader:
             self.error(f"unknown unit `{unit}`", self._at(unit), suggest(unit, ("steps", "ticks")))
         return Amount(first, "ticks" if word == "ticks" else "steps", span=span)
 
-    def _half(self, _span: Span, *tokens: Token) -> tuple[Token, ...]:
-        return tokens
+    def _half(self, _span: Span, *items: Value) -> tuple[Value, ...]:
+        return items
 
-    def _list(self, span: Span, first: tuple[Token, ...], second: tuple[Token, ...] | None) -> Log | Configuration:
-        tokens = first + (second or ())
-        if second is None and all(token.type == "NUMBER" for token in tokens):
-            return Log(tuple(self._integer(token) for token in tokens), span=span)
-        for token in tokens:
-            if selector_kind(token) != "server":
-                hint = "a log is [1 1 4], a configuration [s1 s2] or [s1 s2 | s1]"
-                self.error(f"`{token}` is not a server", self._at(token), hint)
-        outgoing = None if second is None else tuple(map(str, second))
-        return Configuration(tuple(map(str, first)), outgoing, span=span)
+    def _list(self, span: Span, first: tuple[Value, ...], second: tuple[Value, ...] | None) -> Value:
+        if second is not None:
+            self.error("unexpected `|` in a list", span, "separate its items by commas")
+        return Items(first, span=span)
 
     # --- patterns -----------------------------------------------------------------------------------------------------
-
-    def _type(self, _span: Span, token: Token) -> str:
-        return self._choose("message type", token, features.MESSAGE_TYPES)
 
     def _nth(self, _span: Span, count: Count) -> Parts:
         if count == Number(0):
             self.error("`nth` counts from 1", count.span, "write: nth 1")
         return {"nth": count}
 
-    def _message_test(self, span: Span, name: Token, operator: Token, value: Value) -> MessageTest:
-        return MessageTest(cast(Any, str(name)), _operator(operator), value, span=span)
+    def _route(self, _span: Span, source: Token, target: Selector) -> Parts:
+        return {
+            "source": self._one_server(self._selector(self._at(source), source)),
+            "target": self._one_server(target),
+        }
 
-    def _pattern(self, span: Span, kind: str, *qualifiers: Parts | MessageTest) -> Pattern:
+    def _message_test(self, span: Span, name: Token, operator: Token, value: Token) -> MessageTest:
+        self._choose("field of a message", name, self._closed(self.vocabulary.message_fields))
+        return MessageTest(str(name), operator_of(operator), self._word_value(value), str(value), span=span)
+
+    def _untyped(self, span: Span, *qualifiers: Parts | MessageTest | Token) -> Pattern:
+        return self._pattern(span, None, *qualifiers)
+
+    def _pattern(self, span: Span, kind: Token | None, *qualifiers: Parts | MessageTest | Token | None) -> Pattern:
+        """Read a pattern. Its last words may belong to the verb, which then takes them away."""
         named: Parts = {}
         for qualifier in qualifiers:
-            if isinstance(qualifier, MessageTest):
-                continue
-            for key in named.keys() & qualifier.keys():
-                self.error(f"the pattern has two restrictions of its {key}", span, "remove one")
-            named |= qualifier
+            if isinstance(qualifier, dict):
+                for key in named.keys() & qualifier.keys():
+                    self.error(f"the pattern has two restrictions of its {key}", span, "remove one")
+                named |= qualifier
+        types = self._closed(self.vocabulary.message_types)
+        name = "any" if kind is None or kind == "any" else self._choose("message type", kind, types)
         tests = tuple(test for test in qualifiers if isinstance(test, MessageTest))
-        return Pattern(kind, tests=tests, **named, span=span)
+        words = [word for word in qualifiers if isinstance(word, Token)]
+        for word in words:
+            self._check_message_word(word)
+        return Pattern(name, tests=tests, words=tuple(map(str, words)), **named, span=span)
+
+    def _check_message_word(self, word: Token) -> None:
+        """Report *word* if no message has it, and the line has no other use for it."""
+        known, text = self._closed(self.vocabulary.message_words), self.line.text
+        is_stage = word in STAGES and text[word.end_pos :].lstrip().startswith(")")
+        is_of_verb = re.match(r"(try +)?deliver ", text) and (word == "all" or word.startswith("("))
+        if not is_string(word) and (sign := typed_sign(word)) is not None:
+            self.error(sign.message, self._at(word), sign.hint)
+        elif known is not None and word not in known and not is_stage and not is_of_verb and not typed_sign(text):
+            is_counted = "count(" in text.replace(" ", "")
+            hint = suggest_word("stage", word, (*known, *(STAGES if is_counted else ("all",))), self.vocabulary)
+            hint = f"write `from {word}` or `to {word}`" if self.vocabulary.selector_kind(word) else hint
+            self.error(f"unexpected `{word}`", self._at(word), hint)
 
     # --- conditions ---------------------------------------------------------------------------------------------------
 
@@ -327,97 +382,62 @@ class LineReader:
     def _conjunction(self, span: Span, *parts: Condition) -> And:
         return And(parts, span=span)
 
-    def _leader_count(self, span: Span, quantity: Token) -> LeaderCount:
-        return LeaderCount(cast(Any, str(quantity)), span=span)
-
-    def _logs_match(self, span: Span, *servers: Selector) -> LogsMatch:
-        return LogsMatch(self._servers_only(servers), span=span)
-
-    def _committed_match(self, span: Span, *servers: Selector) -> CommittedMatch:
-        return CommittedMatch(self._servers_only(servers), span=span)
-
     def _stage(self, token: Token) -> Stage:
-        return cast(Stage, self._choose("stage", token, features.STAGES))
+        return cast(Stage, self._choose("stage", token, STAGES))
 
-    def _message_count(
-        self, span: Span, pattern: Pattern, stage: Token | None, operator: Token, value: Value
-    ) -> MessageCount:
-        where = None if stage is None else self._stage(stage)
-        return MessageCount(pattern, _operator(operator), value, where, span=span)
+    def _message_count(self, span: Span, pattern: Pattern, operator: Token, value: Value) -> MessageCount:
+        if not pattern.words or pattern.words[-1] not in STAGES:
+            return MessageCount(pattern, operator_of(operator), value, span=span)
+        shorter, stage = evolve(pattern, words=pattern.words[:-1]), cast(Stage, pattern.words[-1])
+        return MessageCount(shorter, operator_of(operator), value, stage, span=span)
 
     def _message_is(self, span: Span, pattern: Pattern, negated: Token | None, stage: Token) -> MessageIs:
         return MessageIs(pattern, self._stage(stage), negated is not None, span=span)
 
-    def _state_is(self, span: Span, *parts: Any) -> RoleIs | OutcomeIs:
-        """Read `s1 is leader` or `op1 is ok`. The subject decides: a server has a role, an operation an outcome."""
+    def _state_is(self, span: Span, *parts: Any) -> Condition:
         subjects, negated, word = parts[:-2], parts[-2] is not None, parts[-1]
-        if len(subjects) == 1 and subjects[0].kind == "word":
-            outcome = self._choose("outcome", word, features.OUTCOMES)
-            return OutcomeIs(subjects[0].name, outcome, negated, span=span)
-        if selector_kind(word) == "server":
+        if subjects[0].name in ("any", *(self.vocabulary.message_types or ())):
+            return MessageIs(Pattern(subjects[0].name, span=subjects[0].span), self._stage(word), negated, span=span)
+        if self.vocabulary.selector_kind(word) == "server" and word not in self.vocabulary.roles:
             hint = f"write: {word} is {subjects[0].name}"
             self.error(f"`{word}` is a server, not a role", self._at(word), hint)
             return RoleIs((), str(word), span=span)
-        role = self._choose("role", word, features.ROLES)
+        role = self._choose("role", word, self.vocabulary.roles)
         return RoleIs(self._servers_only(subjects), role, negated, span=span)
 
     def _compare(self, span: Span, left: FieldRef, operator: Token, right: Value) -> Compare:
-        return Compare(left, _operator(operator), right, span=span)
-
-    def _progress_is(
-        self, span: Span, measure: Token, source: Selector, target: Selector, operator: Token, value: Value
-    ) -> ProgressIs:
-        source, target = self._one_server(source), self._one_server(target)
-        return ProgressIs(cast(Any, str(measure)), source, target, _operator(operator), value, span=span)
+        return Compare(left, operator_of(operator), right, span=span)
 
     def _mark_seen(self, span: Span, mark: Token, *servers: Selector | None) -> MarkSeen:
-        return MarkSeen(self._choose("mark", mark, self._vocabulary.marks), self._servers_only(servers), span=span)
+        return MarkSeen(
+            self._choose("mark", mark, self._closed(self.vocabulary.marks)), self._servers_only(servers), span=span
+        )
 
     def _invariant(self, span: Span, name: Token) -> InvariantHolds:
-        self._choose("invariant", name, self._vocabulary.invariants)
-        return InvariantHolds(str(name), span=span)
+        return InvariantHolds(self._choose("invariant", name, self._closed(self.vocabulary.invariants)), span=span)
 
-    # --- lines: elections, messages, flow -----------------------------------------------------------------------------
+    # --- lines: events, messages, flow --------------------------------------------------------------------------------
 
     def _servers(self, _span: Span, *servers: Selector) -> Parts:
         return {"servers": self._servers_only(servers)}
 
     _maybe_servers = _servers
 
-    def _elect(self, _span: Span, *parts: Any) -> Parts:
-        outcome: Outcome | None = parts[-1]
-        if outcome is not None and outcome != Outcome("refused"):
-            self.error("`elect` has only one outcome to check", outcome.span, "write: elect s3 => refused")
-        return {"servers": self._servers_only(parts[:-1]), "refused": outcome is not None}
-
-    def _tick(self, _span: Span, *parts: Any) -> Parts:
-        """Read `tick`. The last variable may be the number, as in `tick s1 $k heartbeats`."""
-        *servers, number, unit = parts
-        named: Parts = {}
-        if number is not None:
-            named["count"] = self._count(self._at(number), number)
-            named |= self._tick_unit(unit, self._at(unit)) if unit is not None else {}
-        elif len(servers) > 2 and servers[-1].kind == "word" and servers[-2].kind == "variable":
-            named = {"count": servers[-2], **self._tick_unit(servers[-1].name, servers[-1].span)}
-            del servers[-2:]
-        elif len(servers) > 1 and servers[-1].kind == "variable":
-            named["count"] = servers.pop()
-        return {"servers": self._servers_only(servers), **named}
-
-    def _tick_unit(self, unit: str, span: Span) -> Parts:
-        word = unit if unit.endswith("s") else f"{unit}s"
-        if word not in ("ticks", "heartbeats", "elections"):
-            self.error(f"unknown unit `{unit}`", span, suggest(unit, ("ticks", "heartbeats", "elections")))
-        return {"unit": str(word)}
-
     def _step(self, _span: Span, count: Count | None) -> Parts:
         return {} if count is None else {"count": count}
 
-    def _deliver(self, _span: Span, pattern: Pattern, every: Token | None) -> Parts:
-        if every is not None and every != "all":
-            hint = f"write `from {every}` or `{every} -> s1`" if selector_kind(every) else "did you mean `all`?"
-            self.error(f"unexpected `{every}`", self._at(every), hint)
-        return {"pattern": pattern, "every": every is not None}
+    def _event(self, _span: Span, kind: Token, actors: Parts) -> Parts:
+        return {"kind": self._choose("event", kind, self._closed(self.vocabulary.events)), **actors}
+
+    def _actors(self, _span: Span, *parts: Any) -> Parts:
+        choice = None if parts[-1] is None else unquoted(parts[-1][1:-1])
+        return {"servers": self._servers_only(parts[:-1]), "choice": choice}
+
+    def _deliver(self, _span: Span, pattern: Pattern) -> Parts:
+        words = list(pattern.words)
+        choice = unquoted(words.pop()[1:-1]) if words and words[-1][0] + words[-1][-1] == "()" else None
+        every = words[-1:] == ["all"]
+        return {"pattern": evolve(pattern, words=tuple(words[: len(words) - every])), "every": every, "choice": choice}
 
     def _reorder(self, span: Span, pattern: Pattern, *numbers: Token) -> Parts:
         order = tuple(self._integer(number) for number in numbers)
@@ -430,38 +450,18 @@ class LineReader:
     def _release(self, _span: Span, name: Token) -> Parts:
         return {"name": None if name == "all" else str(name)}
 
-    def _pause(self, _span: Span, *parts: Any) -> Parts:
+    def _pause(self, span: Span, *parts: Any) -> Parts:
         point: PausePoint | None = parts[-1]
+        if len(parts) == 1 and point is not None and not isinstance(point, PauseOnMessage):
+            example = f"pause {next(iter(self.vocabulary.actors), 'all')} {self.line.text.partition('pause ')[2]}"
+            self.error("this pause point needs a server", span, f"write: {example}")
         return {"servers": self._servers_only(parts[:-1]), "point": point}
 
     def _at_message(self, span: Span, side: Token, moment: Token, pattern: Pattern) -> PauseAtMessage:
         self._choose("moment", moment, ("sending", "receiving", "handling"))
         return PauseAtMessage(cast(Any, str(side)), cast(Any, str(moment)), pattern, span=span)
 
-    def _on_event(self, span: Span, kind: Token, value: Value) -> PauseOn:
-        self._choose("pause point", kind, ("role", "substate", "timer", "commit", "apply"))
-        closed: Mapping[str, Collection[str]] = {
-            "role": features.ROLES,
-            "substate": self._vocabulary.marks,
-            "timer": features.TIMERS,
-        }
-        word = value.name if isinstance(value, Selector) else value.text if isinstance(value, Word) else ""
-        if kind in closed and word not in closed[kind]:
-            self.error(f"unknown {kind} `{word}`", value.span, suggest(word, closed[kind]))
-        if kind in ("commit", "apply") and not isinstance(value, Number | Selector):
-            self.error(f"`on {kind}` needs an index", value.span, f"write: on {kind} 3")
-        return PauseOn(cast(Any, str(kind)), value, span=span)
-
-    # --- lines: faults, clients, members ------------------------------------------------------------------------------
-
-    def _crash(self, _span: Span, *parts: Any) -> Parts:
-        *servers, losing, what = parts
-        if what is not None and what != "unsynced":
-            self.error(f"unexpected `{what}`", self._at(what), "did you mean `unsynced`?")
-        return {"servers": self._servers_only(servers), "losing_unsynced": losing is not None}
-
-    def _start(self, _span: Span, *parts: Any) -> Parts:
-        return {"servers": self._servers_only(parts[:-1]), "empty": parts[-1] is not None}
+    # --- lines: faults ------------------------------------------------------------------------------------------------
 
     def _group(self, _span: Span, *servers: Selector) -> Selectors:
         return self._servers_only(servers)
@@ -472,85 +472,15 @@ class LineReader:
 
     _maybe_groups = _groups
 
-    def _disk(self, _span: Span, *parts: Any) -> Parts:
-        *servers, action, kind, count = parts
-        if kind is not None:
-            self._choose("kind of write", kind, features.DISK_KINDS)
-        return {
-            "servers": self._servers_only(servers),
-            "action": str(action),
-            "kind": None if kind is None else str(kind),
-            "count": count,
-        }
-
-    def _outcome(self, span: Span, word: Token, *values: Value) -> Outcome:
-        known = features.OUTCOMES
-        if word not in known and not suggest_word("outcome", word, known).startswith("did you mean"):
-            self.error(f"unknown outcome `{word}`", self._at(word), f"for an answer, write: => ok {word}")
-            return Outcome("ok", values, span=span)
-        return Outcome(self._choose("outcome", word, known), values, span=span)
-
-    def _heading(self, _span: Span, via: Token | None = None) -> bool:
-        return via is not None
-
-    def _client(self, _span: Span, client: Token, command: Token, *parts: Any) -> Parts:
-        *arguments, heading, target, name, outcome = parts
-        if not is_client(client):
-            self.error(f"`{client}` is not a client", self._at(client), "clients are c1, c2, ...")
-        return {
-            "client": str(client),
-            "command": str(command),
-            "arguments": tuple(arguments),
-            "target": None if target is None else self._one_server(target),
-            "via": bool(heading),
-            "name": None if name is None else str(name),
-            "outcome": outcome,
-        }
-
-    def _change(self, span: Span, action: Token, *servers: Selector) -> Change:
-        return Change(cast(Any, str(action)), self._servers_only(servers), span=span)
-
-    def _reconfigure(self, _span: Span, *parts: Any) -> Parts:
-        *changes, style, leave, target, outcome = parts
-        if leave is not None:
-            self._choose("transition", leave, ("auto", "implicit", "explicit"))
-            if style != "joint":
-                self.error(f"`{leave}` works only with `joint`", self._at(leave), f"write: joint {leave}")
-        return {
-            "changes": tuple(changes),
-            "style": None if style is None else str(style),
-            "leave": None if leave is None else str(leave),
-            "target": None if target is None else self._one_server(target),
-            "outcome": outcome,
-        }
-
     # --- lines: white box, checks -------------------------------------------------------------------------------------
 
-    def _given(self, span: Span, *parts: Any) -> Parts:
-        return {} if len(parts) == 1 else self._set(span, *parts)
-
-    def _set(self, _span: Span, target: FieldRef, operator: Token, value: Value) -> Parts:
-        if operator != "=":
-            self.error(f"unexpected `{operator}`", self._at(operator), "did you mean `=`?")
-        if target.name in features.FIELDS and target.name not in features.SETTABLE:
-            self.error(f"`{target.name}` cannot be set", target.span, suggest(target.name, features.SETTABLE))
-        return {"target": target, "value": value}
-
-    def _log_line(self, span: Span, server: Token, *terms: Token) -> LogLine:
-        selector = self._one_server(self._selector(self._at(server), server))
-        log = Log(tuple(self._integer(term) for term in terms), span=span)
-        if any(later < earlier for earlier, later in zip(log.terms, log.terms[1:], strict=False)):
-            self.error("the terms of a log never decrease", span, "write them in ascending order")
-        return LogLine(selector, log, span=span)
-
-    def _show(self, _span: Span, *tokens: Token) -> Parts:
-        facets = [token for token in tokens if token in features.FACETS]
-        others = [token for token in tokens if token not in features.FACETS]
-        for token in others:
-            if token.type == "NAME" and selector_kind(token) is None:
-                self.error(f"unknown facet `{token}`", self._at(token), suggest(token, features.FACETS))
-        selectors = tuple(self._selector(self._at(token), token) for token in others)
-        return {"servers": selectors, "facets": tuple(map(str, facets))}
+    def _show(self, _span: Span, *words: Selector) -> Parts:
+        facets = self.vocabulary.facets
+        selectors = tuple(word for word in words if word.name not in facets or word.kind == "server")
+        for selector in selectors:
+            if is_word(selector) and not self.vocabulary.is_open:
+                self.error(f"unknown facet `{selector.name}`", selector.span, suggest(selector.name, facets))
+        return {"servers": selectors, "facets": tuple(word.name for word in words if word not in selectors)}
 
     def _eventually(
         self, _span: Span, always: Token | None, condition: Condition, within: Amount | None, because: str | None
@@ -558,18 +488,18 @@ class LineReader:
         return {"condition": condition, "lasting": always is not None, "within": within, "because": because}
 
     def _because(self, _span: Span, text: Token) -> str:
-        return _unquoted(text)
+        return unquoted(text)
 
     def _watch(self, _span: Span, *parts: Condition | None) -> Parts:
         return {"conditions": parts[:-1], "until": parts[-1]}
 
     def _ignore(self, _span: Span, name: Token) -> Parts:
-        return {"name": self._choose("invariant", name, self._vocabulary.invariants)}
+        return {"name": self._choose("invariant", name, self._closed(self.vocabulary.invariants))}
 
     # --- lines: structure and search ----------------------------------------------------------------------------------
 
     def _quoted(self, _span: Span, text: Token) -> Parts:
-        return {"text": _unquoted(text)}
+        return {"text": unquoted(text)}
 
     def _repeat(self, _span: Span, count: Count | Token) -> Parts:
         if not isinstance(count, Token):
@@ -588,32 +518,38 @@ class LineReader:
     def _explore(self, _span: Span, name: Token | None = None) -> Parts:
         return {"name": "" if name is None else " ".join(name.split())}
 
-    def _vary_item(self, span: Span, kind: Token, *parts: Any) -> VaryItem:
-        self._choose("kind of event", kind, features.VARY_KINDS)
-        if len(parts) == 1 and isinstance(parts[0], Pattern):
-            return VaryItem(str(kind), pattern=parts[0], span=span)
-        *words, target = parts
-        if kind == "client":
-            where = None if target is None else self._one_server(target)
-            return VaryItem(str(kind), words=tuple(words), target=where, span=span)
-        for word in words:
-            if not isinstance(word, Selector):
-                self.error("this is not a server", word.span, "separate kinds of events by commas")
-        servers = tuple(word for word in words if isinstance(word, Selector))
-        successor = self._one_server(target) if kind == "transfer" and target is not None else None
-        return VaryItem(str(kind), servers, target=successor, span=span)
+    def _vary(self, _span: Span, rest: Token) -> Parts:
+        items, start = [], rest.start_pos or 0
+        for text in split_at(rest, ","):
+            words = words_in(self.line.text, start, start + len(text))
+            if not words:
+                raise SyntaxProblem("expected a kind of event", start, start + 1, "remove a comma")
+            kind, span = self._token(*words[0].span()), self.line.span(words[0].start(), words[-1].end())
+            self._choose("kind of event", kind, self._closed(("deliver", *self.vocabulary.budgets)))
+            items.append(self._vary_item(span, unquoted(str(kind)), words))
+            start += len(text) + 1
+        return {"items": tuple(items)}
 
-    def _vary(self, _span: Span, *items: VaryItem) -> Parts:
-        return {"items": items}
+    def _vary_item(self, span: Span, kind: str, words: Sequence[re.Match[str]]) -> VaryItem:
+        """Read one item of `vary`. *words* begin with its kind."""
+        start, end = words[0].end(), words[-1].end()
+        first = unquoted(words[1][0]) if len(words) > 1 else "all"
+        if kind in ("deliver", *NETWORK_BUDGETS) and first[:1] != "$" and not self.vocabulary.selector_kind(first):
+            return VaryItem(kind, **self._part("one_pattern", start, end), span=span)
+        return VaryItem(kind, **self._part("varied", start, end), span=span)
+
+    def _varied(self, _span: Span, *parts: Selector | None) -> Parts:
+        return {"servers": self._servers_only(parts[:-1]), "target": next(iter(self._servers_only(parts[-1:])), None)}
 
     def _limit_item(self, span: Span, kind: Token, amount: Token) -> LimitItem:
-        self._choose("limit", kind, features.LIMIT_KINDS)
+        budgets = filter(None, self.vocabulary.budgets.values())
+        self._choose("limit", kind, self._closed({*SEARCH_LIMITS, *self.vocabulary.limits, *budgets}))
         at = self._at(amount)
         value = self._count(at, amount) if amount.type == "VARIABLE" else self._literal(at, amount)
         if not isinstance(value, Selector) and isinstance(value, Duration) != (kind == "time"):
             needed, example = ("a duration", "10s") if kind == "time" else ("a number", "3")
             self.error(f"`{kind}` needs {needed}", at, f"write: {kind} {example}")
-        return LimitItem(str(kind), cast(Any, value), span=span)
+        return LimitItem(unquoted(str(kind)), cast(Any, value), span=span)
 
     def _limit(self, _span: Span, *items: LimitItem) -> Parts:
         return {"items": items}
@@ -624,13 +560,14 @@ class LineReader:
     def _on(self, _span: Span, *parts: Token | None) -> Parts:
         texts = [part for part in parts if part is not None and part.type == "STRING"]
         minimise = any(part is not None and part.type == "MINIMISE" for part in parts)
-        return {"write": _unquoted(texts[0]) if texts else None, "minimise": minimise}
+        return {"write": unquoted(texts[0]) if texts else None, "minimise": minimise}
 
 
-def _operator(token: Token) -> Operator:
+def operator_of(token: Token) -> Operator:
+    """Return the comparison in *token*. `=` means `==`."""
     return cast(Operator, "==" if token == "=" else str(token))
 
 
-def _unquoted(token: Token) -> str:
-    r"""A string's text: `\"` and `\\` stand for a quote and a backslash."""
-    return re.sub(r"\\(.)", r"\1", str(token)[1:-1])
+def is_word(selector: Selector) -> bool:
+    """Check whether the grammar took a word for *selector* that selects no server."""
+    return cast(str, selector.kind) == "word"

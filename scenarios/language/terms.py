@@ -1,6 +1,6 @@
 """The parts of statements: spans, selectors, values, message patterns and conditions.
 
-Selectors are not resolved here: `leader` means the server that leads when the line runs. `tree.py` has the statements.
+Selectors are not resolved here: a role means the servers that have it when the line runs. `tree.py` has the statements.
 """
 
 from __future__ import annotations
@@ -39,14 +39,24 @@ class Node:
     span: Span = field(default=NOWHERE, eq=False, repr=False, kw_only=True)
 
 
+@frozen
+class Value(Node):
+    """A node that has a value when its line runs."""
+
+
+@frozen
+class Condition(Node):
+    """A node that holds or not when its line runs."""
+
+
 # --- selectors and values ---------------------------------------------------------------------------------------------
 
 SelectorKind: TypeAlias = Literal["server", "client", "role", "group", "variable"]
 
 
 @frozen
-class Selector(Node):
-    """Servers by name (`s1`), role (`leader`, `followers`), group (`all`, `others`, `majority`) or variable (`$V`).
+class Selector(Value):
+    """Servers by name (`ann`), by a role of the dialect, by group (`all`, `others`, `majority`) or variable (`$V`).
 
     *name* is the word without `$`; `*` is read as `all`.
     """
@@ -59,53 +69,62 @@ Selectors: TypeAlias = tuple[Selector, ...]
 
 
 @frozen
-class Number(Node):
-    value: int
+class Number(Value):
+    value: int | float
 
 
 @frozen
-class Duration(Node):
+class Duration(Value):
     """A length of time; `500ms` and `2s` both become milliseconds."""
 
     milliseconds: int
 
 
 @frozen
-class Text(Node):
+class Text(Value):
     value: str
 
 
 @frozen
-class Word(Node):
-    """A bare word that names no server: `none`, `probe`, `leave_joint`, the name of an operation."""
+class Word(Value):
+    """A bare word that names no server: `none`, `true`, `idle`."""
 
     text: str
 
 
 @frozen
-class Log(Node):
-    """The terms of a log's entries, index 1 first: `[1 1 4]`."""
+class Key(Node):
+    """A key or an index in brackets. *text* is what the line has between them."""
 
-    terms: tuple[int, ...]
-
-
-@frozen
-class Configuration(Node):
-    """A set of voters `[s1 s2]`, or a joint configuration `[s1 s2 | s1]` with the *outgoing* voters last."""
-
-    incoming: tuple[str, ...]
-    outgoing: tuple[str, ...] | None = None
+    value: Value
+    text: str
 
 
 @frozen
-class FieldRef(Node):
-    """One field of some servers: `s1.term`, `all.balance`."""
+class Items(Value):
+    """A list: `[1, 2]`, `[ann bob]`."""
+
+    items: tuple[Value, ...]
+
+
+@frozen
+class FieldRef(Value):
+    """A field of some servers, and the *path* into it: `ann.clock`, `all.peers["bob"].next`.
+
+    Each part of the path is the name of an attribute, or a `Key`. *name* is empty if the path begins with a key.
+    """
 
     servers: Selectors
     name: str
+    path: tuple[str | Key, ...] = ()
+
+    @property
+    def text(self) -> str:
+        """The field and the path, as they follow the name of a server."""
+        parts = [self.name] * bool(self.name) + [*self.path]
+        return "".join(f".{part}" if isinstance(part, str) else f"[{part.text}]" for part in parts)
 
 
-Value: TypeAlias = Number | Duration | Text | Word | Log | Configuration | FieldRef | Selector
 Count: TypeAlias = Number | Selector
 """A number, or a variable (a Selector of kind "variable") that holds one when the line runs."""
 
@@ -125,18 +144,19 @@ class Amount(Node):
 
 @frozen
 class MessageTest(Node):
-    """One numeric restriction of a pattern: `term>=2`, `entries=1`."""
+    """One restriction of a pattern: `at>=2`, `body.key=x`. *text* is the value as the line has it."""
 
-    name: Literal["term", "entries", "index", "commit"]
+    name: str
     operator: Operator
     value: Value
+    text: str = field(default="", eq=False)
 
 
 @frozen
 class Pattern(Node):
     """Selects messages by type, servers and fields. None means any.
 
-    *nth* selects one match, counted from 1, oldest first. *answer* selects responses that grant or reject.
+    *nth* selects one match, counted from 1, oldest first. *words* must be in the text of the message.
     """
 
     type: str
@@ -144,55 +164,34 @@ class Pattern(Node):
     target: Selector | None = None
     tests: tuple[MessageTest, ...] = ()
     nth: Count | None = None
-    answer: Literal["grant", "reject"] | None = None
+    words: tuple[str, ...] = ()
 
 
 # --- conditions -------------------------------------------------------------------------------------------------------
 
 
 @frozen
-class Or(Node):
+class Or(Condition):
     parts: tuple[Condition, ...]
 
 
 @frozen
-class And(Node):
+class And(Condition):
     parts: tuple[Condition, ...]
 
 
 @frozen
-class Not(Node):
+class Not(Condition):
     part: Condition
 
 
 @frozen
-class LeaderCount(Node):
-    """`no leader`, `one leader`, `some leader`: the number of running servers that believe they lead."""
-
-    quantity: Literal["no", "one", "some"]
-
-
-@frozen
-class Quiet(Node):
+class Quiet(Condition):
     """`quiet`: no message in an outbox, on the wire or in an inbox can move."""
 
 
 @frozen
-class LogsMatch(Node):
-    """`logs match [servers]`: their logs are equal. Without servers, this is about all running ones."""
-
-    servers: Selectors = ()
-
-
-@frozen
-class CommittedMatch(Node):
-    """`committed match [servers]`: of any two committed logs, one is a prefix of the other."""
-
-    servers: Selectors = ()
-
-
-@frozen
-class MessageCount(Node):
+class MessageCount(Condition):
     """`count(P [stage]) op value`. Without a stage, this counts every message ever sent."""
 
     pattern: Pattern
@@ -202,7 +201,7 @@ class MessageCount(Node):
 
 
 @frozen
-class MessageIs(Node):
+class MessageIs(Condition):
     """`P is [not] stage`: a matching message is at this stage."""
 
     pattern: Pattern
@@ -211,7 +210,7 @@ class MessageIs(Node):
 
 
 @frozen
-class Compare(Node):
+class Compare(Condition):
     """`servers.field op value`: the comparison holds for each server."""
 
     left: FieldRef
@@ -220,31 +219,31 @@ class Compare(Node):
 
 
 @frozen
-class Contains(Node):
-    """`s1.log contains op2`."""
+class Contains(Condition):
+    """`ann.waiting contains bob`."""
 
     left: FieldRef
     value: Value
 
 
 @frozen
-class Starts(Node):
-    """`s1.log starts [1 1]`: the field begins with the value."""
+class Starts(Condition):
+    """`ann.queue starts [1 1]`: the field begins with the value."""
 
     left: FieldRef
     value: Value
 
 
 @frozen
-class Unchanged(Node):
-    """`s1.term unchanged`: equal since the last check that passed, or in `always` since its line."""
+class Unchanged(Condition):
+    """`ann.clock unchanged`: equal since the last check that passed, or in `always` since its line."""
 
     left: FieldRef
 
 
 @frozen
-class RoleIs(Node):
-    """`servers is [not] role`. *role* is one of `features.ROLES`, which include `paused` and `crashed`."""
+class RoleIs(Condition):
+    """`servers is [not] role`. *role* is one of `Vocabulary.roles`, which include `paused` and `crashed`."""
 
     servers: Selectors
     role: str
@@ -252,60 +251,18 @@ class RoleIs(Node):
 
 
 @frozen
-class ProgressIs(Node):
-    """`progress(s1 -> s2) == probe` or `inflight(s1 -> s2) == 3`: the leader's view of a follower."""
-
-    measure: Literal["progress", "inflight"]
-    source: Selector
-    target: Selector
-    operator: Operator
-    value: Value
-
-
-@frozen
-class OutcomeIs(Node):
-    """`op1 is [not] ok`."""
-
-    operation: str
-    outcome: str
-    negated: bool = False
-
-
-@frozen
-class MarkSeen(Node):
-    """`mark X [at servers]`: one of the servers used the protocol rule X in this run."""
+class MarkSeen(Condition):
+    """`mark X [at servers]`: one of the servers left the mark X in this run."""
 
     mark: str
     servers: Selectors = ()
 
 
 @frozen
-class InvariantHolds(Node):
+class InvariantHolds(Condition):
     """The name of an invariant, which has not been violated so far."""
 
     name: str
-
-
-Condition: TypeAlias = (
-    Or
-    | And
-    | Not
-    | LeaderCount
-    | Quiet
-    | LogsMatch
-    | CommittedMatch
-    | MessageCount
-    | MessageIs
-    | Compare
-    | Contains
-    | Starts
-    | Unchanged
-    | RoleIs
-    | ProgressIs
-    | OutcomeIs
-    | MarkSeen
-    | InvariantHolds
-)
 
 
 # --- walking ----------------------------------------------------------------------------------------------------------

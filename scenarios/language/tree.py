@@ -3,7 +3,7 @@
 * Nodes are values: two nodes with equal content are equal, wherever they were written (*span*).
 * Parameters (`$N`) and the arguments of defines are already filled in. Any `$name` left is a variable of `let` or
   `for`, which gets its value during the run.
-* Selectors (`leader`, `followers`, `s1`) are resolved when their line runs, not here.
+* Selectors (`ann`, `others`) are resolved when their line runs, not here.
 * A block is a tuple of statements. `Call` contains the body of its define.
 * A missing list is an empty tuple, and anything else that is missing is None. The runner chooses the defaults.
 
@@ -23,8 +23,6 @@ from scenarios.language.terms import (
     Condition,
     Count,
     Duration,
-    FieldRef,
-    Log,
     Node,
     Pattern,
     Selector,
@@ -33,7 +31,7 @@ from scenarios.language.terms import (
     walk,
 )
 
-# --- statements: elections and time -----------------------------------------------------------------------------------
+# --- statements: events and time --------------------------------------------------------------------------------------
 
 
 @frozen
@@ -56,40 +54,11 @@ class ServersStatement(Statement):
 
 
 @frozen
-class Elect(ServersStatement):
-    """Fire the timer and deliver vote traffic only, term after term (at most 10), until the server leads.
+class Event(ServersStatement):
+    """A local event of the system, such as `want ann`. *choice* selects one of several outcomes."""
 
-    With *refused* it must not win: see `scenarios.runner.cluster.scheduler.is_refused`.
-    """
-
-    refused: bool = False
-
-
-@frozen
-class Timeout(ServersStatement):
-    """Fire the election timer."""
-
-
-@frozen
-class Heartbeat(ServersStatement):
-    """Fire the heartbeat timer."""
-
-
-@frozen
-class Expire(ServersStatement):
-    """Fire the lease timer of a follower that knows a leader."""
-
-
-@frozen
-class Tick(Statement):
-    """Let time pass for these servers only: *count* ticks, heartbeat intervals or election timeouts.
-
-    If *count* is a variable, it holds a number, or one more server as in `tick s1 $other`.
-    """
-
-    servers: Selectors
-    count: Count = ONE
-    unit: Literal["ticks", "heartbeats", "elections"] = "ticks"
+    kind: str
+    choice: str | None = None
 
 
 @frozen
@@ -115,6 +84,7 @@ class Deliver(Statement):
 
     pattern: Pattern
     every: bool = False
+    choice: str | None = None
 
 
 @frozen
@@ -189,7 +159,19 @@ class RunUntil(Statement):
 
 
 @frozen
-class PauseAtMessage(Node):
+class PausePoint(Node):
+    """The moment at which a server pauses."""
+
+
+@frozen
+class PauseOnMessage(PausePoint):
+    """`on P`: run until a matching message was sent and nobody has handled it."""
+
+    pattern: Pattern
+
+
+@frozen
+class PauseAtMessage(PausePoint):
     """`before|after sending|receiving|handling P`."""
 
     side: Literal["before", "after"]
@@ -198,21 +180,10 @@ class PauseAtMessage(Node):
 
 
 @frozen
-class PauseOn(Node):
-    """`on role leader`, `on substate X`, `on timer election`, `on commit 3`, `on apply 3`."""
-
-    kind: Literal["role", "substate", "timer", "commit", "apply"]
-    value: Value
-
-
-@frozen
-class PauseWhen(Node):
+class PauseWhen(PausePoint):
     """`when C`."""
 
     condition: Condition
-
-
-PausePoint: TypeAlias = PauseAtMessage | PauseOn | PauseWhen
 
 
 @frozen
@@ -225,7 +196,7 @@ class Pause(Statement):
 
 @frozen
 class Resume(ServersStatement):
-    """Let paused servers continue. Their timers do not count the pause."""
+    """Let paused servers continue, or all of them. Their timers do not count the pause."""
 
 
 @frozen
@@ -234,6 +205,7 @@ class Crash(Statement):
 
     servers: Selectors
     losing_unsynced: bool = False
+    choice: str | None = None
 
 
 @frozen
@@ -242,24 +214,7 @@ class Restart(Statement):
 
     servers: Selectors
     empty: bool = False
-
-
-@frozen
-class Stop(ServersStatement):
-    """Shut servers down properly."""
-
-
-@frozen
-class Start(Statement):
-    """Start stopped or new servers. With *empty*, their disks are empty."""
-
-    servers: Selectors
-    empty: bool = False
-
-
-@frozen
-class Wipe(ServersStatement):
-    """Empty the disk of servers that are down."""
+    choice: str | None = None
 
 
 @frozen
@@ -286,6 +241,14 @@ class Isolate(ServersStatement):
 
 
 @frozen
+class Disconnect(Statement):
+    """Lose the connection between two servers, on the network `tcp`."""
+
+    first: Selector
+    second: Selector
+
+
+@frozen
 class Heal(Statement):
     """Restore every link, or those between the groups."""
 
@@ -293,147 +256,7 @@ class Heal(Statement):
     one_way: bool = False
 
 
-@frozen
-class Disk(Statement):
-    """Make disks fail, slow down, fill up or work again, or hold and release writes.
-
-    *kind* selects the writes (`append`, `apply`) or their completions (`sync`).
-    """
-
-    servers: Selectors
-    action: Literal["fail", "slow", "full", "ok", "hold", "release"]
-    kind: str | None = None
-    count: Count | None = None
-
-
-# --- statements: clients, members, snapshots --------------------------------------------------------------------------
-
-
-@frozen
-class Outcome(Node):
-    """`=> ok 37`: the outcome that the client must get."""
-
-    word: str
-    values: tuple[Value, ...] = ()
-
-
-@frozen
-class Client(Statement):
-    """Submit a command. With an *outcome*, wait for the command to end and check it.
-
-    The client sends it to *target*, or to a server of its choice. With *via*, it follows redirects from there.
-    """
-
-    client: str
-    command: str
-    arguments: tuple[Value, ...] = ()
-    target: Selector | None = None
-    via: bool = False
-    name: str | None = None
-    outcome: Outcome | None = None
-
-
-@frozen
-class Await(Statement):
-    """Run the fair scheduler until the operation is no longer pending, then check its outcome."""
-
-    operation: str
-    outcome: Outcome | None = None
-
-
-@frozen
-class Change(Node):
-    """One clause of a reconfiguration."""
-
-    action: Literal["add", "remove", "learner"]
-    servers: Selectors
-
-
-@frozen
-class Reconfigure(Statement):
-    """Propose a change of members. *leave* says how a joint configuration ends, and needs *style* `joint`."""
-
-    changes: tuple[Change, ...]
-    style: Literal["direct", "joint"] | None = None
-    leave: Literal["auto", "implicit", "explicit"] | None = None
-    target: Selector | None = None
-    outcome: Outcome | None = None
-
-
-@frozen
-class LeaveJoint(Statement):
-    target: Selector
-
-
-@frozen
-class Transfer(Statement):
-    """Ask the leader *source* to transfer leadership to *target*, or to the voter with the longest log."""
-
-    source: Selector
-    target: Selector | None = None
-
-
-@frozen
-class Snapshot(Statement):
-    """Take a snapshot. With a *target*, also send it there."""
-
-    server: Selector
-    target: Selector | None = None
-
-
-@frozen
-class Compact(Statement):
-    """Take a snapshot, and discard the log up to *index*. Without one, discard everything that the snapshot covers."""
-
-    server: Selector
-    index: Count | None = None
-
-
-@frozen
-class ForgetLeader(Statement):
-    server: Selector
-
-
-@frozen
-class Unreachable(Statement):
-    """Tell *source* that *target* could not be reached."""
-
-    source: Selector
-    target: Selector
-
-
 # --- statements: white box --------------------------------------------------------------------------------------------
-
-
-@frozen
-class LogLine(Node):
-    """`s1: 1 1 4` below `given logs`."""
-
-    server: Selector
-    log: Log
-
-
-@frozen
-class GivenLogs(Statement):
-    """Set the logs on the servers' disks before they start."""
-
-    lines: tuple[LogLine, ...]
-
-
-@frozen
-class GivenField(Statement):
-    """`given all.term = 7`: set a field before the servers start."""
-
-    target: FieldRef
-    value: Value
-
-
-@frozen
-class SetField(Statement):
-    """`set s2.term = 7`: set a field now. The run is marked *injected*."""
-
-    target: FieldRef
-    value: Value
 
 
 @frozen
@@ -517,7 +340,7 @@ class Note(Statement):
 
 @frozen
 class Let(Statement):
-    """Bind *name* to the value now. A role such as `leader` becomes one server."""
+    """Bind *name* to the value now. A role becomes the servers that have it."""
 
     name: str
     value: Value
@@ -570,12 +393,11 @@ class Call(Statement):
 
 @frozen
 class VaryItem(Node):
-    """A kind of event that the search may take, restricted to servers or a pattern. *words* hold a client's command."""
+    """A kind of event that the search may take, restricted to servers or a pattern. *target* follows a `to`."""
 
     kind: str
     servers: Selectors = ()
     pattern: Pattern | None = None
-    words: tuple[Value, ...] = ()
     target: Selector | None = None
 
 

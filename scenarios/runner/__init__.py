@@ -3,10 +3,9 @@
 The modules follow the story of a run:
 
 1. `files` loads a file. For each of its instances, `execution` builds a cluster and starts a run. The header selects
-   the application, the rules and the options (`cluster/setup`). The mode selects the kind of servers (`cluster`):
-   values in `sim`, threads in `threads`, processes in `udp`.
+   the system and its properties (`setting_up`), and the system selects its `dialect`.
 2. `run` executes the statements in order, and collects warnings and failures.
-3. `verbs` has one handler for each verb. `resolving` turns the words of a line, such as `leader`, into servers,
+3. `verbs` has one handler for each verb. `resolving` turns the words of a line, such as `others`, into servers,
    messages and values. `exploration` handles `explore` and `reach` with a search of the checker.
 4. `conditions` decides whether a condition holds, and names the part that is false.
 5. `results` has the verdict, the failures and the trace; `reporting` writes the messages about failures.
@@ -33,10 +32,11 @@ __all__ = [
     "run_loaded",
     "run_paths",
 ]
+_RESULTS = ("Failure", "FileResult", "InstanceResult", "Verdict")
 
 
 def __getattr__(name: str) -> object:
-    """Import the runner when it is first used. `raftframe check` needs only `cluster/setup` of this package."""
+    """Import the runner when it is first used. `raftframe check` needs only a few modules of this package."""
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{'results' if name[0].isupper() else 'files'}"), name)
+    return getattr(import_module(f"{__name__}.{'results' if name in _RESULTS else 'files'}"), name)

@@ -13,26 +13,36 @@ from types import MethodType
 from typing import Any, Final
 
 from checker.traces.property_monitor import PropertyMonitor
-from scenarios.runner.cluster.clients import Clients, Operation
 from scenarios.runner.cluster.clock import Clock
+from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope, Hold, Messages
 from scenarios.runner.cluster.pauses import Pauses, ScenarioPausePoint
-from scenarios.runner.cluster.simulated import SimCluster
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from scenarios.runner.reporting import Reporter, Sources
-from scenarios.runner.run import Run, Watcher
+from scenarios.runner.run import AnyRun, Run, Watcher
 
-CHANGING: Final = frozenset(
-    {Run, Watcher, Reporter, Sources, SimCluster, TraceRecorder, Messages, Envelope, Hold, Pauses, ScenarioPausePoint}
-    | {Clock, Clients, Operation, PropertyMonitor}
+CHANGING: Final = (
+    Run,
+    Watcher,
+    Reporter,
+    Sources,
+    Cluster,
+    TraceRecorder,
+    Messages,
+    Envelope,
+    Hold,
+    Pauses,
+    ScenarioPausePoint,
+    Clock,
+    PropertyMonitor,
 )
 """The classes whose objects change during a run."""
 
 
-def copy_run(run: Run) -> Run:
+def copy_run(run: AnyRun) -> AnyRun:
     """Return a copy of *run*, which must be simulated. What happens in one of them does not change the other."""
-    assert isinstance(run.cluster, SimCluster), "threads and processes cannot be copied"
-    copied = _Copier().copy(run)
+    assert run.cluster.mode == "sim", "threads and processes cannot be copied"
+    copied = _Copier(run.setup.changing_classes).copy(run)
     assert isinstance(copied, Run)
     return copied
 
@@ -47,7 +57,8 @@ def copy_monitor(monitor: PropertyMonitor) -> PropertyMonitor:
 class _Copier:
     """Copies the objects of one run, each once."""
 
-    def __init__(self) -> None:
+    def __init__(self, others: tuple[type, ...] = ()) -> None:
+        self._changing = (*CHANGING, *others)
         self._copies: dict[int, Any] = {}  # by the id of the original, which lives as long as the run
 
     def copy(self, thing: Any) -> Any:  # Any: whatever a run consists of
@@ -64,7 +75,9 @@ class _Copier:
             return partial(self.copy(thing.func), *thing.args, **thing.keywords)
         if kind is random.Random:
             return copy.copy(thing)
-        if kind not in CHANGING or (kind is Envelope and not thing.live):  # a handled message never changes again
+        if not issubclass(kind, self._changing) or (
+            kind is Envelope and not thing.live
+        ):  # a handled message never changes again
             return thing
         return self._copies.get(id(thing)) or self._copy_object(thing)
 
@@ -78,4 +91,4 @@ class _Copier:
 def _attributes(thing: Any) -> list[str]:
     """Return the names of the attributes of *thing*, which has slots if attrs made its class."""
     slots = [name for kind in type(thing).__mro__ for name in getattr(kind, "__slots__", ())]
-    return [name for name in slots or vars(thing) if name != "__weakref__"]
+    return [name for name in (*slots, *getattr(thing, "__dict__", ())) if name != "__weakref__"]

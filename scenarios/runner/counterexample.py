@@ -12,39 +12,105 @@ from pathlib import Path
 
 from attrs import evolve, field, frozen
 
+from checker.model.description import shorten
 from checker.model.properties import Property
-from checker.model.state_space import Action, Delivery, Duplication
-from checker.raft.properties import RAFT_PROPERTIES
+from checker.model.state_space import Action
+from checker.traces.lines import one_line
 from checker.traces.minimise import Attempt, minimise
+from checker.traces.recording import describe_state
 from checker.traces.trace import Trace, Violation
-from scenarios.runner.cluster.setup import Setup
-from scenarios.runner.cluster.simulated import SimCluster
+from scenarios.language.loader import load
+from scenarios.language.text import is_plain, quoted
+from scenarios.runner.cluster.controlled import Cluster, ObservedViolation
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
+from scenarios.runner.dialect import Dialect, Handlers
+from scenarios.runner.errors import ActionError
 from scenarios.runner.execution import execute_instance
-from scenarios.runner.replay import SearchReplay, execute_event, replay, replay_attempt
 from scenarios.runner.reporting import Sources
-from scenarios.runner.run import Handlers
+from scenarios.runner.setting_up import vocabulary_by_import
+from scenarios.runner.user_code import reference_for
 
 COMMENT_COLUMN = 56
 MOST_REASON_CHARACTERS = 300
+MOST_REMARK_CHARACTERS = 100
+
+
+@frozen
+class Replay:
+    """The result of a replay: the cluster, and the events that had an effect."""
+
+    cluster: Cluster
+    events: tuple[ReplayableEvent, ...]
+    violation: ObservedViolation | None  # the violation that the replay looked for
+
+    @property
+    def failed(self) -> bool:
+        """Check whether the replay found the violation."""
+        return self.violation is not None
+
+
+def replay(
+    setup: Dialect,
+    events: Iterable[ReplayableEvent],
+    *,
+    looking_for: str | None = None,
+    properties: Sequence[Property] | None = None,
+) -> Replay:
+    """Run *events* on a fresh cluster, up to the first violation of the property *looking_for* (None: to the end)."""
+    cluster = setup.new_cluster("sim", "replay", properties)
+    replayer = setup.replayer_class(cluster)
+    executed: list[ReplayableEvent] = []
+    for event in events:
+        count = len(cluster.recorder.replayable_events)
+        if replayer.execute(event):
+            executed.append(_rename_message(event, cluster.recorder.replayable_events[count:]))
+        violation = next((each for each in cluster.violations if each.property == looking_for), None)
+        if violation is None and looking_for in cluster.late_properties:
+            violation = cluster.late_violation(str(looking_for))
+        if violation is not None:
+            return Replay(cluster, tuple(executed), violation)
+    return Replay(cluster, tuple(executed), None)
+
+
+def _rename_message(event: ReplayableEvent, recorded: Sequence[ReplayableEvent]) -> ReplayableEvent:
+    """Return *event* with the message's name in this run. Omitted events may have changed its fields or its `nth`."""
+    same_verb = (each for each in recorded if each.verb == event.verb)
+    return next((evolve(each, line=event.line, serial=event.serial) for each in same_verb), event)
+
+
+def replay_attempt(
+    setup: Dialect, looking_for: str, properties: Sequence[Property] | None = None
+) -> Callable[[Sequence[ReplayableEvent]], tuple[ReplayableEvent, ...] | None]:
+    """Return the function that `minimise` calls.
+
+    It returns the events that had an effect, or None without a violation.
+    """
+
+    def attempt(events: Sequence[ReplayableEvent]) -> tuple[ReplayableEvent, ...] | None:
+        result = replay(setup, events, looking_for=looking_for, properties=properties)
+        return result.events if result.failed else None
+
+    return attempt
 
 
 @frozen(kw_only=True)
 class CounterexampleFile:
     """A minimised run on a new cluster, and the property that it violates.
 
-    `headers` are written as they are, after the title: `app`, `options`, `state_map`, `generated`, `from` ...
+    `headers` are written as they are, after the title: `system`, `invariant`, `generated`, `from` ...
     """
 
-    setup: Setup
+    setup: Dialect
     events: tuple[ReplayableEvent, ...]
     violation: Violation
-    properties: tuple[Property, ...] = RAFT_PROPERTIES
+    properties: tuple[Property, ...] | None = None
     headers: Mapping[str, str] = field(factory=dict)
+    watch: str | None = None  # the `always` or `never` that stands for the property
 
     def __str__(self) -> str:
         """The text of the scenario file."""
-        return "\n".join([*self._header(), "", *self._steps(), self._expectation()]) + "\n"
+        lines = [*self._steps(), self._expectation()] if self.watch is None else [self.watch, *self._steps()]
+        return "\n".join([*self._header(), "", *lines]) + "\n"
 
     def trace(self) -> Trace:
         """Return the trace of the run."""
@@ -55,24 +121,25 @@ class CounterexampleFile:
 
     def _header(self) -> Iterator[str]:
         yield f"scenario: counterexample - {self.violation.property} - {in_a_line(self.violation.reason)}"
-        yield "format: 1"
-        written = {"tags": "counterexample", **self.headers, "servers": str(len(self.setup.servers))}
-        for key, text in written.items():
-            yield f"{key}: {' '.join(text.split())}"
+        yield f"format: {2 if 'system' in self.headers else 1}"
+        written = {"tags": "counterexample", **self.headers}
+        for key, text in sorted(written.items(), key=lambda line: line[0] == "servers"):
+            yield f"{key}: {' '.join(text.split()) if key not in ('generated', 'from') else _free_text(text)}"
 
     def _steps(self) -> Iterator[str]:
         """Yield one line for each event, with the number of its step and its effect as a comment."""
-        cluster = SimCluster(self.setup, title="counterexample", properties=self.properties)
+        cluster = self.setup.new_cluster("sim", "counterexample", self.properties)
+        replayer = self.setup.replayer_class(cluster)
         for place, event in enumerate(self.events):
             before, known = _fields(cluster), cluster.step_count
-            execute_event(cluster, event)
+            replayer.execute(event)
             number = f"{cluster.step_count:>2}" if cluster.step_count > known else ""  # a flush takes no step
-            line, remark = self._line(place, event), _remark(before, _fields(cluster))
+            line, remark = self._line(place, event), _remark(self.setup, before, _fields(cluster))
             yield f"{line:<{COMMENT_COLUMN - 1}} # {number:2}  {remark}".rstrip(" #")
 
     def _line(self, _place: int, event: ReplayableEvent) -> str:
         """Return the line of *event*, without its comment."""
-        return str(event)
+        return str(event) if self.setup.has_strict_counterexamples else f"try {event}"
 
     def _expectation(self) -> str:
         statement, broken = f"expect {self.violation.property}", self.violation
@@ -80,21 +147,23 @@ class CounterexampleFile:
 
 
 def counterexample_of(
-    setup: Setup,
+    setup: Dialect,
     events: Sequence[ReplayableEvent],
     property_name: str,
     *,
     handlers: Handlers,
-    properties: Iterable[Property] = RAFT_PROPERTIES,
+    properties: Iterable[Property] | None = None,
     headers: Mapping[str, str] | None = None,
     place: Path | None = None,
+    watch: str | None = None,
 ) -> CounterexampleFile:
     """Minimise *events* to a scenario file that violates the property. *place* is the file that it is for.
 
+    *watch* is the line that checks the property, if it is an `always` or `never` of a search.
     The file is run once, with *handlers*, which are `scenarios.runner.verbs.HANDLERS`.
     Raise ValueError if the events, or the file, do not violate the property on a new cluster.
     """
-    checked_properties = tuple(properties)
+    checked_properties = setup.properties if properties is None else tuple(properties)
     attempt = replay_attempt(setup, property_name, checked_properties)
     minimised = minimise([evolve(event, serial=0) for event in events], attempt)  # a file's clients number their own
     shortest = _with_plain_crashes(minimised.events, attempt)
@@ -105,18 +174,33 @@ def counterexample_of(
         events=repeated.events,
         violation=Violation(property_name, repeated.violation.reason, repeated.violation.step),
         properties=checked_properties,
-        headers={**(headers or {}), **setup.headers, "minimised": str(minimised)},
+        headers={**(headers or {}), **headers_of(setup, place), "minimised": str(minimised)},
+        watch=watch,
     )
-    if not property_name.startswith(("always (", "never (")):  # whose last line the reader must write
+    if watch is not None:
+        verify(example, watch.partition(" ")[0], place, handlers)
+    elif not property_name.startswith(("always (", "never (")):  # whose last line the reader must write
         verify(example, property_name, place, handlers)
     return example
 
 
+def headers_of(setup: Dialect, place: Path | None) -> dict[str, str]:
+    """Return the header lines with which the file at *place* builds *setup*."""
+    named: dict[str, list[str]] = {}
+    for key, reference in setup.references:
+        named.setdefault(key, []).append(reference_for(place or Path("untitled"), reference))
+    return {key: ", ".join(references) for key, references in named.items()} | setup.headers
+
+
+def _free_text(text: str) -> str:
+    """Return *text* for a header line, in quotes if it would open a string, a comment or a variable there."""
+    words = " ".join(text.split())
+    return words if is_plain(words) else quoted(words)
+
+
 def verify(example: CounterexampleFile, name: str, place: Path | None, handlers: Handlers) -> None:
     """Load and run the text for *place*. Raise ValueError unless the check *name* fails."""
-    from scenarios.language.loader import load  # slow to import: lark
-
-    loaded = load(place, text=str(example))
+    loaded = load(place, text=str(example), vocabulary_of=vocabulary_by_import)
     if loaded.errors:
         raise ValueError(f"no scenario can show how {name} is violated: {loaded.errors[0].message}")
     (instance,) = loaded.instances
@@ -131,14 +215,14 @@ def verify(example: CounterexampleFile, name: str, place: Path | None, handlers:
 
 def in_a_line(reason: str) -> str:
     """Return *reason*, which may be a user's text, without characters that have a meaning in a scenario file."""
-    words = " ".join(reason.replace("$", "").replace('"', "'").split())
+    words = " ".join(one_line(reason).replace("$", "").replace('"', "'").split())
     return words if len(words) <= MOST_REASON_CHARACTERS else f"{words[:MOST_REASON_CHARACTERS]} ..."
 
 
 def _with_plain_crashes(
     events: tuple[ReplayableEvent, ...], attempt: Attempt[ReplayableEvent]
 ) -> tuple[ReplayableEvent, ...]:
-    """Return *events* with `crash X` instead of `crash X losing unsynced`, wherever that fails too."""
+    """Return *events* with a plain `crash X` instead of a special one, wherever that fails too."""
     for place, event in enumerate(events):
         if event.verb == "crash" and event.detail:
             plainer = (*events[:place], evolve(event, detail=""), *events[place + 1 :])
@@ -148,45 +232,32 @@ def _with_plain_crashes(
 
 
 def replayable_events_of(
-    setup: Setup,
-    events: Iterable[Action],
-    operation: Callable[[int], str],
-    *,
-    given: Iterable[ReplayableEvent] = (),
+    setup: Dialect, actions: Iterable[Action], *, given: Iterable[ReplayableEvent] = ()
 ) -> tuple[ReplayableEvent, ...]:
-    """Return the *events* of a search as replayable events. The search began on a new cluster, or after *given*.
+    """Return the events *given*, and the *actions* that a search has found after them, as replayable events.
 
-    operation(k) returns the text of the k-th command, from 0. In a search the network may deliver a message twice that
-    was sent once. The result has a `duplicate` for that.
+    Raise ValueError if no lines stand for them.
     """
-    cluster = SimCluster(setup, title="exploration", properties=())
-    for joining in setup.joining:
-        cluster.start(joining, verb="start")  # in an exploration they run from the beginning
-    for first_event in given:
-        execute_event(cluster, first_event)
-    search_replay = SearchReplay(cluster, operation)
-    remaining = list(events)
-    while remaining:
-        event = remaining.pop(0)
-        if isinstance(event, Delivery) and event in remaining and not _is_twice_there(cluster, event):
-            search_replay.execute(Duplication(event.source, event.target, event.message))
-        search_replay.execute(event)
-    return tuple(cluster.recorder.replayable_events)
+    replayer, before = setup.replayer_class(setup.new_cluster("sim", "exploration", ())), tuple(given)
+    for event in before:
+        replayer.execute(event)
+    recorder = replayer.cluster.recorder
+    count, recorder.line = len(recorder.replayable_events), None
+    try:
+        replayer.perform_all(actions)
+    except ActionError as error:
+        raise ValueError(str(error)) from error
+    return (*before, *recorder.replayable_events[count:])
 
 
-def _is_twice_there(cluster: SimCluster, event: Delivery) -> bool:
-    return sum(envelope.message == event.message for envelope in cluster.messages.live) > 1
+def _fields(cluster: Cluster) -> dict[str, Mapping[str, str]]:
+    actors = cluster.setup.actors
+    return {name: describe_state(cluster.system, actors[name], state) for name, state in cluster.servers.items()}
 
 
-def _fields(cluster: SimCluster) -> dict[str, Mapping[str, str]]:
-    return {name: cluster.system.describe_state(name, state) for name, state in cluster.servers.items()}
-
-
-def _remark(before: Mapping[str, Mapping[str, str]], after: Mapping[str, Mapping[str, str]]) -> str:
+def _remark(setup: Dialect, before: Mapping[str, Mapping[str, str]], after: Mapping[str, Mapping[str, str]]) -> str:
     """Return the first changed server with its changed fields, as a short text."""
-    words = {"role": "{}", "term": "term {}", "voted_for": "votes for {}", "log": "log {}", "commit": "commit {}"}
     for name, now in after.items():
-        changed = [word.format(now[key]) for key, word in words.items() if now[key] not in (before[name][key], "-")]
-        if changed:
-            return f"{name} {', '.join(changed)}"
+        if changed := setup.remark(before[name], now):
+            return shorten(one_line(f"{name} {', '.join(changed)}"), MOST_REMARK_CHARACTERS)
     return ""

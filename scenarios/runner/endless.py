@@ -1,7 +1,7 @@
 """Executes `repeat forever`, and checks `eventually` in a run that never ends.
 
-The block is executed once. It can repeat for ever if the cluster is then as it was before. Terms may have grown: rules
-only compare them, so `checker/raft/synchronous.py` lowers them on both sides before the comparison.
+The block is executed once. It can repeat for ever if the cluster is then as it was before. A dialect may leave
+counters out of the comparison: see `Setup.comparable`.
 """
 
 from __future__ import annotations
@@ -10,16 +10,15 @@ from collections.abc import Iterable, Mapping
 
 from attrs import frozen
 
-from checker.errors import UsageError
-from checker.raft.synchronous import SynchronousCluster, SynchronousRaft
-from checker.raft.system import RaftServer, RaftSystem
+from checker.model.system import State
+from checker.traces.recording import describe_state
 from scenarios.language import tree
 from scenarios.runner.cluster.controlled import Cluster
+from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.cluster_state import ClusterState, capture_state
-from scenarios.runner.conditions import ConditionContext, Conditions
+from scenarios.runner.conditions import ConditionContext
 from scenarios.runner.errors import ActionError, NothingToActOn
-from scenarios.runner.resolving import Resolver
-from scenarios.runner.run import EndlessLoop, Run
+from scenarios.runner.run import AnyRun, EndlessLoop
 
 
 @frozen
@@ -37,7 +36,7 @@ class _Environment:
         return cls(frozenset(cluster.down), frozenset(cluster.pauses.paused), frozenset(cluster.cut), in_flight)
 
 
-def repeat_forever(run: Run, body: Iterable[tree.Statement]) -> None:
+def repeat_forever(run: AnyRun, body: Iterable[tree.Statement]) -> None:
     """Execute *body*, which then repeats for ever. Raise NothingToActOn if it cannot, because the cluster differs."""
     cluster, moments = run.cluster, list[tuple[ClusterState, bool]]()
 
@@ -54,13 +53,11 @@ def repeat_forever(run: Run, body: Iterable[tree.Statement]) -> None:
         remember()
     cluster.observers.remove(remember)
     if cluster.clock.now != begin_time:  # another timer may fire in a later round
-        raise NothingToActOn(
-            "time passes in these steps: write which timers fire, as in `heartbeat s1` or `timeout s2`"
-        )
+        raise NothingToActOn("time passes in these steps: write a line for each timer that fires")
     acting = {step.actor for step in cluster.recorder.steps[begin:] if step.actor is not None}
     if not acting:
         raise NothingToActOn("no server has taken a step that could repeat")
-    difference = _difference(cluster.system, servers, dict(cluster.servers), acting)
+    difference = _difference(run.setup, servers, dict(cluster.servers), acting)
     if difference is None and surroundings != _Environment.of(cluster):
         difference = "other messages are in flight (`settle` delivers them), or other servers or links are down"
     if difference is not None:
@@ -69,26 +66,17 @@ def repeat_forever(run: Run, body: Iterable[tree.Statement]) -> None:
     run.loop = EndlessLoop(tuple(state for state, is_quiet in moments if is_quiet) or tuple(one for one, _ in moments))
 
 
-def _difference(
-    system: RaftSystem, before: Mapping[str, RaftServer], after: Mapping[str, RaftServer], acting: set[str]
-) -> str | None:
-    """Return a field that differs, or None. Only terms of the *acting* servers may, as long as their order is kept."""
-    lowered = [_with_low_terms(system, servers, acting) for servers in (before, after)]
+def _difference(setup: Setup, before: Mapping[str, State], after: Mapping[str, State], acting: set[str]) -> str | None:
+    """Return a field that differs, or None. The servers *acting* have taken the steps."""
+    lowered = [setup.comparable(servers, acting) for servers in (before, after)]
     for name, one, other in zip(before, *lowered, strict=True):
         if one != other:
-            was, now = (system.describe_state(name, server) for server in (one, other))
-            changed = [f"{name}.{field} is {now[field]}, not {was[field]}" for field in now if now[field] != was[field]]
+            was, now = (describe_state(setup.system, setup.actors[name], server) for server in (one, other))
+            changed = [
+                f"{name}.{field} is {now[field]}, not {was.get(field)}" for field in now if now[field] != was.get(field)
+            ]
             return changed[0] if changed else f"{name} differs"
     return None
-
-
-def _with_low_terms(system: RaftSystem, servers: Mapping[str, RaftServer], acting: set[str]) -> tuple[RaftServer, ...]:
-    """Return the servers with low terms. With options that the search for liveness refuses, leave them as they are."""
-    cluster = SynchronousCluster(tuple(servers.values()), gone=frozenset(servers.keys() - acting))
-    try:
-        return SynchronousRaft(system, networks=(), crashes=False).with_low_terms(cluster).servers
-    except UsageError:
-        return cluster.servers
 
 
 class _LoopContext(ConditionContext):
@@ -98,14 +86,11 @@ class _LoopContext(ConditionContext):
         return ActionError(f"{what} cannot be read after `repeat forever`; only the servers can")
 
 
-def check_loop(run: Run, loop: EndlessLoop, statement: tree.Eventually) -> None:
+def check_loop(run: AnyRun, loop: EndlessLoop, statement: tree.Eventually) -> None:
     """Check that the condition holds at some moment of the loop, or if it must last, at all of them."""
     if statement.within is not None:
         raise ActionError("after `repeat forever`, time does not matter: leave `within` out")
-    holds = [
-        Conditions(Resolver(state, run.variables, {}), _LoopContext()).holds_surely(statement.condition)
-        for state in loop.states
-    ]
+    holds = [run.conditions_on(state, _LoopContext()).holds_surely(statement.condition) for state in loop.states]
     if all(holds) if statement.lasting else any(holds):
         run.record_pass()
         return

@@ -6,22 +6,19 @@ line lets the cluster run on, and checks that it recovers.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import combinations
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 from attrs import frozen
 
 from checker.search.report import Counterexample
+from checker.traces.schedule import Schedule
 from checker.traces.trace import Violation
-from raftframe.quorum import majority
-from scenarios.runner.cluster.setup import Setup
+from scenarios.language.text import name_in_line
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import CounterexampleFile, in_a_line, verify
-from scenarios.runner.replay import extend_schedule
-from scenarios.runner.run import Handlers
+from scenarios.runner.counterexample import CounterexampleFile, headers_of, in_a_line, verify
+from scenarios.runner.dialect import Dialect, Handlers
 
 _CERTAIN: Final = frozenset({"crash", "restart", "start", "inject"})
 
@@ -41,7 +38,7 @@ class EndlessFile(CounterexampleFile):
 
     def _line(self, place: int, event: ReplayableEvent) -> str:
         line = str(event) if event.verb in _CERTAIN else f"try {event}"
-        return line if place < self.loop else "  " + re.sub(r" term=\d+", "", line)  # terms grow
+        return line if place < self.loop else "  " + self.setup.in_every_round(line)
 
     def _last_lines(self) -> Iterator[str]:
         yield f"# violated: {in_a_line(self.violation.reason)}"
@@ -49,7 +46,7 @@ class EndlessFile(CounterexampleFile):
 
 
 def endless_counterexample(
-    setup: Setup,
+    setup: Dialect,
     events: Sequence[ReplayableEvent],
     loop: int,
     violation: Violation,
@@ -67,7 +64,7 @@ def endless_counterexample(
         setup=setup,
         events=tuple(events),
         violation=violation,
-        headers={**headers, **setup.headers},
+        headers={**headers, **headers_of(setup, place)},
         loop=loop,
         checks=tuple(checks),
     )
@@ -75,43 +72,39 @@ def endless_counterexample(
     return example
 
 
-def recovery_file(
-    setup: Setup,
-    found: Counterexample,
-    operation: Callable[[int], str],
-    *,
-    handlers: Handlers,
-    headers: Mapping[str, str],
-    place: Path | None,
-) -> EndlessFile:
-    """Return the file of a run that violates a property of `checker/raft/recovery.py`.
+@frozen(kw_only=True)
+class SearchingFile(CounterexampleFile):
+    """A search for a run that violates a temporal property, with the run that was found as comments.
 
-    Servers that take no step in the loop are gone. The file crashes them before. *operation* is that of `SearchReplay`.
+    Only a search knows whether a run of mended code is fair. *bounds* are the budgets that the run has spent.
     """
-    trace = found.trace
-    assert trace.violation is not None, "a counterexample has one"
-    events = extend_schedule(setup, (), found.schedule, operation)
-    loop = len(extend_schedule(setup, (), found.schedule[: trace.loop], operation))
-    acting = {step.actor for step in trace.steps[trace.loop :]}
-    left = [name for name in setup.servers if name in acting] or [*setup.servers]
-    gone = [ReplayableEvent("crash", name) for name in setup.servers if name not in left]
-    return endless_counterexample(
-        setup,
-        [*events[:loop], *gone, *events[loop:]],
-        loop + len(gone),
-        trace.violation,
-        [f"eventually always {_recovered(trace.violation.property, left, majority(setup.servers))}"],
-        handlers=handlers,
-        headers=headers,
-        place=place,
+
+    run: tuple[str, ...]
+    bounds: Mapping[str, int]
+
+    def __str__(self) -> str:
+        """The text of the scenario file."""
+        budgets = self.setup.vocabulary_of(self.setup.system).budgets
+        kinds = [name_in_line(kind) for kind, budget in budgets.items() if budget is None or budget in self.bounds]
+        limits = [f"{name_in_line(budget)} {count}" for budget, count in self.bounds.items()]
+        block = [f"  vary {', '.join(['deliver', *kinds])}", *([f"  limit {', '.join(limits)}"] if limits else [])]
+        return "\n".join([*self._header(), "", *(f"# {line}" for line in self.run), "explore", *block]) + "\n"
+
+
+def searching_counterexample(
+    setup: Dialect, found: Counterexample, name: str, *, handlers: Handlers, headers: Mapping[str, str], place: Path
+) -> SearchingFile:
+    """Return the file of a run that violates the temporal property *name*. Raise ValueError if it does not fail."""
+    lines, loop = list(found.trace.schedule), found.trace.loop
+    if loop is not None and loop < len(lines):
+        lines[loop:] = ["repeat forever", *(f"  {line}" for line in lines[loop:])]
+    example = SearchingFile(
+        setup=setup,
+        events=(),
+        violation=Violation(name, found.reason, len(found.schedule)),
+        headers={**headers, **headers_of(setup, place)},
+        run=tuple(lines),
+        bounds=Schedule(setup.system, found.trace.schedule).budgets(),
     )
-
-
-def _recovered(name: str, left: Sequence[str], quorum: int) -> str:
-    """Return the condition of the property *name*, for the servers that are *left*, in the language of scenarios."""
-    if name == "equal_logs":
-        return f"logs match {' '.join(left)} and {' '.join(left)}.commit == {left[0]}.last"
-    groups = combinations(left, quorum) if name == "majority" else [left]
-    names = [" ".join(group) for group in groups]
-    agree = [f"{group}.leader == leader and {group}.term == leader.term" for group in names]
-    return agree[0] if len(agree) == 1 else " or ".join(f"({one})" for one in agree)
+    verify(example, name, place, handlers)
+    return example

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from checker.errors import CheckerError, UsageError
 from checker.model.step_runner import describe_error, place_in_user_code
-from raftframe.checked_app import ApplicationError
 
 
 class RunnerError(Exception):
@@ -35,16 +34,16 @@ class NothingToActOn(ActionError):
 
 
 class Unresolved(NothingToActOn):
-    """A selector or field has no meaning now, such as `leader` while no server leads."""
+    """A selector or field has no meaning now, such as a role that no server has."""
 
 
 class Undecided(ActionError):
-    """The check for linearizability reached its limit."""
+    """The check of a whole run reached its limit."""
 
 
 def explanation_of(error: BaseException) -> str:
     """Return a sentence about *error*: who raised it (the user's code or raftframe), its text, and its place."""
-    if isinstance(error, CheckerError | RunnerError | ApplicationError):
+    if isinstance(error, CheckerError | RunnerError) or type(error).__name__ == "ApplicationError":
         return str(error)
     if place_in_user_code(error):
         return f"your code raised {describe_error(error)}"

@@ -7,106 +7,86 @@ passes their handlers.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from contextlib import closing
-from pathlib import Path
 
 from attrs import evolve
 
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.features import INVARIANTS
 from scenarios.language.loaded import Instance, KnownBug
-from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.cluster.setup import Setup, code_folders, diagnostic_of, setup_of, title_of
-from scenarios.runner.cluster.simulated import SimCluster
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
+from scenarios.runner.dialect import Dialect, Handlers, Overrides
 from scenarios.runner.errors import SetupError, explanation_of
 from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, Verdict
-from scenarios.runner.run import Handlers, Run, StopRun
-
-
-def _sim(setup: Setup, title: str) -> Cluster:
-    return SimCluster(setup, title=title, properties=setup.properties)
-
-
-def _threads(setup: Setup, title: str) -> Cluster:
-    from scenarios.runner.cluster.threads import ThreadCluster  # other modes need none of it
-
-    return ThreadCluster(setup, title=title, properties=setup.properties)
-
-
-def _udp(setup: Setup, title: str) -> Cluster:
-    from scenarios.runner.cluster.processes import UdpCluster  # other modes need none of it
-
-    return UdpCluster(setup, title=title, properties=setup.properties)
-
-
-CLUSTERS: Mapping[str, Callable[[Setup, str], Cluster]] = {"sim": _sim, "threads": _threads, "udp": _udp}
-"""The cluster of each mode."""
+from scenarios.runner.run import AnyRun, Run, StopRun
+from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, diagnostic_of, dialect_of, title_of
 
 
 def execute_instance(
     instance: Instance,
     sources: Sources,
     handlers: Handlers,
+    overrides: Overrides = NO_OVERRIDES,
     *,
-    seed: int | None = None,
-    state_map: str | None = None,
     to_line: int | None = None,
-    event_logs: Path | None = None,
-) -> tuple[InstanceResult, Run | None]:
+) -> tuple[InstanceResult, AnyRun | None]:
     """Run *instance* on a new cluster. Return its result, and the run, or None if no statement could be executed.
 
-    *handlers* execute the statements. Real servers write their events to the folder *event_logs*. The other arguments
-    are those of `files.run_file`.
+    *handlers* execute the statements that work for every system. *to_line* ends the run after that line.
     """
     reason = instance.skip_reason
     if reason is not None:
         return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
-    with importing_from(code_folders(instance, state_map)):  # user code may import more modules during the run
-        return _execute(instance, sources, handlers, seed, state_map, to_line, event_logs)
+    with importing_from(
+        code_folders(instance, overrides.state_map)
+    ):  # user code may import more modules during the run
+        return _execute(instance, sources, handlers, overrides, to_line)
 
 
 def begin_run(
     instance: Instance,
-    setup: Setup,
+    dialect: Dialect,
     sources: Sources,
     handlers: Handlers,
-    *,
-    seed: int | None = None,
-    state_map: str | None = None,
+    overrides: Overrides,
     to_line: int | None = None,
-) -> Run:
+) -> AnyRun:
     """Return a run of *instance* on a new cluster, before its first statement.
 
-    The caller closes the cluster, and does all this inside `importing_from(code_folders(instance, state_map))`.
+    The caller closes the cluster, and does all this inside `importing_from(code_folders(...))`.
     """
-    cluster = CLUSTERS[instance.mode](setup, title_of(instance.header, instance.path))
-    reporter = Reporter(sources, cluster, instance.binding, instance.id, seed, state_map)
-    return Run(instance, setup, cluster, reporter, handlers, to_line=to_line)
+    header, rules = instance.header, overrides.state_map
+    cluster = dialect.new_cluster(instance.mode, title_of(header, instance.path), None)
+    given = {
+        "--system": header.system if header.is_system_replaced else None,
+        "--mode": None if instance.mode == "sim" else instance.mode,
+        "--seed": overrides.seed,
+        "--state-map" if ":" in (rules or "") else "--mutant": rules,
+    }
+    options = tuple(word for flag, value in given.items() if value is not None for word in (flag, str(value)))
+    reporter = Reporter(sources, cluster, instance.binding, instance.id, options)
+    return Run(instance, dialect, cluster, reporter, {**handlers, **dialect.handlers}, to_line=to_line)
 
 
 def _execute(
     instance: Instance,
     sources: Sources,
     handlers: Handlers,
-    seed: int | None,
-    state_map: str | None,
+    overrides: Overrides,
     to_line: int | None,
-    event_logs: Path | None,
-) -> tuple[InstanceResult, Run | None]:
+) -> tuple[InstanceResult, AnyRun | None]:
     begun = time.perf_counter()
     try:
-        setup = evolve(setup_of(instance, seed=seed, state_map=state_map), event_logs=event_logs)
+        setup = dialect_of(instance, overrides)
         reason = setup.problem_in(instance.mode)
         if reason is not None:
             return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
-        run = begin_run(instance, setup, sources, handlers, seed=seed, state_map=state_map, to_line=to_line)
+        run = begin_run(instance, setup, sources, handlers, overrides, to_line)
     except (Exception, SystemExit) as error:  # the application may raise while it makes its initial state
-        key = "app: " if instance.header.app else ""
+        key = "app: " if instance.header.app else "system: " if instance.header.system else ""
         setup_error = error if isinstance(error, SetupError) else SetupError(f"{key}{explanation_of(error)}")
         diagnostic = diagnostic_of(setup_error, instance, Severity.FAILED)
         failure = Failure("setup", diagnostic.span.line, 0, diagnostic)
@@ -120,11 +100,11 @@ def _execute(
             pass
         except (Exception, SystemExit) as error:  # the application may raise wherever its data is used
             run.end_by(error)
-    seconds, folders = time.perf_counter() - begun, code_folders(instance, state_map)
+    seconds, folders = time.perf_counter() - begun, code_folders(instance, overrides.state_map)
     return _result(run, seconds, folders, partial=to_line is not None), run
 
 
-def _result(run: Run, seconds: float, folders: Folders, *, partial: bool) -> InstanceResult:
+def _result(run: AnyRun, seconds: float, folders: Folders, *, partial: bool) -> InstanceResult:
     verdict, reason, failures = _verdict(run, partial)
     cluster = run.cluster
     about = {"scenario": run.instance.id, "mode": cluster.mode, "seed": str(run.setup.seed)}
@@ -177,7 +157,7 @@ def _trace_of_first_violation(run: Trace, failures: Collection[Failure]) -> Trac
     return evolve(trace, violation=first.violation, others=tuple(others.values()))
 
 
-def _verdict(run: Run, partial: bool) -> tuple[Verdict, str, tuple[Failure, ...]]:
+def _verdict(run: AnyRun, partial: bool) -> tuple[Verdict, str, tuple[Failure, ...]]:
     known_bug = run.instance.header.known_bug
     failures = tuple(run.failures)
     if known_bug is not None and not partial:
@@ -196,7 +176,7 @@ def _verdict(run: Run, partial: bool) -> tuple[Verdict, str, tuple[Failure, ...]
 
 
 def _known_bug(
-    run: Run, known_bug: KnownBug, failures: tuple[Failure, ...]
+    run: AnyRun, known_bug: KnownBug, failures: tuple[Failure, ...]
 ) -> tuple[Verdict, str, tuple[Failure, ...]]:
     """Return the verdict on a scenario with a known bug.
 
@@ -204,7 +184,7 @@ def _known_bug(
     """
     name = known_bug.invariant if known_bug.invariant is not None else f"line {known_bug.line}"
     named = [each for each in failures if each.check == known_bug.invariant or each.line == known_bug.line]
-    promised = {own.name for own in run.setup.own_properties} | INVARIANTS.keys()
+    promised = {own.name for own in run.setup.own_properties} | {*run.instance.vocabulary.invariants}
     others = [each for each in failures if each not in named and each.check not in promised]
     if named and not others:
         return Verdict.KNOWN_BUG, f"{name}: {known_bug.text}", failures

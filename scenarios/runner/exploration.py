@@ -3,82 +3,90 @@
 The search begins with the servers, the messages that can move, and the memory of the monitors. It leaves out messages
 that cannot move, because they are held or belong to a paused server. Cut links are blocked, and paused servers have no
 events.
-
-Conditions are evaluated on reduced servers, in which all fields are blank that no condition of the block reads. The
-checker evaluates each distinct combination of servers once, so fewer fields mean fewer evaluations.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from attrs import define, evolve, field, frozen
+from attrs import define, evolve, field
 
 from checker.engine.watchdog import ProgressCallback, never_stop
 from checker.errors import UsageError
 from checker.explore import Counterexample as Violated
 from checker.explore import Limits, Report, check
-from checker.model.properties import Invariant, Predicate, Property
-from checker.model.state_space import Action, EventFilter, GlobalState, make_state
-from checker.model.system import ActorId, Bounds, State, System, expect_events
-from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo
-from checker.raft.client_history import linearizable
-from checker.raft.system import RaftServer, Request, ServerDisk, no_larger_than
+from checker.model.properties import Invariant, Predicate, Property, whole_state
+from checker.model.state_space import EventFilter, GlobalState, make_state
+from checker.model.system import ActorId, Bounds, State, expect_events
+from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo, TemporalProperty
 from checker.traces.files import write_file
 from checker.traces.lines import event_line, loop_text
-from raftframe import DurableState, Log
-from raftframe.server_state import CandidateData, FollowerData, LeaderData, PreCandidateData, RoleData
 from scenarios.language import terms, tree
-from scenarios.language.features import BUDGETS, FIELDS
 from scenarios.language.project import project_of
-from scenarios.language.terms import Word
-from scenarios.language.words import is_client
-from scenarios.runner.cluster.clients import AGAIN
+from scenarios.language.text import name_in_line
+from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.controlled import Link
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.cluster.values import shown
-from scenarios.runner.cluster_state import ClusterState
+from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import ConditionContext, Conditions
-from scenarios.runner.counterexample import CounterexampleFile, counterexample_of
+from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replayable_events_of
 from scenarios.runner.endless_file import endless_counterexample
 from scenarios.runner.errors import ActionError, Unresolved
-from scenarios.runner.recovery import (
-    ScenarioProperty,
-    expect_only_timers,
-    expect_relative_terms,
-    has_free_timers,
-    search_recovery,
-)
-from scenarios.runner.replay import SearchReplay, extend_schedule
-from scenarios.runner.resolving import Resolver
 from scenarios.runner.results import Exploration, ExploredRun, report_name
-from scenarios.runner.run import Run, StopRun
+from scenarios.runner.run import AnyRun, StopRun
 
-DEFAULT_BUDGET: Mapping[str, int] = {"timeouts": 2, "stores": 4, "receipts": 4, "applies": 2}
 DEFAULT_STATES = 2_000_000
 DEFAULT_TIME_MS = 60_000
 
 
 @define
 class Plan:
-    """The options of an `explore` or `reach` block, as arguments of `checker.explore.check`."""
+    """The options of an `explore` or `reach` block, as arguments of `checker.explore.check`.
 
+    A dialect changes them in a subclass.
+    """
+
+    run: AnyRun
+    conditions: list[terms.Condition] = field(factory=list)  # all that the block has
     local: set[tuple[str, str]] = field(factory=set)
     kinds: set[str] = field(factory=set)
     blocked: set[Link] = field(factory=set)
-    requests: list[Request] = field(factory=list)
     limits: dict[str, int] = field(factory=dict)
     properties: list[Property] = field(factory=list)
-    temporal: list[ScenarioProperty] = field(factory=list)
+    temporal: list[TemporalProperty] = field(factory=list)
     endings: dict[str, tree.Eventually | tree.Whenever] = field(factory=dict)  # by temporal property
+    watches: dict[str, str] = field(factory=dict)  # by property: the line that checks an `always` or `never` in a run
     free_timers: bool = False  # they fire again and again
     sometimes: list[Predicate] = field(factory=list)
     prune: list[Predicate] = field(factory=list)
     on_violation: tree.OnViolation | None = None
     notes: list[str] = field(factory=list)
+
+    def kinds_of(self, item: tree.VaryItem) -> list[str]:
+        """Return the names of the local events that *item* allows."""
+        if item.kind not in self.run.setup.kinds:
+            raise ActionError(f"vary {item.kind}: these servers have no such event; the file may need a `requires:`")
+        return [item.kind]
+
+    def servers_of(self, item: tree.VaryItem) -> terms.Selectors:
+        """Return the servers at which the events of *item* may happen, or none for all."""
+        return item.servers or (() if item.target is None else (item.target,))
+
+    def default_budget(self, kind: str, budget: str) -> int:
+        """Return how often *budget* may be spent without a `limit`."""
+        return self.limits.get(self.run.instance.vocabulary.budgets.get("crash") or "", 1) if kind == "restart" else 1
+
+    def complete(self, options: Sequence[tree.SearchOption]) -> None:
+        """Finish the plan after all *options* were read. Raise ActionError if they do not go together."""
+
+    def view(self) -> Callable[[ActorId, State], Hashable]:
+        """Return what conditions see of a state. The checker evaluates each distinct combination of views once."""
+        return whole_state
 
     def bounds(self) -> Bounds:
         """Return the budget of each kind of event in the block.
@@ -86,32 +94,141 @@ class Plan:
         A kind without a `limit` gets a default, with a note.
         """
         budgets: dict[str, int] = {}
-        for kind, budget in BUDGETS.items():
-            if kind not in self.kinds:
-                continue
-            default = len(self.requests) if kind == "client" else DEFAULT_BUDGET.get(budget, 1)
-            if kind == "restart":
-                default = self.limits.get("crashes", 1)
-            budgets[budget] = self.limits.get(budget, default)
-            if budget not in self.limits:
-                self.notes.append(f"{budget} {default} (by default)")
+        for kind, budget in self.run.instance.vocabulary.budgets.items():
+            if kind in self.kinds and budget is not None and budget not in budgets:
+                budgets[budget] = self.limits.get(budget, self.default_budget(kind, budget))
+                if budget not in self.limits:
+                    self.notes.append(f"{budget} {budgets[budget]} (by default)")
         return Bounds(budgets)
+
+    def messages(self) -> list[Envelope]:
+        """Return the messages that the search can deliver.
+
+        In a queue, a message that cannot move stops those behind it.
+        """
+        cluster, stopped, movable = self.run.cluster, set[Link](), []
+        for each in cluster.messages.deliverable:
+            is_paused = (each.source if each.stage == "sent" else each.target) in cluster.pauses.paused
+            if (each.held_by or is_paused) and cluster.setup.has_queues:
+                stopped.add((each.source, each.target))
+            elif not each.held_by and not is_paused and (each.source, each.target) not in stopped:
+                movable.append(each)
+        return movable
+
+    def used(self) -> Mapping[str, int]:
+        """Return how often the budgets of numbered events were spent."""
+        numbered = {kind.budget for kind in self.run.setup.kinds.values() if kind.numbered}
+        return {budget: count for budget, count in self.run.cluster.used.items() if budget in numbered}
+
+    def start(self) -> GlobalState:
+        """Return the cluster as a global state. All messages are on the wire, except those that cannot move."""
+        cluster, actors = self.run.cluster, self.run.setup.actors
+        return make_state(
+            cluster.system,
+            network=cluster.setup.network,
+            states={actors[name]: state for name, state in cluster.servers.items()},
+            in_flight=[(actors[each.source], actors[each.target], each.message) for each in self.messages()],
+            used=self.used(),
+            monitors=cluster.watch.memory,
+        )
+
+    def arguments(self) -> dict[str, Any]:
+        """Return the system and the arguments of `check` that define the space and its properties."""
+        setup, actors = self.run.setup, self.run.setup.actors
+        local = [(kind, actors[name]) for kind, name in sorted(self.local)]
+        return {
+            "system": setup.system,
+            "properties": [*self.properties, *self.temporal],
+            "fairness": dict(setup.header.fairness) if self.temporal and setup.header.fairness else None,
+            "bounds": self.bounds(),
+            "network": setup.network,
+            "initial": self.start(),
+            "blocked": [(actors[source], actors[target]) for source, target in sorted(self.blocked)],
+            "allow": EventFilter(local, *(kind in self.kinds for kind in ("deliver", "drop", "duplicate"))),
+            "sometimes": self.sometimes,
+            "prune": self.prune,
+        }
+
+    def cuts(self) -> Limits:
+        """Return the limits that stop the search early."""
+        return Limits(
+            depth=self.limits.get("depth", self.limits.get("steps")),
+            states=self.limits.get("states", DEFAULT_STATES),
+            time_s=self.limits.get("time", DEFAULT_TIME_MS) / 1000,
+        )
+
+    def search(
+        self, goal: Predicate | None, progress: ProgressCallback | None = None, stop: Callable[[], bool] = never_stop
+    ) -> Report:
+        """Return the report of the search. Raise ActionError if no event is possible: one state proves nothing."""
+        arguments = self.arguments()
+        if not arguments["initial"].channels and not self.local and "disconnect" not in self.kinds:
+            example = name_in_line(next(iter(self.run.instance.vocabulary.budgets)))
+            raise ActionError(f"nothing may happen: no message is in flight; allow something, as in `vary {example}`")
+        try:
+            if not arguments["initial"].channels:
+                expect_events(arguments["system"], arguments["bounds"], lambda budget: f"`limit {budget} 1`")
+            return check(**arguments, goal=goal, limits=self.cuts(), progress=progress, stop=stop)
+        except UsageError as error:
+            raise ActionError(str(error)) from error
+
+    def predicate(self, condition: terms.Condition, name: str) -> Predicate:
+        """Return *condition* as a predicate on the states of the search."""
+        evaluator = self._evaluator(condition)
+        return Predicate(name, lambda views, _history: evaluator(views).holds_surely(condition), self.view())
+
+    def invariant(self, condition: terms.Condition, never: bool, name: str) -> Invariant:
+        """Return the invariant that *condition* holds always, or *never*, where it has a meaning."""
+        evaluator = self._evaluator(condition)
+
+        def problem(views: Mapping[ActorId, State], _history: object) -> str | None:
+            try:
+                failed = evaluator(views).failed_part(condition)
+            except Unresolved:
+                return None
+            if never:
+                return "it holds" if failed is None else None
+            return None if failed is None else failed.label
+
+        return Invariant(f"{'never' if never else 'always'} ({name})", problem, self.view())
+
+    def _evaluator(self, condition: terms.Condition) -> Callable[[Mapping[ActorId, State]], Conditions]:
+        """Return a function that makes an evaluator for a state of the search. Paused servers are those of the run.
+
+        Raise ActionError if *condition* cannot be evaluated in a search.
+        """
+        run, setup, context = self.run, self.run.setup, ConditionContext()
+        paused = tuple(run.cluster.pauses.paused)
+        stay_down = {} if "crash" in setup.kinds else dict(run.cluster.down)
+        is_down = lru_cache(maxsize=None)(setup.is_down)
+        run.conditions_on(capture_state(run.cluster), context).holds_surely(condition)
+
+        def on(views: Mapping[ActorId, State]) -> Conditions:
+            servers = {str(actor): view for actor, view in views.items()}
+            down = {name: "crashed" for name, view in servers.items() if is_down(name, view)}
+            return run.conditions_on(ClusterState(setup, servers, down | stay_down, paused), context)
+
+        return on
 
 
 # --- the statements --------------------------------------------------------------------------------------------------
 
 
-def explore(run: Run, statement: tree.Explore) -> None:
+def explore(run: AnyRun, statement: tree.Explore) -> None:
     """Search from the current state. The run continues from the same state."""
     plan = _plan(run, statement.options, [])
-    report = _search(run, plan, None)
+    report = plan.search(None)
     name = statement.name or "explore"
     _note(run, statement, name, plan, report, complete=report.complete)
     for violated in report.violations:
         _violated(run, statement, plan, violated)
     if plan.prune and not report.pruned:
         run.warn("`prune` cut nothing: no state was like that", statement)
-    if {"terms", "log"} & plan.limits.keys():  # else runs end only where the block lets them
+    for gap in getattr(report, "vacuous", ()):
+        run.warn(gap, statement)
+    if report.not_explored is not None:
+        run.warn(report.not_explored, statement)
+    if {*run.instance.vocabulary.limits} & plan.limits.keys():  # else runs end only where the block lets them
         for gap in report.not_covered:
             run.warn(gap, statement)
     if report.complete:  # beyond a limit, the condition may still hold: then the verdict is unknown
@@ -119,14 +236,14 @@ def explore(run: Run, statement: tree.Explore) -> None:
             run.fail("vacuous", f"this never held in {report.states:,} states: {condition}", statement)
 
 
-def reach(run: Run, statement: tree.Reach) -> None:
+def reach(run: AnyRun, statement: tree.Reach) -> None:
     """Search for a state with the condition, and continue the run from it. Raise ActionError if there is none."""
     plan = _plan(run, statement.options, [statement.condition])
     if statement.within is not None:
         amount = run.resolver().number(statement.within.value)
         plan.limits.setdefault("depth" if statement.within.unit == "steps" else "time", amount)
-    goal = _predicate(run, statement.condition, "the goal", [statement.condition])
-    report = _search(run, plan, goal)
+    goal = plan.predicate(statement.condition, "the goal")
+    report = plan.search(goal)
     name = run.reporter.sources.text(statement.span) or "reach"
     for violated in report.violations:
         _violated(run, statement, plan, violated)
@@ -136,17 +253,10 @@ def reach(run: Run, statement: tree.Reach) -> None:
             raise ActionError(f"not reachable: all {report.states:,} states within the bounds were searched")
         raise StopRun
     _note(run, statement, name, plan, report, complete=True)
-    _follow(run, report.reached.schedule)
+    run.setup.replayer_class(run.cluster).perform_all(report.reached.schedule)
 
 
-def _follow(run: Run, events: Iterable[Action]) -> None:
-    """Execute the events that the search found, with all pause points disabled."""
-    points, run.cluster.pauses.points = run.cluster.pauses.points, []
-    SearchReplay(run.cluster).execute_all(events)
-    run.cluster.pauses.points = points
-
-
-def _note(run: Run, statement: tree.Statement, name: str, plan: Plan, report: Report, *, complete: bool) -> None:
+def _note(run: AnyRun, statement: tree.Statement, name: str, plan: Plan, report: Report, *, complete: bool) -> None:
     cut = ", ".join(report.limits_hit) or None
     run.explorations.append(
         Exploration(
@@ -163,7 +273,7 @@ def _note(run: Run, statement: tree.Statement, name: str, plan: Plan, report: Re
     )
 
 
-def _violated(run: Run, statement: tree.Statement, plan: Plan, violated: Violated) -> None:
+def _violated(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated) -> None:
     """Fail with the name of the property and the steps that violate it.
 
     Write a scenario file if the block asks for one.
@@ -174,23 +284,31 @@ def _violated(run: Run, statement: tree.Statement, plan: Plan, violated: Violate
     extra = ["after these steps from here:", *lines, *(f"  {text}" for text in loop_text(violated.trace))]
     if plan.on_violation is not None and plan.on_violation.write is not None:
         extra.append(f"written: {_written(run, plan, plan.on_violation.write, violated, statement)}")
-    explored = _discovery(run, violated)
+    explored = _discovery(run, plan, violated)
     step = explored.begins_at + len(violated.schedule)
     because = plan.endings[violated.property].because if violated.property in plan.endings else None
     run.fail(violated.property, violated.reason, statement, because=because, extra=extra, step=step, explored=explored)
 
 
-def _discovery(run: Run, violated: Violated) -> ExploredRun:
+def _discovery(run: AnyRun, plan: Plan, violated: Violated) -> ExploredRun:
     """Return one trace of the scenario so far and of the steps that violate the property.
 
     Messages in flight keep their numbers in the scenario. New messages continue the numbering.
     """
     recorder, messages = run.cluster.recorder, run.cluster.messages
-    in_flight = _movable_messages(run)
+    in_flight = plan.messages()
     numbers: dict[int, int] = {}
-    in_search = (message for _, content in _global_state(run).channels for message in content.messages())
+    order = run.setup.system.actors.index
+    channels = sorted(
+        plan.start().channels, key=lambda channel: tuple(map(order, channel[0]))
+    )  # as the search has them
+    in_search = (message for _, content in channels for message in content.messages())
     for sent_message, message in zip(violated.trace.in_flight, in_search, strict=True):
-        envelope = next(each for each in in_flight if each.message == message)
+        envelope = next(
+            each
+            for each in in_flight
+            if (each.source, each.target, each.message) == (sent_message.source, sent_message.target, message)
+        )
         in_flight.remove(envelope)
         numbers[sent_message.number] = envelope.number
     sent = (sent_message for step in violated.trace.steps for sent_message in step.sent)
@@ -200,6 +318,7 @@ def _discovery(run: Run, violated: Violated) -> ExploredRun:
             step,
             message=None if step.message is None else numbers[step.message],
             sent=tuple(evolve(sent_message, number=numbers[sent_message.number]) for sent_message in step.sent),
+            lost=tuple(numbers[number] for number in step.lost),
             line=recorder.line,
         )
         for step in violated.trace.steps
@@ -211,9 +330,8 @@ def _discovery(run: Run, violated: Violated) -> ExploredRun:
     return ExploredRun(tuple(recorder.replayable_events), violated.schedule, trace)
 
 
-def _written(run: Run, plan: Plan, folder: str, violated: Violated, statement: tree.Statement) -> str:
+def _written(run: AnyRun, plan: Plan, folder: str, violated: Violated, statement: tree.Statement) -> str:
     """Write the minimised run as a scenario file. Return its path, or the reason why there is none."""
-    events = extend_schedule(run.setup, tuple(run.cluster.recorder.replayable_events), violated.schedule)
     headers = {"from": f"{run.instance.id}:{statement.span.line}"}
     path = Path(folder) / f"{report_name(run.instance.id)}_{violated.property}.scenario"
     project = project_of(Path(run.instance.path))
@@ -221,10 +339,18 @@ def _written(run: Run, plan: Plan, folder: str, violated: Violated, statement: t
         return f"nothing ({folder} is outside the project: write below {project})"
     where: dict[str, Any] = {"handlers": run.handlers, "headers": headers, "place": path}
     try:
+        events = replayable_events_of(run.setup, violated.schedule, given=run.cluster.recorder.replayable_events)
         if violated.property in plan.endings:
             example = _endless_example(run, plan, events, violated, where)
         else:
-            example = counterexample_of(run.setup, events, violated.property, properties=plan.properties, **where)
+            example = counterexample_of(
+                run.setup,
+                events,
+                violated.property,
+                properties=plan.properties,
+                watch=plan.watches.get(violated.property),
+                **where,
+            )
         write_file(path, str(example))
     except (ValueError, UsageError) as error:
         return f"nothing ({error})"
@@ -232,11 +358,11 @@ def _written(run: Run, plan: Plan, folder: str, violated: Violated, statement: t
 
 
 def _endless_example(
-    run: Run, plan: Plan, events: tuple[ReplayableEvent, ...], violated: Violated, where: Mapping[str, Any]
+    run: AnyRun, plan: Plan, events: tuple[ReplayableEvent, ...], violated: Violated, where: Mapping[str, Any]
 ) -> CounterexampleFile:
     """Return the file of a run that violates an `eventually` or a `whenever`. It ends with the condition that fails."""
     ending, before = plan.endings[violated.property], tuple(run.cluster.recorder.replayable_events)
-    loop = len(extend_schedule(run.setup, before, violated.schedule[: violated.trace.loop]))
+    loop = len(replayable_events_of(run.setup, violated.schedule[: violated.trace.loop], given=before))
     condition = run.reporter.sources.text(
         (ending.effect if isinstance(ending, tree.Whenever) else ending.condition).span
     )
@@ -248,7 +374,7 @@ def _endless_example(
 
 
 def search_from(
-    run: Run,
+    run: AnyRun,
     statement: tree.Explore | tree.Reach,
     *,
     progress: ProgressCallback | None = None,
@@ -260,77 +386,58 @@ def search_from(
     """
     goals = [statement.condition] if isinstance(statement, tree.Reach) else []
     plan = _plan(run, statement.options, goals)
-    goal = _predicate(run, goals[0], "the goal", goals) if goals else None
-    return _search(run, plan, goal, progress, stop)
+    goal = plan.predicate(goals[0], "the goal") if goals else None
+    return plan.search(goal, progress, stop)
 
 
 # --- the plan --------------------------------------------------------------------------------------------------------
 
 
-def _plan(run: Run, options: Iterable[tree.SearchOption], goals: Iterable[terms.Condition]) -> Plan:
-    plan = Plan()
-    if getattr(run.cluster, "disks", None):
-        raise ActionError("explore and reach do not support faulty disks: write `disk ... ok` first")
-    options = tuple(options)
-    if _is_temporal(options) and (goals or any(isinstance(option, tree.Prune) for option in options)):
+def _plan(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[terms.Condition]) -> Plan:
+    cluster = run.cluster
+    plan: Plan = (run.setup.plan_class() or Plan)(run, [*goals, *_conditions_in(options)])
+    is_cut = goals or any(isinstance(option, tree.Prune) for option in options)
+    if is_temporal(options) and is_cut:
         raise ActionError(
             "`eventually` is about whole runs, and `reach` and `prune` cut them: write an `explore` for it"
         )
-    conditions = [*goals, *_conditions_in(options)]
-    ignored = set(run.cluster.ignored)
-    plan.properties += [each for each in run.setup.properties if each.name not in ignored]
-    for source, target in run.cluster.cut:
-        if source in run.cluster.servers and target in run.cluster.servers:
-            plan.blocked.add((source, target))
+    plan.properties += [each for each in run.setup.properties if each.name not in cluster.ignored]
+    plan.temporal += [each for each in run.setup.temporal_properties if not is_cut and each.name not in cluster.ignored]
+    plan.blocked |= {link for link in cluster.cut if set(link) <= cluster.servers.keys()}
     for option in options:
-        _read_option(run, plan, option, conditions)
-    plan.free_timers = _is_temporal(options) and has_free_timers(plan.kinds, plan.limits)
-    if plan.free_timers:
-        _expect_recovery(plan, options, conditions)
-    if run.setup.states.options.async_storage and "store" not in plan.kinds:
-        plan.notes.append("deferred writes never complete: add `vary store, receipt, apply`")
-    names = run.cluster.names
-    plan.blocked |= {(source, name) for name in run.cluster.pauses.paused for source in names if source != name}
+        _read_option(run, plan, option)
+    plan.complete(options)
+    stopped = {*cluster.pauses.paused, *(() if "crash" in run.setup.kinds else cluster.down)}
+    plan.local = {(kind, name) for kind, name in plan.local if name not in stopped}
+    plan.blocked |= {(source, name) for name in stopped for source in cluster.names}
+    if run.setup.has_queues:  # new messages would overtake one that is held
+        plan.blocked |= {(each.source, each.target) for each in cluster.messages.live if each.held_by}
     return plan
 
 
-def _is_temporal(options: Iterable[tree.SearchOption]) -> bool:
+def is_temporal(options: Iterable[tree.SearchOption]) -> bool:
+    """Check whether *options* are about whole runs."""
     return any(isinstance(option, tree.Eventually | tree.Whenever) for option in options)
 
 
-def _read_option(run: Run, plan: Plan, option: tree.SearchOption, conditions: list[terms.Condition]) -> None:
-    """Add *option* to the plan. *conditions* are those of all options."""
+def _read_option(run: AnyRun, plan: Plan, option: tree.SearchOption) -> None:
+    """Add *option* to the plan."""
     match option:
         case tree.Vary():
             _vary(run, plan, option)
         case tree.Limit():
             _limit(run, plan, option)
         case tree.Always() | tree.Never():
-            _always(run, plan, option, conditions)
+            _always(run, plan, option)
         case tree.Eventually() | tree.Whenever():
-            plan.temporal.append(_temporal(run, option, conditions))
+            plan.temporal.append(_temporal(run, plan, option))
             plan.endings[plan.temporal[-1].name] = option
         case tree.Sometimes():
-            _sometimes(run, plan, option, conditions)
+            _sometimes(run, plan, option)
         case tree.Prune():
-            _prune(run, plan, option, conditions)
+            _prune(run, plan, option)
         case tree.OnViolation():
             plan.on_violation = option
-
-
-def _expect_recovery(plan: Plan, options: Iterable[tree.SearchOption], conditions: Iterable[terms.Condition]) -> None:
-    """Raise ActionError for an option that does not go together with timers that fire again and again."""
-    expect_only_timers(plan.kinds, plan.limits)
-    expect_relative_terms(conditions)
-    items = [item for option in options if isinstance(option, tree.Vary) for item in option.items]
-    if any(item.kind != "deliver" and item.servers for item in items):
-        raise ActionError("timers without a limit fire at every server: write `vary timeout`, or `limit timeouts 2`")
-    if any(isinstance(option, tree.Always | tree.Never | tree.Sometimes) for option in options):
-        raise ActionError(
-            "`eventually` with timers that fire again and again takes a search of its own: write `always`, `never` and "
-            "`sometimes` into another `explore`, or give timers a limit, as in `limit timeouts 2`"
-        )
-    plan.notes.append("timers fire again and again, and each message arrives before the next one does")
 
 
 def _conditions_in(options: Iterable[tree.SearchOption]) -> list[terms.Condition]:
@@ -345,72 +452,25 @@ def _conditions_in(options: Iterable[tree.SearchOption]) -> list[terms.Condition
     return found
 
 
-def _vary(run: Run, plan: Plan, option: tree.Vary) -> None:
-    resolver = run.resolver()
-    paused = run.cluster.pauses.paused
+def _vary(run: AnyRun, plan: Plan, option: tree.Vary) -> None:
     for item in option.items:
         plan.kinds.add(item.kind)
-        if item.kind in ("deliver", "drop", "duplicate"):
+        if item.kind in ("deliver", *NETWORK_BUDGETS) and item.kind not in run.setup.kinds:
             _restrict(run, plan, item)
             continue
-        is_request = item.kind == "client" and item.target is not None
-        chosen = (item.target,) if is_request and item.target is not None else item.servers
-        names = resolver.servers(chosen) if chosen else run.cluster.names
-        plan.local |= {(kind, name) for kind in _kinds(run, plan, item) for name in names if name not in paused}
+        chosen = plan.servers_of(item)
+        names = run.resolver().servers(chosen) if chosen else run.cluster.names
+        plan.local |= {(kind, name) for kind in plan.kinds_of(item) for name in names}
 
 
-def _kinds(run: Run, plan: Plan, item: tree.VaryItem) -> list[str]:
-    """Return the names of the local events that *item* allows."""
-    match item.kind:
-        case "client":
-            return [_request(run, plan, item)]
-        case "transfer":
-            targets = run.cluster.names if item.target is None else (run.resolver().server(item.target),)
-            kinds = [f"transfer to {target}" for target in targets]
-        case "forget":
-            kinds = ["forget leader"]
-        case _:
-            kinds = [item.kind]
-    possible = {kind.name for kind in run.cluster.system.local_kinds}
-    if not possible.issuperset(kinds):
-        raise ActionError(f"vary {item.kind}: these servers have no such event; the file may need a `requires:`")
-    return kinds
-
-
-def _request(run: Run, plan: Plan, item: tree.VaryItem) -> str:
-    """Add a request, such as `client c2 debit 5`, as a kind of event, and return its name."""
-    again = any(isinstance(word, Word) and word.text == AGAIN.strip() for word in item.words)
-    words = [
-        word.text if again and isinstance(word, Word) else shown(run.resolver().value(word)) for word in item.words
-    ]
-    client = words.pop(0) if words and is_client(words[0]) else "c1"
-    if not words:
-        raise ActionError("vary client: add a command, as in `client c1 credit 10`")
-    text = " ".join(words)
-    try:
-        request = _request_for(run, client, text)
-    except ValueError as error:
-        raise ActionError(f"the application does not understand `{text}`: {error}") from error
-    plan.requests.append(request)
-    return request.kind
-
-
-def _request_for(run: Run, client: str, text: str) -> Request:
-    """Return a request for a new command, or for a repeated one (`again`) with its first serial."""
-    if not text.startswith(AGAIN):
-        return Request(client, run.setup.parse(text), text)
-    sent = run.cluster.clients.sent(client, text.removeprefix(AGAIN))
-    return Request(
-        client, sent.operation, run.cluster.clients.words_to_repeat(client, sent.serial) or text, sent.serial
-    )
-
-
-def _restrict(run: Run, plan: Plan, item: tree.VaryItem) -> None:
+def _restrict(run: AnyRun, plan: Plan, item: tree.VaryItem) -> None:
     """Block the channels that a pattern excludes by its two ends."""
     if item.pattern is None and not item.servers:
         return
-    if item.kind != "deliver" or (item.pattern is not None and (item.pattern.type != "any" or item.pattern.tests)):
-        raise ActionError("explore chooses messages by their ends only: `deliver any s1 -> s2`, or `deliver s2`")
+    if item.kind != "deliver" or (
+        item.pattern is not None and (item.pattern.type != "any" or item.pattern.tests or item.pattern.words)
+    ):
+        raise ActionError("explore chooses messages by their ends only: `deliver any a -> b`, or `deliver b`")
     matcher = run.resolver().matcher(item.pattern) if item.pattern is not None else None
     targets = matcher.targets if matcher is not None else frozenset(run.resolver().servers(item.servers))
     sources = matcher.sources if matcher is not None else None
@@ -421,7 +481,7 @@ def _restrict(run: Run, plan: Plan, item: tree.VaryItem) -> None:
                 plan.blocked.add((source, target))
 
 
-def _limit(run: Run, plan: Plan, option: tree.Limit) -> None:
+def _limit(run: AnyRun, plan: Plan, option: tree.Limit) -> None:
     for item in option.items:
         value = run.resolver().value(item.value)
         if not isinstance(value, int):
@@ -429,31 +489,34 @@ def _limit(run: Run, plan: Plan, option: tree.Limit) -> None:
         plan.limits[item.kind] = value
 
 
-def _always(run: Run, plan: Plan, option: tree.Always | tree.Never, conditions: list[terms.Condition]) -> None:
+def _always(run: AnyRun, plan: Plan, option: tree.Always | tree.Never) -> None:
     never = isinstance(option, tree.Never)
     for number, condition in enumerate(option.conditions):
         rest = [part for part in _parts(condition) if not isinstance(part, terms.InvariantHolds)] if not never else None
         if rest == []:
             continue  # only invariants, which the search checks anyway
         whole = condition if rest is None else terms.And(tuple(rest))
-        plan.properties.append(_invariant(run, whole, never, f"line {option.span.line}.{number + 1}", conditions))
+        plan.properties.append(plan.invariant(whole, never, f"line {option.span.line}.{number + 1}"))
+        text = run.reporter.sources.text(condition.span)
+        if "$" not in text:
+            plan.watches[plan.properties[-1].name] = f"{'never' if never else 'always'} {text}"
 
 
 def _parts(condition: terms.Condition) -> tuple[terms.Condition, ...]:
     return condition.parts if isinstance(condition, terms.And) else (condition,)
 
 
-def _sometimes(run: Run, plan: Plan, option: tree.Sometimes, conditions: list[terms.Condition]) -> None:
+def _sometimes(run: AnyRun, plan: Plan, option: tree.Sometimes) -> None:
     for condition in option.conditions:
         name = run.reporter.sources.text(condition.span) or f"condition {len(plan.sometimes) + 1}"
-        plan.sometimes.append(_predicate(run, condition, name, conditions))
+        plan.sometimes.append(plan.predicate(condition, name))
 
 
-def _temporal(run: Run, option: tree.Eventually | tree.Whenever, conditions: list[terms.Condition]) -> ScenarioProperty:
+def _temporal(run: AnyRun, plan: Plan, option: tree.Eventually | tree.Whenever) -> TemporalProperty:
     """Return the temporal property that *option* checks on every fair run."""
 
     def predicate(condition: terms.Condition) -> Predicate:
-        return _predicate(run, condition, f"`{run.reporter.sources.text(condition.span)}`", conditions)
+        return plan.predicate(condition, f"`{run.reporter.sources.text(condition.span)}`")
 
     if isinstance(option, tree.Whenever):
         cause, effect = predicate(option.cause), predicate(option.effect)
@@ -462,203 +525,6 @@ def _temporal(run: Run, option: tree.Eventually | tree.Whenever, conditions: lis
     return kind(predicate(option.condition), name=f"eventually (line {option.span.line})")
 
 
-def _prune(run: Run, plan: Plan, option: tree.Prune, conditions: list[terms.Condition]) -> None:
+def _prune(run: AnyRun, plan: Plan, option: tree.Prune) -> None:
     for condition in option.conditions:
-        plan.prune.append(_predicate(run, condition, f"prune {len(plan.prune) + 1}", conditions))
-
-
-# --- the search ------------------------------------------------------------------------------------------------------
-
-
-def _search(
-    run: Run,
-    plan: Plan,
-    goal: Predicate | None,
-    progress: ProgressCallback | None = None,
-    stop: Callable[[], bool] = never_stop,
-) -> Report:
-    limits = plan.limits
-    cuts = Limits(
-        depth=limits.get("depth", limits.get("steps")),
-        states=limits.get("states", DEFAULT_STATES),
-        time_s=limits.get("time", DEFAULT_TIME_MS) / 1000,
-    )
-    if plan.free_timers:
-        return search_recovery(
-            run.setup.system([]),
-            _global_state(run),
-            plan.temporal,
-            cut=plan.blocked,
-            servers=[name for name in run.cluster.names if run.cluster.is_running(name)],
-            log=limits.get("log"),
-            limits=cuts,
-            stop=stop,
-        )
-    bounds = plan.bounds()
-    system = run.setup.system(plan.requests)
-    state = _global_state(run)
-    if plan.requests and run.setup.states.options.linearizable_reads:
-        clients = linearizable(system)
-        plan.properties.append(clients)
-        state = evolve(
-            state, monitors=(*state.monitors, (clients.name, run.cluster.clients.monitor_memory(system.states.app)))
-        )
-    if not state.channels:
-        _expect_events(system, bounds)
-    return check(
-        system,
-        properties=[*plan.properties, *plan.temporal],
-        bounds=bounds,
-        initial=state,
-        blocked=sorted(plan.blocked),
-        allow=EventFilter(
-            local=sorted(plan.local),
-            deliver="deliver" in plan.kinds,
-            drop="drop" in plan.kinds,
-            duplicate="duplicate" in plan.kinds,
-        ),
-        state_constraint=no_larger_than(terms=limits.get("terms"), log=limits.get("log")),
-        goal=goal,
-        sometimes=plan.sometimes,
-        prune=plan.prune,
-        limits=cuts,
-        progress=progress,
-        stop=stop,
-    )
-
-
-def _expect_events(system: System, bounds: Bounds) -> None:
-    """Raise ActionError if no event is possible, because a search of one state proves nothing."""
-    try:
-        expect_events(system, bounds, lambda _budget: "`vary timeout`")
-    except UsageError as error:
-        raise ActionError(str(error)) from error
-
-
-def _global_state(run: Run) -> GlobalState:
-    """Return the cluster as a global state. All messages are on the wire, except those that cannot move."""
-    cluster = run.cluster
-    return make_state(
-        cluster.system,
-        states=dict(cluster.servers.items()),
-        in_flight=[(e.source, e.target, e.message) for e in _movable_messages(run)],
-        used={"commands": cluster.clients.last_serial},
-        monitors=cluster.watch.memory,
-    )
-
-
-def _movable_messages(run: Run) -> list[Envelope]:
-    """Return the messages that a search can deliver."""
-    return [each for each in run.cluster.messages.live if run.cluster.may_move(each) and not each.held_by]
-
-
-# --- conditions ------------------------------------------------------------------------------------------------------
-
-
-def _predicate(run: Run, condition: terms.Condition, name: str, conditions: Iterable[terms.Condition]) -> Predicate:
-    evaluator = _ConditionEvaluator.of(run)
-    return Predicate(
-        name, lambda views, _history: evaluator.on(views).holds_surely(condition), FieldProjection.of(conditions)
-    )
-
-
-def _invariant(
-    run: Run, condition: terms.Condition, never: bool, name: str, conditions: Iterable[terms.Condition]
-) -> Invariant:
-    evaluator = _ConditionEvaluator.of(run)
-
-    def problem(views: Mapping[ActorId, RaftServer], _history: object) -> str | None:
-        try:
-            failed = evaluator.on(views).failed_part(condition)
-        except Unresolved:
-            return None
-        if never:
-            return "it holds" if failed is None else None
-        return None if failed is None else failed.label
-
-    return Invariant(f"{'never' if never else 'always'} ({name})", problem, FieldProjection.of(conditions))
-
-
-@frozen
-class _ConditionEvaluator:
-    """Evaluates conditions on the states of a search. Variables and paused servers are those of the run."""
-
-    variables: Mapping[str, object]
-    paused: tuple[str, ...]
-
-    @classmethod
-    def of(cls, run: Run) -> _ConditionEvaluator:
-        return cls(dict(run.variables), tuple(run.cluster.pauses.paused))
-
-    def on(self, views: Mapping[ActorId, RaftServer]) -> Conditions:
-        servers = {str(actor): view for actor, view in views.items()}
-        down = {name: "crashed" for name, view in servers.items() if view.state is None}
-        state = ClusterState(servers, down, self.paused, {})
-        return Conditions(Resolver(state, self.variables, {}), ConditionContext())  # type: ignore[arg-type]  # plain values
-
-
-_ROLE_FIELDS = frozenset({"role", "term"})
-
-
-@frozen
-class FieldProjection:
-    """Reduces a server to *fields*, and makes all others blank. The checker evaluates equal results only once."""
-
-    fields: frozenset[str]
-
-    @classmethod
-    def of(cls, conditions: Iterable[terms.Condition]) -> FieldProjection:
-        """Return the projection to the fields that *conditions* read."""
-        return cls(frozenset(name for condition in conditions for name in _fields_in(condition)))
-
-    def __call__(self, _actor: ActorId, state: State) -> Hashable:
-        assert isinstance(state, RaftServer)
-        durable = self._durable(state.durable)
-        server = state.state
-        if server is None:
-            return RaftServer(None, ServerDisk(durable, durable))
-        fields = self.fields
-        app = server.app_state if fields - _KNOWN or fields & {"balance", "state"} else None
-        thin = evolve(
-            server,
-            durable=durable,
-            data=self._data(server.data),
-            app_state=app,
-            commit_index=server.commit_index if "commit" in fields else 0,
-            applied_index=server.applied_index if "applied" in fields else 0,
-            reads=(),
-            stable=server.stable if "stable" in fields else None,
-        )
-        return RaftServer(thin, ServerDisk())
-
-    def _durable(self, durable: DurableState) -> DurableState:
-        return DurableState(
-            durable.term if "term" in self.fields else 0,
-            durable.voted_for if "voted_for" in self.fields else None,
-            durable.log if self.fields & {"log", "last", "last_term", "first"} else Log(),
-            durable.snapshot if "snapshot" in self.fields else None,
-        )
-
-    def _data(self, data: RoleData) -> RoleData:
-        match data:
-            case FollowerData():
-                return data if "leader" in self.fields else FollowerData()
-            case PreCandidateData() | CandidateData():
-                return data if "votes" in self.fields else evolve(data, votes=())
-        return LeaderData(data.progress if self.fields & {"match_index", "next_index"} else ())
-
-
-_KNOWN = frozenset(FIELDS)
-
-
-def _fields_in(condition: terms.Condition) -> Iterator[str]:
-    for part in terms.walk(condition):
-        match part:
-            case terms.FieldRef(name=name):
-                yield name
-            case terms.LeaderCount() | terms.Selector(kind="role" | "group"):
-                yield from _ROLE_FIELDS
-            case terms.LogsMatch():
-                yield "log"
-            case terms.CommittedMatch():
-                yield from ("log", "commit")
+        plan.prune.append(plan.predicate(condition, f"prune {len(plan.prune) + 1}"))

@@ -4,18 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from pathlib import Path
+from typing import Any
 
 from attrs import evolve
 
 from checker.traces.files import write_file
 from scenarios.language.loaded import Instance, LoadedFile
-from scenarios.runner.execution import CLUSTERS, execute_instance
+from scenarios.language.loader import load
+from scenarios.language.vocabulary import MODES
+from scenarios.runner.dialect import Overrides
+from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
-from scenarios.runner.results import FileResult, InstanceResult, Verdict, report_name
+from scenarios.runner.results import Failure, FileResult, InstanceResult, Verdict, report_name
 from scenarios.runner.run import Recording
+from scenarios.runner.setting_up import vocabulary_by_import
 from scenarios.runner.verbs import HANDLERS
 
 Select = Callable[[Instance], bool]
+
+
+def load_to_run(path: str | Path | None, **options: Any) -> LoadedFile:
+    """Load a file as `load` does, with the words of its system. This imports the system."""
+    return load(path, vocabulary_of=vocabulary_by_import, **options)
 
 
 def run_file(
@@ -27,17 +37,16 @@ def run_file(
     select: Select | None = None,
     to_line: int | None = None,
     update: bool = False,
+    system: str | None = None,
 ) -> FileResult:
     """Run the instances of the file at *path* that *select* accepts (None: all).
 
-    *seed* and *state_map* override the header. *to_line* ends the run after that line. *update* rewrites golden lines
-    in the file. Raise ValueError for an unknown mode.
+    *seed*, *state_map* and *system* override the header. *to_line* ends the run after that line. *update* rewrites
+    golden lines in the file. Raise ValueError for an unknown mode.
     """
-    from scenarios.language.loader import load  # slow to import: lark
-
-    if mode not in CLUSTERS:
-        raise ValueError(f"this runner knows the modes {', '.join(CLUSTERS)}, not {mode!r}")
-    loaded = load(path, mode=mode)
+    if mode not in MODES:
+        raise ValueError(f"this runner knows the modes {', '.join(MODES)}, not {mode!r}")
+    loaded = load_to_run(path, mode=mode, system=system)
     return run_loaded(
         loaded,
         seed=seed,
@@ -71,14 +80,14 @@ def run_loaded(
     """Run a loaded file. Real servers write their events below *event_logs*, to a folder for each instance. The other
     arguments are those of `run_file`.
     """
+    if any(instance.vocabulary.is_open for instance in loaded.instances):
+        loaded = load_to_run(loaded.path, text=loaded.text, mode=loaded.instances[0].mode)
     chosen = [instance for instance in loaded.instances if select is None or select(instance)]
     sources = Sources({loaded.path: loaded.text.splitlines()})
     results, recordings = [], []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
-        result, run = execute_instance(
-            instance, sources, HANDLERS, seed=seed, state_map=state_map, to_line=to_line, event_logs=folder
-        )
+        result, run = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map, folder), to_line=to_line)
         results.append(result)
         recordings += run.recordings if run is not None else []
     if update:
@@ -96,8 +105,14 @@ def run_instance(
     text: str | None = None,
 ) -> InstanceResult:
     """Run one instance. *text* is the content of its file, for messages (None: read it)."""
+    if instance.vocabulary.is_open:  # it was loaded without its system
+        loaded = load_to_run(instance.path, text=text, mode=instance.mode)
+        failures = tuple(Failure("setup", error.span.line, 0, error) for error in loaded.errors)
+        if failures:
+            return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=failures)
+        instance = next(each for each in loaded.instances if each.id == instance.id)
     sources = Sources({} if text is None else {instance.path: text.splitlines()})
-    result, _ = execute_instance(instance, sources, HANDLERS, seed=seed, state_map=state_map, to_line=to_line)
+    result, _ = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map), to_line=to_line)
     return result
 
 

@@ -1,42 +1,37 @@
 """Lists the events that can happen next in a run, each as a line of the scenario language, with its effect.
 
-The protocol is a pure function, so the effect of an event is known without carrying it out.
+A step is a pure function, so the effect of an event is known without carrying it out.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Iterator
 
 from attrs import evolve, frozen
 
-from checker.model.step_runner import describe_error
-from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
-from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
+from checker.model.state_space import FAULTS
+from checker.model.step_runner import StepOutcome
+from checker.model.system import Event, Step
+from checker.traces.departures import result_of
 from checker.traces.lines import contrast
-from checker.traces.trace import FieldChange
-from raftframe import effects as fx
-from raftframe import events as ev
-from raftframe.effects import Timer
-from raftframe.marks import Mark
-from raftframe.protocol import StepResult
-from raftframe.values import text_of
-from scenarios.runner.cluster.disks import LaterKind
+from checker.traces.recording import with_change
+from checker.traces.trace import FieldChange, StepKind, TraceStep
+from scenarios.language.vocabulary import NETWORK_BUDGETS
+from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
-from scenarios.runner.cluster.scheduler import can_be_delivered, has_election_timer, leads
-from scenarios.runner.cluster.simulated import SimCluster
-from scenarios.runner.cluster.trace_recorder import TIMER_VERBS, HandledEvent, ServerReaction, Verb, name_of
+from scenarios.runner.cluster.setup import Setup
+from scenarios.runner.cluster.trace_recorder import choice_in_line, name_of
 from scenarios.runner.copying import copy_monitor
 
 
 @frozen
 class Effect:
-    """The effect of an event: the fields that change, the types of the messages sent, and the answers to clients.
+    """The effect of an event: the fields that change, the types of the messages sent, and the answers to the outside.
 
     `problem` is an exception. `violates` has the properties that hold so far, and would not after the event. `lost`
-    says why a message would be lost instead of being handled. `departure` says what standard Raft would do instead, if
-    the rules have been changed.
+    says why a message would be lost instead of being handled. `departure` says what the reference would do instead, if
+    the rules have been changed. `words` has the changes as the dialect says them.
     """
 
     changes: tuple[FieldChange, ...] = ()
@@ -46,6 +41,7 @@ class Effect:
     violates: tuple[str, ...] = ()
     lost: str = ""
     departure: str = ""
+    words: tuple[str, ...] = ()
 
     def __bool__(self) -> bool:
         """Return whether the event changes any server, or would by the standard rules."""
@@ -54,32 +50,14 @@ class Effect:
     def __str__(self) -> str:
         words = [f"violates {name}" for name in self.violates]
         words += [self.problem] if self.problem else []
-        words += list(filter(None, map(self._describe, self.changes))) or [_plain(change) for change in self.changes]
-        words += [f"sends {count} {kind}" for kind, count in Counter(self.sends).items()]
-        words += [f"answers {reply}{_times(count)}" for reply, count in Counter(self.replies).items()]
+        words += self.words
+        words += [
+            f"sends {count} {'messages' if kind == 'any' else kind}" for kind, count in Counter(self.sends).items()
+        ]
+        words += [
+            f"{reply}{'' if count == 1 else f' ({count} times)'}" for reply, count in Counter(self.replies).items()
+        ]
         return ", ".join(words) or (f"lost, because {self.lost}" if self.lost else "changes nothing")
-
-    @staticmethod
-    def _describe(change: FieldChange) -> str:
-        """Return *change* in the words of Raft. Return nothing for what follows from a new role or term."""
-        match change.field:
-            case "role":
-                return f"becomes {change.after}"
-            case "voted_for":
-                return f"votes for {change.after}" if change.after != "-" else ""
-            case "leader":
-                return f"follows {change.after}" if change.after not in ("-", change.actor) else ""
-            case "log" if change.after.startswith(change.before.removesuffix("]")):
-                return f"appends [{change.after.removeprefix(change.before.removesuffix(']')).strip()}"
-        return _plain(change)
-
-
-def _times(count: int) -> str:
-    return "" if count == 1 else f" ({count} times)"
-
-
-def _plain(change: FieldChange) -> str:
-    return f"{change.field} {change.before} → {change.after}"
 
 
 @frozen
@@ -96,181 +74,108 @@ class NextEvent:
     message: int | None = None
 
 
-def next_events(cluster: SimCluster) -> Iterator[NextEvent]:
+def next_events(cluster: Cluster) -> Iterator[NextEvent]:
     """Yield the events that can happen now, server by server: first its own, then those of the messages to it."""
     for name in cluster.names:
-        if not cluster.is_up(name):
-            yield _restart(cluster, name)
-        elif cluster.is_running(name):
-            yield from _steps(cluster, name)
-            yield NextEvent("crash", name, f"crash {name}")
-        else:
-            yield NextEvent("resume", name, f"resume {name}")
-            yield NextEvent("crash", name, f"crash {name}")
+        yield from _own_events(cluster, name)
         yield from _links(cluster, name)
-        for envelope in cluster.messages.live:
+        for peer in cluster.names[cluster.names.index(name) + 1 :] if cluster.setup.network == "tcp" else ():
+            yield NextEvent("disconnect", name, f"disconnect {' '.join(map(cluster.setup.name_in_line, (name, peer)))}")
+        for envelope in cluster.messages.deliverable:
             if envelope.target == name:
                 yield from _message_events(cluster, envelope)
 
 
-def _restart(cluster: SimCluster, name: str) -> NextEvent:
-    """Return the start of *name*, which is down. Its effect is only a departure, if there is one."""
-    verb, event = "start" if cluster.down[name] == "not started" else "restart", Local("restart")
-    try:
-        step = cluster.system.step(name, cluster.servers[name], event)
-    except (Exception, SystemExit):  # of the rules: the line will report it
-        step = None
-    departure = "" if step is None else _departure(cluster, name, event, step)
-    return NextEvent(verb, name, f"{verb} {name}", Effect(departure=departure) if departure else None)
+def _own_events(cluster: Cluster, name: str) -> Iterator[NextEvent]:
+    """Yield the local events of *name*, then `flush` or `resume`, then its crash or restart."""
+    kinds, written = cluster.setup.kinds, cluster.setup.name_in_line(name)
+    if name in cluster.pauses.paused:
+        yield NextEvent("resume", name, f"resume {written}")
+    elif cluster.is_up(name) or "crash" in kinds:
+        for kind in kinds:
+            yield from () if kind in ("crash", "restart") else _local_events(cluster, name, kind)
+        if cluster.messages.of(name, "sent"):
+            yield NextEvent("flush", name, f"flush {written}")
+    for kind in ("crash", "restart"):
+        for event in _local_events(cluster, name, kind) if kind in kinds else ():
+            effect = Effect() if event.effect is None else event.effect
+            is_plain = not (effect.departure or effect.violates or effect.problem)
+            yield evolve(event, effect=None) if is_plain else event
 
 
-# --- the steps of a running server -----------------------------------------------------------------------------------
+def _local_events(cluster: Cluster, name: str, kind: str) -> Iterator[NextEvent]:
+    line, event = cluster.line_for(name, kind), cluster.local_event(kind)
+    for outcome in () if line is None else cluster.outcomes(name, event):
+        verb = kind if str(line).startswith(("event ", kind)) and cluster.setup.references else str(line).split()[0]
+        effect = _effect(cluster, name, event, outcome)
+        yield NextEvent(verb, name, f"{line}{choice_in_line(outcome.step.choice)}", effect)
 
 
-def _steps(cluster: SimCluster, name: str) -> Iterator[NextEvent]:
-    """Yield the steps that *name* can take without a message."""
-    state = cluster.servers[name].state
-    assert state is not None
-    timers = [Timer.HEARTBEAT] if leads(cluster, name) else []
-    timers += [Timer.ELECTION] if has_election_timer(cluster, name) else []
-    timers += [Timer.LEASE] if _has_lease(cluster, name) else []
-    for timer in timers:
-        verb = TIMER_VERBS[timer]
-        yield NextEvent(verb, name, f"{verb} {name}", _effect_of(cluster, name, Local(verb), ev.TIMEOUTS[timer]))
-    for order in cluster.system.orders.values():
-        if state.role in order.roles and not _is_ignored(cluster, name, order.event):
-            line = order.line(name)
-            yield NextEvent(line.split()[0], name, line, _effect_of(cluster, name, Local("order"), order.event))
-    if cluster.messages.of(name, "sent"):
-        yield NextEvent("flush", name, f"flush {name}")
-    yield from _deferred(cluster, name)
-
-
-def _has_lease(cluster: SimCluster, name: str) -> bool:
-    state = cluster.servers[name].state
-    return (
-        state is not None and cluster.setup.states.options.check_quorum and cluster.system.is_possible(state, "expire")
-    )
-
-
-def _is_ignored(cluster: SimCluster, name: str, event: ev.Event) -> bool:
-    try:
-        _, step = cluster.system.take(cluster.servers[name], event)
-    except (Exception, SystemExit):
-        return False  # an exception is an effect
-    return Mark.IGNORED_ORDER in step.marks
-
-
-def _deferred(cluster: SimCluster, name: str) -> Iterator[NextEvent]:
-    """Yield the completions of work that a held disk defers."""
-    server, system = cluster.servers[name], cluster.system
-    kinds: tuple[tuple[LaterKind, str, bool, Callable[[RaftServer], tuple[RaftServer, StepResult]]], ...] = (
-        ("append", STORE, bool(server.stores), system.complete_store),
-        ("sync", RECEIPT, bool(server.receipts), system.complete_receipt),
-        ("apply", APPLY, bool(server.applies), system.complete_apply),
-    )
-    for kind, event, has_work, complete in kinds:
-        if has_work and (name, kind) in cluster.held_disks:
-            effect = _effect(cluster, name, Local(event), Local(event), partial(complete, server))
-            yield NextEvent("disk", name, f"disk {name} release {kind} 1", effect)
-
-
-# --- links and messages ----------------------------------------------------------------------------------------------
-
-
-def _links(cluster: SimCluster, name: str) -> Iterator[NextEvent]:
-    clients = sorted({operation.client for operation in cluster.clients.operations.values()})
-    others = [other for other in (*cluster.names, *clients) if other != name]
+def _links(cluster: Cluster, name: str) -> Iterator[NextEvent]:
+    others = [other for other in (*cluster.names, *cluster.outsiders) if other != name]
     cut = _cut_from(cluster, name)
     if cluster.is_up(name) and any(not {(name, other), (other, name)} <= cluster.cut for other in others):
-        yield NextEvent("isolate", name, f"isolate {name}")
+        yield NextEvent("isolate", name, f"isolate {cluster.setup.name_in_line(name)}")
     if any(len(_cut_from(cluster, other)) <= len(cut) for other in cut):  # heal the server that was isolated
-        yield NextEvent("heal", name, f"heal {name} | {' '.join(cut)}")
+        yield NextEvent(
+            "heal", name, f"heal {cluster.setup.name_in_line(name)} | {' '.join(map(cluster.setup.name_in_line, cut))}"
+        )
 
 
-def _cut_from(cluster: SimCluster, name: str) -> list[str]:
+def _cut_from(cluster: Cluster, name: str) -> list[str]:
     """Return the servers and clients that have a cut link to *name*, or from it."""
     return sorted({end for link in cluster.cut if name in link for end in link} - {name})
 
 
-def _message_events(cluster: SimCluster, envelope: Envelope) -> Iterator[NextEvent]:
-    name = envelope.target
-    if not envelope.held_by and can_be_delivered(cluster, envelope) is None:
-        effect = _effect_of_message(cluster, envelope)
-        yield NextEvent("deliver", name, message_line("deliver", cluster, envelope), effect, envelope.number)
+def _message_events(cluster: Cluster, envelope: Envelope) -> Iterator[NextEvent]:
+    name, number = envelope.target, envelope.number
+    if not envelope.held_by and cluster.obstacle(envelope) is None:
+        line, event = _message_line("deliver", cluster, envelope), cluster.event_of(envelope)
+        if cluster.is_cut_off(envelope):
+            lost = "the link is cut" if cluster.is_up(name) else f"{name} is down"
+            yield NextEvent("deliver", name, line, Effect(lost=lost), number)
+        else:
+            for outcome in cluster.outcomes(name, event):
+                effect = _effect(cluster, name, event, outcome)
+                yield NextEvent("deliver", name, line + choice_in_line(outcome.step.choice), effect, number)
     for verb in ("drop", "duplicate"):
-        yield NextEvent(verb, name, message_line(verb, cluster, envelope), None, envelope.number)
+        if NETWORK_BUDGETS[verb] in FAULTS[cluster.setup.network]:
+            yield NextEvent(verb, name, _message_line(verb, cluster, envelope), None, number)
 
 
-def message_line(verb: Verb, cluster: SimCluster, envelope: Envelope) -> str:
+def _message_line(verb: str, cluster: Cluster, envelope: Envelope) -> str:
     """Return the line that lets *verb* act on *envelope* alone."""
-    name = evolve(name_of(envelope, cluster.messages.live), nth=None)
-    alike = cluster.messages.matching(name.matcher(), held=verb != "deliver")
+    name = evolve(name_of(cluster.setup, envelope, cluster.messages.deliverable), nth=None)
+    alike = cluster.messages.matching(name.matcher(cluster.setup), to_deliver=verb == "deliver")
     place = alike.index(envelope)
     is_first_meant = verb != "drop" or len(alike) == 1  # `drop` acts on all matches, other verbs on the first
     return f"{verb} {name if place == 0 and is_first_meant else evolve(name, nth=place + 1)}"
 
 
-# --- effects ---------------------------------------------------------------------------------------------------------
-
-
-def _effect_of_message(cluster: SimCluster, envelope: Envelope) -> Effect:
-    if not cluster.is_up(envelope.target):
-        return Effect(lost=f"{envelope.target} is down")
-    if (envelope.source, envelope.target) in cluster.cut:
-        return Effect(lost="the link is cut")
-    message = envelope.message
-    return _effect_of(cluster, envelope.target, Deliver(envelope.source, message), ev.MessageReceived(message))
-
-
-def _effect_of(cluster: SimCluster, name: str, checker_event: Event, event: ev.Event) -> Effect:
-    """Return the effect that *event* would have at the running server *name*. Properties see *checker_event*."""
-    return _effect(cluster, name, checker_event, event, partial(cluster.system.take, cluster.servers[name], event))
-
-
-def _effect(
-    cluster: SimCluster,
-    name: str,
-    checker_event: Event,
-    handled: HandledEvent,
-    take_step: Callable[[], tuple[RaftServer, StepResult]],
-) -> Effect:
-    try:
-        after, step = take_step()
-    except (Exception, SystemExit) as error:  # of the rules or the application
-        reason = describe_error(error)
-        return Effect(problem=f"raises {reason}", departure=_departure(cluster, name, handled, reason))
-    old, new = (cluster.system.describe_state(name, server) for server in (cluster.servers[name], after))
-    changes = [(field, old.get(field, "-"), value) for field, value in new.items()]
-    messages = [effect.message for effect in step.effects if isinstance(effect, fx.SendMessage)]
-    replies = tuple(effect for effect in step.effects if isinstance(effect, fx.Reply))
-    sends = tuple(Send(message.target, message) for message in messages)
-    taken = Step(after, sends, tuple(map(str, step.marks)), replies)
+def _effect(cluster: Cluster, name: str, event: Event, outcome: StepOutcome) -> Effect:
+    """Return the effect of one *outcome* of *event* at *name*."""
+    setup, before, step = cluster.setup, cluster.servers[name], outcome.step
+    result = result_of(setup.actors[name], event, step, outcome.violations)
+    departure = cluster.recorder.departure_of(name, before, event, result)
+    instead = "" if departure is None else f"{departure.reference}: {contrast(departure)[1]}"
+    if isinstance(result, str):
+        return Effect(problem=f"raises {result}", departure=instead)
+    changes = with_change(setup.system, TraceStep(StepKind.LOCAL, ""), setup.actors[name], before, step.state).changes
+    words = tuple(filter(None, map(setup.describe_change, changes)))
     return Effect(
-        tuple(FieldChange(name, *change) for change in changes if change[1] != change[2]),
-        tuple(type(message).__name__ for message in messages),
-        tuple(map(_answer, replies)),
-        violates=_violated_by(cluster, name, checker_event, taken),
-        departure=_departure(cluster, name, handled, taken),
+        changes,
+        tuple(setup.message_type(send.message) for send in step.sends),
+        tuple(map(setup.describe_output, step.outputs)),
+        violates=_violated_by(cluster, name, event, step),
+        departure=instead,
+        words=words or tuple(Setup.describe_change(setup, change) for change in changes),
     )
 
 
-def _departure(cluster: SimCluster, name: str, event: HandledEvent, result: Step | str) -> str:
-    """Return what the reference would do instead of *result*, or an empty text if it would do the same."""
-    departure = cluster.recorder.departure_of(name, ServerReaction(cluster.servers[name], event, result))
-    return "" if departure is None else f"{departure.reference}: {contrast(departure)[1]}"
-
-
-def _violated_by(cluster: SimCluster, name: str, event: Event, step: Step) -> tuple[str, ...]:
+def _violated_by(cluster: Cluster, name: str, event: Event, step: Step) -> tuple[str, ...]:
     """Return the properties that hold so far, and that *step* of the server *name* would violate."""
-    states: dict[ActorId, State] = dict(cluster.servers.items())
-    states[name] = step.state
-    found = copy_monitor(cluster.watch).after(name, cluster.servers[name], event, step, states)
+    actors = cluster.setup.actors
+    states = {actors[each]: state for each, state in {**cluster.servers, name: step.state}.items()}
+    found = copy_monitor(cluster.watch).after(actors[name], cluster.servers[name], event, step, states)
     known = {violation.property for violation in cluster.violations} | cluster.ignored.keys()
     return tuple(dict.fromkeys(violation.property for violation in found if violation.property not in known))
-
-
-def _answer(reply: fx.Reply) -> str:
-    outcome = reply.outcome
-    text = text_of(outcome.answer) if isinstance(outcome, fx.Done) else type(outcome).__name__.lower()
-    return f"{reply.client}: {text}"

@@ -1,4 +1,4 @@
-"""Checks that the code named in a header (`app: rules:Bank`) exists. It reads the source, and imports nothing.
+"""Checks that the code named in a header (`app: rules:Shop`) exists. It reads the source, and imports nothing.
 
 `raftframe lint` checks no more than this. `raftframe run` does it before it imports the code. Only certain errors are
 reported: a module may create names while it is imported, for instance by `import *`.
@@ -10,23 +10,23 @@ import ast
 import importlib.util
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from importlib.machinery import BYTECODE_SUFFIXES, EXTENSION_SUFFIXES
 from pathlib import Path
-from typing import Final
+from typing import Final, TypeAlias, cast
 
 from attrs import frozen
 
 from checker.errors import did_you_mean
-from checker.raft.application import problem_with_parameters
 from scenarios.runner.errors import SetupError
 
-WANTED: Final = {"app": "Class", "state_map": "Class", "invariant": "function"}
+WANTED: Final = {"app": "Class", "state_map": "Class", "invariant": "function", "system": "name", "eventually": "name"}
 """The headers that name code, and the kind of object that each needs."""
 WITHOUT_SOURCE: Final = (*EXTENSION_SUFFIXES, *BYTECODE_SUFFIXES)
 MADE_LATE: Final = (b"globals(", b"sys.modules", b"exec(")
 """Source texts of modules that may create names while they are imported."""
+ParameterCheck: TypeAlias = Callable[[Sequence[str]], str | None]
 
 
 @frozen
@@ -46,25 +46,28 @@ def split_reference(header: str, reference: str) -> tuple[str, str]:
     if module.endswith(".py"):
         module = module.removesuffix(".py").removeprefix("./").replace("/", ".")
     if not module or module.startswith(".") or not name:
-        or_bank = "bank, or " if header == "app" else ""
-        raise SetupError(
-            f"{header}: {reference!r} is not a dotted path; write {or_bank}package.module:{WANTED[header]}"
-        )
+        raise SetupError(f"{header}: {reference!r} is not a dotted path; write package.module:{WANTED[header]}")
     top, *parts = module.split(".")
     if top in sys.stdlib_module_names or "__main__" in (top, *parts):
         raise SetupError(f"{header}: {module} is a module of Python itself; if it is your module, rename it")
     return module, name
 
 
-def rules_option(state_map: str) -> str:
-    """Return the option of the command line that chooses *state_map*: a mutant's name, or `package.module:Class`."""
-    return f"--state-map {state_map}" if ":" in state_map else f"--mutant {state_map}"
+def check_reference(
+    header: str, reference: str, folders: Sequence[Path], parameters: ParameterCheck | None = None
+) -> None:
+    """Raise SetupError if *reference* cannot exist. Modules are searched in *folders* first.
 
-
-def check_reference(header: str, reference: str, folders: Sequence[Path]) -> None:
-    """Raise SetupError if *reference* cannot exist. Modules are searched in *folders* first."""
-    module, name = split_reference(header, reference)
-    place = _find(header, module, folders)
+    *parameters* returns why the parameters of a function do not fit, or None.
+    """
+    file, _, name = reference.rpartition(":")
+    if Path(file).is_absolute() and file.endswith(".py"):
+        module, place = Path(file).name, cast(Place | None, Place(Path(file)))
+        if not Path(file).is_file():
+            raise SetupError(f"{header}: there is no file {os.path.relpath(file)}")
+    else:
+        module, name = split_reference(header, reference)
+        place = _find(header, module, folders)
     if place is None or place.source is None:
         return
     try:
@@ -78,21 +81,21 @@ def check_reference(header: str, reference: str, folders: Sequence[Path]) -> Non
     if name not in defined:
         public = [each for each in defined if not each.startswith("_")]
         raise SetupError(f"{header}: {module} has no {name}; {did_you_mean(name, public)}")
-    problem = _problem_with(header, defined[name])
+    problem = _problem_with(header, defined[name], parameters)
     if problem is not None:
         raise SetupError(f"{header}: {reference} {problem}")
 
 
-def _problem_with(header: str, definition: ast.AST | None) -> str | None:
+def _problem_with(header: str, definition: ast.AST | None, parameters: ParameterCheck | None) -> str | None:
     """Return why *definition* does not fit *header*, or None. A decorated one may be anything, so it always fits."""
     match definition:
         case ast.FunctionDef(decorator_list=[]) if WANTED[header] == "Class":
             return "is a function; name a class"
         case ast.ClassDef(decorator_list=[]) if WANTED[header] == "function":
             return "is a class; name a function"
-        case ast.FunctionDef(args=named, decorator_list=[]):
+        case ast.FunctionDef(args=named, decorator_list=[]) if parameters is not None:
             every = (*named.posonlyargs, *named.args, named.vararg, *named.kwonlyargs, named.kwarg)
-            return problem_with_parameters([each.arg for each in every if each is not None])
+            return parameters([each.arg for each in every if each is not None])
     return None
 
 

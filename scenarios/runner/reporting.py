@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -14,11 +15,10 @@ from scenarios.language.files import read_text
 from scenarios.language.loaded import Binding
 from scenarios.language.terms import Span
 from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.own_code import rules_option
+from scenarios.runner.cluster.trace_recorder import sent_message
 
 LAST_STEPS = 5
-_FIELD = re.compile(r"(s\d+)\.(\w+) ")
-_TRACED = {"balance": "app", "state": "app", "last": "log", "last_term": "log", "applied": "commit"}
+_FIELD = re.compile(r"([\w-]+)\.(\w+)[ .\[]")
 
 
 @define
@@ -50,8 +50,7 @@ class Reporter:
     cluster: Cluster
     binding: Binding
     instance_id: str
-    seed: int | None
-    state_map: str | None = None
+    options: tuple[str, ...]  # of the command that runs the instance in the same way
 
     def failed(
         self,
@@ -87,14 +86,13 @@ class Reporter:
 
     def reproduce(self, line: int) -> str:
         """Return the command that reproduces the run up to *line*."""
-        seed = f" --seed {self.seed}" if self.seed is not None else ""
-        bug = f" {rules_option(self.state_map)}" if self.state_map is not None else ""
-        mode = f" --mode {self.cluster.mode}" if self.cluster.mode != "sim" else ""
-        return f"reproduce: raftframe run {self.instance_id}{mode}{seed}{bug} --to {line}"
+        is_simple = re.fullmatch(r"[\w./=,:+@%\[\]-]+", self.instance_id) is not None
+        name = self.instance_id if is_simple else shlex.quote(self.instance_id)
+        return " ".join(["reproduce: raftframe run", name, *map(shlex.quote, self.options), "--to", str(line)])
 
     def messages(self) -> dict[int, SentMessage]:
         """Return all messages of the run by number."""
-        return {each.number: self.cluster.recorder.sent_message(each) for each in self.cluster.messages.everything}
+        return {each.number: sent_message(each) for each in self.cluster.messages.everything}
 
     def step_text(self, number: int, step: TraceStep, messages: dict[int, SentMessage]) -> str:
         """Return a line about one step."""
@@ -122,12 +120,12 @@ class Reporter:
         ]
 
     def _changed_by(self, label: str) -> list[str]:
-        """Return a line about the step that gave the field in *label* (`s1.commit is 2`) its value."""
+        """Return a line about the step that gave the field in *label* (`ann.clock is 2`) its value."""
         match = _FIELD.match(label)
         if match is None:
             return []
-        server, name = match[1], _TRACED.get(match[2], match[2])
-        value = self.cluster.recorder.before.get(server, {}).get(name)
+        server, name = match[1], self.cluster.setup.traced_fields.get(match[2], match[2])
+        value = self.cluster.recorder.beginning.before.get(server, {}).get(name)
         best: tuple[int, TraceStep, str | None, str] | None = None
         for number, step in enumerate(self.cluster.recorder.steps, 1):
             now = step.after.get(server, {}).get(name, value)

@@ -1,25 +1,21 @@
 """Resolves the selectors, values and message patterns of a line, at the moment when the line runs.
 
-* `leader`: the leader with the highest term among the servers that are up, paused or not. Without a leader, or with two
-  in one term, the line fails.
-* `follower`, `candidate`: the one with the lowest number that is up. `followers`, `candidates`: all of them.
 * `majority`: the smallest majority, with the lowest numbers. `minority`: the other servers.
-* `others`: the servers that the line does not name otherwise. If it names none, all but the leader.
+* `others`: the servers that the line does not name otherwise. A dialect adds roles.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import TypeAlias
 
-from attrs import frozen
+from attrs import evolve, frozen
 
-from raftframe import Command, Role
-from raftframe.quorum import majority
 from scenarios.language import terms
+from scenarios.language.vocabulary import CONSTANTS
 from scenarios.runner.cluster.messages import Matcher
-from scenarios.runner.cluster.values import Plain, shown
-from scenarios.runner.cluster_state import ClusterState, read
+from scenarios.runner.cluster.values import MISSING, Plain, attribute_of, hint_for, item_of, shown
+from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.errors import ActionError, Unresolved
 
 Variables: TypeAlias = Mapping[str, Plain]
@@ -31,7 +27,7 @@ class Resolver:
 
     state: ClusterState
     variables: Variables
-    operations: Mapping[str, Command]
+    named_values: Mapping[str, Plain]
     named: frozenset[str] = frozenset()
 
     # Servers
@@ -61,45 +57,29 @@ class Resolver:
     def _variable(self, name: str) -> tuple[str, ...]:
         value = self.value_of(name)
         names = value if isinstance(value, tuple) else (value,)
-        if not all(isinstance(each, str) and each in self.state.servers for each in names):
-            raise ActionError(f"`${name}` is {shown(value)}, which is not a server")
+        if not all(str(each) in self.state.servers for each in names):
+            raise ActionError(f"`${name}` is {self.shown(value)}, which is not a server")
         return tuple(str(each) for each in names)
 
     def _group(self, name: str) -> tuple[str, ...]:
         names = tuple(name for name in self.state.names if self.state.down.get(name) != "not started")
         match name:
             case "majority":
-                return names[: majority(names)]
+                return names[: len(names) // 2 + 1]
             case "minority":
-                return names[majority(names) :]
+                return names[len(names) // 2 + 1 :]
             case "others":
-                named = self.named or {self._leader()}
+                named = self.named or self._usual_exceptions()
                 return tuple(each for each in names if each not in named)
         return names
 
     def _role(self, name: str) -> tuple[str, ...]:
-        if name == "leader":
-            return (self._leader(),)
-        if name in ("learner", "learners"):
-            names = tuple(each for each in self.state.names if self.state.is_learner(each))
-            if not names:
-                raise Unresolved("there is no learner")
-            return names if name.endswith("s") else names[:1]
-        role = Role(name.removesuffix("s"))
-        names = tuple(each for each in self.state.names if self.state.role(each) is role)
-        if not names:
-            raise Unresolved(f"there is no {role}")
-        return names if name.endswith("s") else names[:1]
+        """Return the servers that have the role *name* of a dialect. Raise Unresolved if there are none."""
+        raise ActionError(f"there is no server `{name}`")
 
-    def _leader(self) -> str:
-        leaders = [name for name in self.state.names if self.state.role(name) is Role.LEADER]
-        if not leaders:
-            raise Unresolved("there is no leader")
-        highest = max(self.state.servers[name].durable.term for name in leaders)
-        latest = [name for name in leaders if self.state.servers[name].durable.term == highest]
-        if len(latest) > 1:
-            raise Unresolved(f"{' and '.join(latest)} both lead term {highest}")
-        return latest[0]
+    def _usual_exceptions(self) -> Collection[str]:
+        """Return the servers that `others` leaves out if its line names none."""
+        raise ActionError("`others` needs a line that names a server")
 
     # Values
 
@@ -119,15 +99,12 @@ class Resolver:
             case terms.Text(value=text):
                 return text
             case terms.Word(text=text):
-                return None if text == "none" else self.operations.get(text, text)
-            case terms.Log(terms=numbers):
-                return tuple(numbers)
-            case terms.Configuration(incoming=incoming, outgoing=None):
-                return tuple(sorted(incoming))
-            case terms.Configuration(incoming=incoming, outgoing=outgoing):
-                return (tuple(sorted(incoming)), tuple(sorted(outgoing or ())))
+                return CONSTANTS[text] if text in CONSTANTS else self.named_values.get(text, text)
+            case terms.Items(items=items):
+                return tuple(map(self.value, items))
             case terms.FieldRef():
                 return self.field(node)
+        assert isinstance(node, terms.Selector), "the resolver of a dialect knows its values"
         return self._selector_value(node)
 
     def _selector_value(self, selector: terms.Selector) -> Plain:
@@ -141,13 +118,35 @@ class Resolver:
         servers = self.servers(ref.servers)
         if len(servers) != 1:
             raise ActionError(f"a value is the field of one server, not of {' '.join(servers)}")
-        return read(self.state, servers[0], ref.name)
+        return self.read(servers[0], ref)
+
+    def read(self, name: str, ref: terms.FieldRef) -> Plain:
+        """Return the field of *ref* at the server *name*.
+
+        Raise Unresolved if the path leads through none or to a missing key, since that may change. Raise ActionError
+        for an attribute that does not exist.
+        """
+        value = self.state.read(name, ref.name)
+        for place, part in enumerate(ref.path):
+            found = item_of(value, self.value(part.value)) if isinstance(part, terms.Key) else attribute_of(value, part)
+            if found is MISSING:
+                way = f"{name}{evolve(ref, path=ref.path[:place]).text}"
+                if isinstance(part, str) and value is not None and not isinstance(value, Mapping):
+                    raise ActionError(f"{way} has no field {part!r}; {hint_for(value, part)}")
+                missing = part.text if isinstance(part, terms.Key) else part
+                raise Unresolved(f"{way} is {self.shown(value)}, without {missing}")
+            value = found
+        return value
+
+    def shown(self, value: Plain) -> str:
+        """Return *value* as a scenario writes it."""
+        return shown(value)
 
     def number(self, count: terms.Count) -> int:
         """Return the number in *count*, which may be a variable."""
         value = self.value(count)
         if not isinstance(value, int):
-            raise ActionError(f"{shown(value)} is not a number")
+            raise ActionError(f"{self.shown(value)} is not a number")
         return value
 
     # Patterns
@@ -155,11 +154,12 @@ class Resolver:
     def matcher(self, pattern: terms.Pattern) -> Matcher:
         """Return *pattern* with its selectors resolved."""
         return Matcher(
+            self.state.setup,
             type=pattern.type,
             sources=self._end(pattern.source),
             targets=self._end(pattern.target),
-            tests=tuple((test.name, test.operator, self.value(test.value)) for test in pattern.tests),
-            answer=pattern.answer,
+            tests=tuple((test.name, test.operator, self.value(test.value), test.text) for test in pattern.tests),
+            words=pattern.words,
             nth=None if pattern.nth is None else self._position(pattern.nth),
             text=pattern_text(pattern),
         )
@@ -171,7 +171,11 @@ class Resolver:
         return number
 
     def _end(self, selector: terms.Selector | None) -> frozenset[str] | None:
-        return None if selector is None or selector.name == "all" else frozenset(self.select(selector))
+        return (
+            None
+            if selector is None or (selector.name, selector.kind) == ("all", "group")
+            else frozenset(self.select(selector))
+        )
 
 
 def pattern_text(pattern: terms.Pattern) -> str:
@@ -184,9 +188,13 @@ def pattern_text(pattern: terms.Pattern) -> str:
     elif pattern.target is not None:
         words += ["to", selector_text(pattern.target)]
     for test in pattern.tests:
-        words.append(f"{test.name}{test.operator if test.operator != '==' else '='}{_value_text(test.value)}")
-    words += [pattern.answer] if pattern.answer else []
-    words += [f"nth {_value_text(pattern.nth)}"] if pattern.nth is not None else []
+        words.append(f"{test.name}{test.operator if test.operator != '==' else '='}{test.text}")
+    words += pattern.words
+    if pattern.nth is not None:
+        words += [
+            "nth",
+            selector_text(pattern.nth) if isinstance(pattern.nth, terms.Selector) else str(pattern.nth.value),
+        ]
     return " ".join(words)
 
 
@@ -195,12 +203,3 @@ def selector_text(selector: terms.Selector) -> str:
     if selector.kind == "variable":
         return f"${selector.name}"
     return "*" if selector.name == "all" else selector.name
-
-
-def _value_text(value: terms.Value) -> str:
-    match value:
-        case terms.Number(value=number):
-            return str(number)
-        case terms.Selector():
-            return selector_text(value)
-    return "..."

@@ -6,32 +6,28 @@ because the following statements would test something else. Each verb has one ha
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Generic, TypeAlias, TypeVar
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
 from scenarios.language.loaded import Instance
-from scenarios.language.terms import Condition, InvariantHolds, Selector, Stage, walk
+from scenarios.language.terms import Condition, InvariantHolds, Selector, walk
 from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.cluster.messages import Matcher
-from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition
+from scenarios.runner.dialect import Dialect, Handlers
 from scenarios.runner.errors import ActionError, Undecided, Unresolved, explanation_of
 from scenarios.runner.reporting import Reporter
 from scenarios.runner.resolving import Resolver
 from scenarios.runner.results import Exploration, ExploredRun, Failure
 
-Handlers: TypeAlias = "Mapping[type[tree.Statement], Callable[[Run, Any], None]]"
-"""The handler of each kind of statement. Any: each handler takes the statement of its own kind."""
+ClusterT = TypeVar("ClusterT", bound=Cluster, covariant=True)
 
-
-LINEARIZABLE = "linearizable"
 MOST_STATEMENTS = 100_000
 MOST_MESSAGES = 3_000  # in flight: many verbs search all of them
 MOST_FAILURES = 100
@@ -73,12 +69,12 @@ class Recording:
 
 
 @define(eq=False)
-class Run:
+class Run(Generic[ClusterT]):
     """One run of one instance: its cluster, its variables, and everything that it has found so far."""
 
     instance: Instance
-    setup: Setup
-    cluster: Cluster
+    setup: Dialect
+    cluster: ClusterT
     reporter: Reporter
     handlers: Handlers
     to_line: int | None = None
@@ -145,7 +141,7 @@ class Run:
         self.transcript.append(f"{statement.span}: {self.reporter.sources.text(statement.span)}{note}")
 
     def _bound(self, selector: Selector) -> list[str]:
-        """Return the current meaning of a role or variable, such as `leader (= s2)`."""
+        """Return the current meaning of a role or variable, such as `winner (= ann)`."""
         if selector.kind not in ("role", "variable"):
             return []
         try:
@@ -158,22 +154,25 @@ class Run:
     def resolver(self, statement: tree.Statement | None = None) -> Resolver:
         """Return a resolver for the current state. For `others`, it needs the *statement* that the word is in."""
         state = capture_state(self.cluster)
-        operations = {name: operation.command for name, operation in self.cluster.clients.operations.items()}
-        plain = Resolver(state, self.variables, operations)
+        plain = self.setup.resolver_class(state, self.variables, self.cluster.named_values)
         if statement is None:
             return plain
         selectors = [each for each in walk(statement) if isinstance(each, Selector)]
         if not any(selector.name == "others" for selector in selectors):
             return plain
         named = frozenset(plain.servers(each for each in selectors if each.name != "others"))
-        return Resolver(state, self.variables, operations, named)
+        return evolve(plain, named=named)
 
     def conditions(self, since: ClusterState | None = None) -> Conditions:
         """Return an evaluator for the current state.
 
         `unchanged` compares with *since* (None: the last passed check).
         """
-        return Conditions(self.resolver(), _RunContext(self, since or self.baseline))
+        return self.setup.conditions_class(self.resolver(), _RunContext(self, since or self.baseline))
+
+    def conditions_on(self, state: ClusterState, context: ConditionContext) -> Conditions:
+        """Return an evaluator for another *state* than the current one."""
+        return self.setup.conditions_class(self.setup.resolver_class(state, self.variables, {}), context)
 
     def test(self, condition: Condition) -> Callable[[], bool]:
         """Return a function that checks whether *condition* holds at the moment of the call."""
@@ -253,9 +252,9 @@ class Run:
 
     def violated_in(self, name: str) -> int | None:
         """Return the step that violated the property *name*, or None if it holds or is no property."""
-        if name == LINEARIZABLE:
-            clients, states = self.cluster.clients, self.setup.states
-            return clients.step_of_contradiction(states) if clients.problem(states) is not None else None
+        if name in self.cluster.late_properties:
+            late = self.cluster.late_violation(name)
+            return None if late is None else late.step
         return next((violation.step for violation in self.cluster.violations if violation.property == name), None)
 
     # Watching
@@ -288,7 +287,7 @@ class Run:
     # The end
 
     def finish(self) -> None:
-        """Report unused pauses, holds and checks, and a history that is not linearizable."""
+        """Report unused pauses, holds and checks, and the properties of the whole run."""
         for point in self.cluster.pauses.points:
             self._fail_at("pause", f"never reached: {point.server} {point.text}", point.line)
         for point in self.cluster.pauses.forgotten:
@@ -301,26 +300,25 @@ class Run:
                 why = "its `until` held at once" if watcher.over else "no step after this line gave it a meaning"
                 self.warn(f"this was never checked: {why}", watcher.statement)
         for name, line in self.cluster.ignored.items():
-            ignored = name in self.cluster.ignored_found or name == LINEARIZABLE or self.explorations
+            ignored = name in self.cluster.ignored_found or name in self.cluster.late_properties or self.explorations
             if not ignored:
                 self._warn_at(f"there was nothing to ignore: {name} held throughout", line)
         try:
-            self._check_clients()
+            for name in self.cluster.late_properties:
+                self._check_late(name)
         except Undecided as error:
             self.undecided = str(error)
+        if self.setup.temporal_properties and not self.explorations and self.current is not None:
+            self.fail("vacuous", "only a search checks the header `eventually:`; add an `explore`", self.current)
+        self.setup.finish(self)
 
-    def _check_clients(self) -> None:
-        """Report a history that is not linearizable. Raise Undecided if the check reaches its limit."""
-        problem = self.linearizability_problem()
+    def _check_late(self, name: str) -> None:
+        """Report a property of the whole run. Raise Undecided if its check reaches a limit."""
+        late = self.cluster.late_violation(name)
         last = self.instance.statements[-1] if self.instance.statements else None
-        reported = any(failure.check == LINEARIZABLE for failure in self.failures)
-        if problem is not None and last is not None and not reported and LINEARIZABLE not in self.cluster.ignored:
-            step = self.violated_in(LINEARIZABLE)
-            self.fail(LINEARIZABLE, problem, last, headline="linearizable, at the end of the run", step=step)
-
-    def linearizability_problem(self) -> str | None:
-        """Return why the clients' history is not linearizable, or None if it is."""
-        return self.cluster.clients.problem(self.setup.states)
+        reported = any(failure.check == name for failure in self.failures)
+        if late is not None and last is not None and not reported and name not in self.cluster.ignored:
+            self.fail(name, late.reason, last, headline=f"{name}, at the end of the run", step=late.step)
 
     def _fail_at(self, check: str, label: str, line: int) -> None:
         statement = self._statement_at(line)
@@ -345,32 +343,11 @@ class Run:
 class _RunContext(ConditionContext):
     """Lets conditions read the messages, operations, marks and violations of a run."""
 
-    run: Run
+    run: Run[Cluster]
     since: ClusterState
 
-    def count(self, matcher: Matcher, stage: Stage | None) -> int:
-        return self.run.cluster.messages.count(matcher, stage)
-
-    def is_quiet(self) -> bool:
-        cluster = self.run.cluster
-        return not any(cluster.may_move(envelope) for envelope in cluster.messages.live)
-
-    def outcome(self, operation: str) -> str:
-        operations = self.run.cluster.clients.operations
-        if operation not in operations:
-            raise ActionError(f"no operation is called {operation} (yet)")
-        return operations[operation].outcome
-
-    def has_mark(self, mark: str, server: str) -> bool:
-        return mark in self.run.cluster.marks.get(server, ())
-
-    def violation_of(self, invariant: str) -> str | None:
-        if invariant == LINEARIZABLE:
-            return self.run.linearizability_problem()
-        for violation in self.run.cluster.violations:
-            if violation.property == invariant:
-                return f"violated after step {violation.step}: {violation.reason}"
-        return None
+    def cluster(self, what: str) -> Cluster:
+        return self.run.cluster
 
     def last_checked(self) -> ClusterState:
         return self.since
@@ -379,3 +356,6 @@ class _RunContext(ConditionContext):
 def check_name(condition: Condition, default: str) -> str:
     """Return the name for a failure of *condition*: that of the invariant, if the condition is only that."""
     return condition.name if isinstance(condition, InvariantHolds) else default
+
+
+AnyRun: TypeAlias = Run[Cluster]

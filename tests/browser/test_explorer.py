@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 import pytest
 
-from checker.objects import ObjectSystem
 from scenarios.explorer.explorer import Explorer
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.server import ExplorerServer
-from scenarios.explorer.system_position import ExploredSystem
 from scenarios.explorer.tree import RunTree
 from scenarios.session import ScenarioSession
 
@@ -177,22 +175,26 @@ def test_a_narrow_page_stays_where_the_user_clicks(open_page: Open) -> None:
     assert place > 0 and page.evaluate("scrollY") == place
 
 
+LONG_NOTES = """
+from checker import ObjectSystem
+
+class Node:
+    def __init__(self, _name, node):
+        self.send, self.note = node.send, "long " * 30
+
+    def call(self):
+        self.send("bob", "hello")
+
+    def on_message(self, _sender, text):
+        self.note += text
+
+system = ObjectSystem(("ann", "bob"), make=Node, on_message=Node.on_message, events={"call": Node.call})
+"""
+
+
 def test_long_fields_leave_room_for_the_events(open_page: Open, tmp_path: Path) -> None:
-    class Node:
-        def __init__(self, node: Any) -> None:
-            self.send, self.note = node.send, "long " * 30
-
-        def call(self) -> None:
-            self.send("bob", "hello")
-
-        def on_message(self, _sender: str, text: str) -> None:
-            self.note += text
-
-    system = ObjectSystem(
-        ("ann", "bob"), make=lambda _name, node: Node(node), on_message=Node.on_message, events={"call": Node.call}
-    )
-    explored = ExploredSystem("calls", system, (), "unordered", lambda *_: "")
-    tree = RunTree.of(explored.begin())
+    (tmp_path / "calls.py").write_text(LONG_NOTES)
+    tree = RunTree.of(ScenarioPosition(ScenarioSession.of_system(f"{tmp_path}/calls.py:system"), "calls"))
     page = open_page(Explorer(tree, tmp_path, tree.execute(0, "call ann").number))
 
     for width in (1200, 1600):

@@ -12,13 +12,14 @@ from checker.explore import Full, check
 from checker.raft.mutants import MUTANTS, Mutant, find_mutant
 from checker.traces.minimise import minimise
 from raftframe import Options
-from scenarios.language.features import INVARIANTS
 from scenarios.language.loader import load
-from scenarios.runner.cluster.setup import Setup, plain_setup
-from scenarios.runner.cluster.trace_recorder import FieldWrite, ReplayableEvent
-from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replayable_events_of
+from scenarios.raft.builtin.dialect import BuiltInRaft
+from scenarios.raft.builtin.field_writes import FieldWrite
+from scenarios.raft.builtin.setup import plain_parts
+from scenarios.raft.words import INVARIANTS
+from scenarios.runner.cluster.trace_recorder import ReplayableEvent
+from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replay_attempt, replayable_events_of
 from scenarios.runner.files import run_loaded
-from scenarios.runner.replay import replay_attempt
 from scenarios.runner.verbs import HANDLERS
 
 
@@ -27,7 +28,7 @@ class Found:
     """A mutant's bug as the checker found it, in the words of scenarios."""
 
     mutant: Mutant
-    setup: Setup
+    setup: BuiltInRaft
     events: tuple[ReplayableEvent, ...]
 
     def example(self) -> CounterexampleFile:
@@ -41,7 +42,7 @@ def _switch(on: bool) -> str:
     return "on" if on else "off"
 
 
-def _setup(mutant: Mutant) -> Setup:
+def _setup(mutant: Mutant) -> BuiltInRaft:
     said, standard = mutant.options, Options()
     changed = {one.name: getattr(said, one.name) for one in fields(Options)}
     options = ", ".join(
@@ -50,10 +51,10 @@ def _setup(mutant: Mutant) -> Setup:
         if value != getattr(standard, name)
     )
     headers = {"state_map": mutant.name, "options": options, "app": f"raftframe.api.app:{mutant.app.__name__}"}
-    setup = plain_setup(mutant.servers, mutant.states(mutant.app()), str, headers, mutant.learners)
-    return evolve(
-        setup, joining=mutant.joining, orders=mutant.orders, requests=(*mutant.prelude_requests, *mutant.requests)
-    )
+    parts = plain_parts(mutant.servers, mutant.states(mutant.app()), str, headers, mutant.learners)
+    requests, commands = (*mutant.prelude_requests, *mutant.requests), tuple(map(str, mutant.system().operations))
+    parts = evolve(parts, joining=mutant.joining, orders=mutant.orders, requests=requests, commands=commands)
+    return BuiltInRaft(evolve(parts, delivers_twice=mutant.network == "ever-sent"))
 
 
 def _given(mutant: Mutant) -> Iterator[ReplayableEvent]:
@@ -63,7 +64,8 @@ def _given(mutant: Mutant) -> Iterator[ReplayableEvent]:
     for number in range(1, mutant.servers + 1):
         name = f"s{number}"
         for field, value in (("log", mutant.initial_logs.get(name, ())), ("term", mutant.initial_term)):
-            yield ReplayableEvent("inject", name, write=FieldWrite("given", name, field, value))
+            write = FieldWrite("given", name, field, value)
+            yield ReplayableEvent("inject", name, text=str(write), payload=write)
 
 
 def _found(mutant: Mutant) -> Found:
@@ -85,8 +87,7 @@ def _found(mutant: Mutant) -> Found:
     events = replayable_events_of(
         setup,
         (*before, *failure.schedule),
-        lambda number: str(system.command(number).operation),
-        given=_given(mutant),
+        given=(*(ReplayableEvent("start", name) for name in mutant.joining), *_given(mutant)),
     )
     return Found(mutant, setup, events)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load
-from scenarios.language.verbs import VERBS, verb_of
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from scenarios.runner import InstanceResult, Verdict, run_loaded
 
 LIBRARY = Path("scenarios/library")
@@ -36,12 +36,12 @@ def only_failure(result: InstanceResult) -> str:
 
 def verbs_of_mode(mode: str) -> set[str]:
     """The statements that *mode* has, without those of optional features."""
-    there = {verb.name for verb in VERBS.values() if mode in verb.modes and verb.place != "option"}
-    return there - {verb.name for verb in VERBS.values() if verb.feature is not None} - {"disk"}
+    there = {verb.name for verb in BUILT_IN_RAFT.verbs.values() if mode in verb.modes and verb.place != "option"}
+    return there - {verb.name for verb in BUILT_IN_RAFT.verbs.values() if verb.feature is not None} - {"disk"}
 
 
 def verbs_used(names: Iterable[str], mode: str) -> set[str]:
     """The verbs of the files *names* of the library."""
     statements = (each.statements for name in names for each in instances_of(name, mode))
     lines = (each for some in statements for each in tree.walk_all(some) if isinstance(each, tree.Statement))
-    return {verb_of(line).name for line in lines}
+    return {BUILT_IN_RAFT.verb_of(line).name for line in lines}

@@ -10,12 +10,10 @@ import pytest
 from scenarios.language import tree
 from scenarios.language.loaded import Instance
 from scenarios.language.loader import load, load_if_fit
-from scenarios.runner.cluster.setup import setup_of
-from scenarios.runner.cluster.simulated import SimCluster
-from scenarios.runner.files import Sources
-from scenarios.runner.replay import execute_event
-from scenarios.runner.reporting import Reporter
+from scenarios.raft.builtin.simulated import SimCluster
+from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.run import Run, StopRun
+from scenarios.runner.setting_up import dialect_of
 from scenarios.runner.verbs import HANDLERS
 
 from .support import LIBRARY
@@ -23,9 +21,11 @@ from .support import LIBRARY
 
 def _differences(instance: Instance) -> Iterator[str]:
     """Return what does not happen again when the events of *instance* are repeated on a fresh cluster."""
-    cluster, again = _cluster_after(instance), SimCluster(setup_of(instance), properties=())
+    setup = dialect_of(instance)
+    cluster, again = _cluster_after(instance), setup.new_cluster(properties=())
+    replayer = setup.replayer_class(again)
     for event in cluster.recorder.replayable_events:
-        if not execute_event(again, event):
+        if not replayer.execute(event):
             yield f"{instance.id}:{event.line}: {event} cannot happen"
     for name, server in cluster.servers.items():
         if again.servers[name] != server:
@@ -34,10 +34,10 @@ def _differences(instance: Instance) -> Iterator[str]:
 
 def _cluster_after(instance: Instance) -> SimCluster:
     """The cluster after all lines of *instance* but `explore`, which leaves it as it is."""
-    setup = setup_of(instance)
-    cluster = SimCluster(setup, properties=())
-    reporter = Reporter(Sources({}), cluster, instance.binding, instance.id, None, None)
-    run = Run(instance, setup, cluster, reporter, HANDLERS)
+    setup = dialect_of(instance)
+    cluster = setup.new_cluster(properties=())
+    reporter = Reporter(Sources({}), cluster, instance.binding, instance.id, ())
+    run = Run(instance, setup, cluster, reporter, {**HANDLERS, **setup.handlers})
     with suppress(StopRun):
         run.execute_all(each for each in instance.statements if not isinstance(each, tree.Explore))
     return cluster

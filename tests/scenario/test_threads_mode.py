@@ -15,8 +15,8 @@ from raftframe.clusters import pausing
 from raftframe.storage.memory import MemoryLogStore
 from scenarios.commands.run import command
 from scenarios.language.loader import load, load_if_fit
+from scenarios.raft.builtin import threads
 from scenarios.runner import Verdict, run_instance, run_loaded
-from scenarios.runner.cluster import threads
 from tests.scenario import support
 from tests.scenario.support import LIBRARY, only_failure, verbs_of_mode, verbs_used
 from tests.unit.runner.test_pauses import POINTS

@@ -21,8 +21,9 @@ from checker.views import render_html, render_text
 from raftframe.api.app import Applied, RecordingApp
 from scenarios.commands.run import command
 from scenarios.language.loader import load, load_if_fit
+from scenarios.raft.builtin.dialect import BuiltInRaft
+from scenarios.raft.builtin.setup import plain_parts
 from scenarios.runner import Verdict, run_instance, run_loaded
-from scenarios.runner.cluster.setup import plain_setup
 from tests.scenario import support
 from tests.scenario.support import LIBRARY, only_failure, verbs_of_mode, verbs_used
 from tests.unit.runner.test_pauses import POINTS
@@ -213,12 +214,11 @@ class Unsendable(RecordingApp):
 
 def test_what_cannot_be_sent_to_a_process_is_said_before_the_run() -> None:
     """The application; and a setup that a program has made."""
-    from scenarios.runner.cluster.processes import UdpCluster
     from scenarios.runner.errors import SetupError
 
     text = only_failure(run("elect s1", header=f"servers: 1\napp: {ME}:Unsendable\n"))
     with pytest.raises(SetupError, match="made by a program"):
-        UdpCluster(plain_setup(1))
+        BuiltInRaft(plain_parts(1)).new_cluster("udp")
 
     assert "the application cannot be sent to another process" in text
 

@@ -1,31 +1,22 @@
 """Logical time and the servers' timers.
 
 Time is a number of milliseconds that only the scheduler moves. A running timer has a deadline; that of a paused server
-has the time that it had left instead, so that resuming causes no timeout. Election timeouts are drawn from a generator
-of the server's own, so that what one server does never changes what another one draws.
+has the time that it had left instead, so that resuming causes no timeout. Each purpose has a generator of
+random numbers, so that what one server does never changes what another one draws.
 """
 
 from __future__ import annotations
 
 import random
 from collections.abc import Collection
+from typing import Generic, TypeVar
 
 from attrs import define, evolve, field, frozen
 
-from raftframe.effects import StartTimer, StopTimer, Timer
+TimerT = TypeVar("TimerT", bound=str)
 
 TICK_MS = 10
-"""The length of a tick (`tick s1 3`, `within 20 ticks`)."""
-
-
-@frozen
-class ScenarioTiming:
-    """The durations of timers, and the latencies of messages."""
-
-    election_ms: tuple[int, int] = (150, 300)
-    heartbeat_ms: int = 50
-    latency_ms: tuple[int, int] = (5, 5)
-    """Equal ends keep the messages in the order of sending; unequal ones mix them up, by the seed."""
+"""The length of a tick (`within 20 ticks`)."""
 
 
 @frozen
@@ -38,35 +29,27 @@ class _RunningTimer:
 
 
 @define(eq=False)
-class Clock:
-    """The timers of all servers on a logical clock. The timing and the seed determine every deadline."""
+class Clock(Generic[TimerT]):
+    """The timers of all servers on a logical clock. The seed determines every deadline."""
 
-    timing: ScenarioTiming
     seed: int
+    latency_ms: tuple[int, int] = (5, 5)
     now: int = 0
-    _timers: dict[tuple[str, Timer], _RunningTimer] = field(factory=dict)
+    _timers: dict[tuple[str, TimerT], _RunningTimer] = field(factory=dict)
     _stopped: set[str] = field(factory=set)
     _generators: dict[str, random.Random] = field(factory=dict)
 
-    def carry_out(self, server: str, effect: StartTimer | StopTimer) -> None:
-        """Start or stop one timer of *server*."""
-        if isinstance(effect, StopTimer):
-            self._timers.pop((server, effect.timer), None)
-            return
-        self._run(server, effect.timer, self._duration(server, effect))
-
-    def start(self, server: str, timer: Timer, duration: int) -> None:
+    def start(self, server: str, timer: TimerT, duration: int) -> None:
         """Start *timer* of *server*, to fire in *duration* milliseconds."""
         self._run(server, timer, duration)
 
-    def _run(self, server: str, timer: Timer, duration: int) -> None:
+    def _run(self, server: str, timer: TimerT, duration: int) -> None:
         begin = 0 if server in self._stopped else self.now
         self._timers[server, timer] = _RunningTimer(begin + duration, duration)
 
     def forget(self, server: str) -> None:
         """Delete the timers of *server*, which went down."""
-        for timer in Timer:
-            self._timers.pop((server, timer), None)
+        self._timers = {key: running for key, running in self._timers.items() if key[0] != server}
         self._stopped.discard(server)
 
     def pause_timers(self, server: str) -> None:
@@ -79,7 +62,7 @@ class Clock:
         self._stopped.discard(server)
         self._postpone({server}, self.now)
 
-    def next(self, servers: Collection[str] | None = None) -> tuple[int, str, Timer] | None:
+    def next(self, servers: Collection[str] | None = None) -> tuple[int, str, TimerT] | None:
         """Return time, server and timer of the next timeout among *servers* (None: all). Paused servers have none."""
         due = [
             (running.deadline, server, timer)
@@ -92,16 +75,16 @@ class Clock:
         """Let *milliseconds* pass for the timers of *servers* alone."""
         self._postpone(servers, -milliseconds)
 
-    def expire(self, server: str, timer: Timer) -> None:
+    def expire(self, server: str, timer: TimerT) -> None:
         """End *timer*, because it fires. The step may start it again."""
         self._timers.pop((server, timer), None)
 
-    def duration(self, server: str, timer: Timer) -> int | None:
+    def duration(self, server: str, timer: TimerT) -> int | None:
         """Return the duration that *timer* was started with, or None if it is not running."""
         running = self._timers.get((server, timer))
         return None if running is None else running.duration
 
-    def left(self, server: str, timer: Timer) -> int | None:
+    def left(self, server: str, timer: TimerT) -> int | None:
         """Return the time until *timer* fires, or None if it is not running."""
         running = self._timers.get((server, timer))
         if running is None:
@@ -110,19 +93,12 @@ class Clock:
 
     def latency(self) -> int:
         """Return the latency of the next message."""
-        low, high = self.timing.latency_ms
+        low, high = self.latency_ms
         return low if low == high else self._generator("latency").randint(low, high)
 
-    def _duration(self, server: str, effect: StartTimer) -> int:
-        shortest, longest = self.timing.election_ms
-        match effect:
-            case StartTimer(Timer.HEARTBEAT):
-                return self.timing.heartbeat_ms
-            case StartTimer(Timer.LEASE):
-                return shortest
-            case StartTimer(longest=True):
-                return longest
-        return self._generator(server).randint(shortest, longest)
+    def choose(self, count: int) -> int:
+        """Return which of *count* outcomes of a step the scheduler takes."""
+        return self._generator("choice").randrange(count) if count > 1 else 0
 
     def _generator(self, purpose: str) -> random.Random:
         if purpose not in self._generators:

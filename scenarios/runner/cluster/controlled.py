@@ -1,22 +1,19 @@
-"""The part of a cluster that all modes share. Its servers move only when a scenario says so.
+"""A cluster: the actors of a system, and the messages between them. They move only when a scenario says so.
 
 Theory of operation
 -------------------
-A `Cluster` has one `RaftServer` value for each server, the `messages`, the clock, the pauses and the clients.
-In a `SimCluster` these values are the servers. In other modes they mirror the state of real servers.
+A `Cluster` has the state of each server, the `messages`, the clock and the pauses. Each public method under a heading
+`Actions` is one action. A step is a call of `System.step`; a dialect may take its steps on real servers instead.
 
-Each public method under a heading `Actions` is one action. It carries out the effects of the protocol as follows:
-
-* Writes and syncs happen at once, inside the action. With `async_storage`, a disk can hold them until they are
-  released.
-* Messages go into the server's outbox, and stay there until a flush. If `deliver`, `settle` or the scheduler caused the
-  step (*straight*), they go onto the wire at once.
-* Replies to clients leave at once. If the server has reached a pause point, they wait in its outbox.
-* Timers run on the logical clock, which only the scheduler moves.
+The messages of a step go into the server's outbox, and stay there until a flush. If `deliver`, `settle` or the
+scheduler caused the step (`send_at_once`), they go onto the wire at once.
 
 A message passes four points, and a scenario can pause at each: `leave` (outbox to wire), `arrive` (wire to inbox),
 `handle` (the step), and the end of the step. A paused server neither sends, receives nor handles messages. A message is
-lost when it arrives across a cut link or at a server that is down. If the link is healed earlier, the message arrives.
+lost when it arrives across a cut link. If the link is healed earlier, the message arrives. The network `tcp` loses no
+single message, so there it waits for the link.
+
+The channels follow the rules of `checker/model/state_space.py`, and `tests/differential` compares the two.
 
 After each step, the recorder adds it to the trace, the properties are checked, and `observers` are called, in this
 order.
@@ -24,43 +21,34 @@ order.
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterable
-from typing import Literal, TypeAlias
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from functools import partial
+from typing import Any, ClassVar, Final, TypeAlias
 
 from attrs import frozen
 
 from checker.model.properties import Property
-from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
-from checker.model.system import Deliver, Local, Send, Step
-from checker.model.system import Event as CheckerEvent
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftServer, ServerDisk
+from checker.model.state_space import initial_state
+from checker.model.step_runner import Outcomes, StepObservers, StepOutcome, StepViolation, describe_event, run_step
+from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, State, Step
+from checker.traces.departures import result_of
+from checker.traces.lines import message_line
 from checker.traces.property_monitor import PropertyMonitor
+from checker.traces.recording import OWN_KINDS, choice_text, disconnect_text
 from checker.traces.trace import StepKind
-from raftframe import Role
-from raftframe import effects as fx
-from raftframe import events as ev
-from raftframe.marks import Mark
-from raftframe.protocol import StepResult as ProtocolStep
-from scenarios.runner.cluster.clients import AGAIN, RETRY_MS, Clients, Operation
-from scenarios.runner.cluster.clock import Clock
+from scenarios.runner.cluster.clock import TICK_MS, Clock
 from scenarios.runner.cluster.messages import Envelope, Messages
 from scenarios.runner.cluster.pauses import Moment, Pauses, ScenarioPausePoint
 from scenarios.runner.cluster.setup import Setup
-from scenarios.runner.cluster.trace_recorder import (
-    TIMER_VERBS,
-    HandledEvent,
-    ReplayableEvent,
-    TraceRecorder,
-    Verb,
-    name_of,
-)
+from scenarios.runner.cluster.trace_recorder import TraceRecorder, choice_in_line, name_of, sent_message
+from scenarios.runner.cluster.values import Plain
+from scenarios.runner.errors import ActionError, NothingToActOn
+
+MOST_TURNS: Final = 200_000  # of the scheduler, for one line
 
 Link: TypeAlias = tuple[str, str]
-Down: TypeAlias = Literal["crashed", "stopped", "not started"]
-
-MOST_REDIRECTS = 20
+Scheduled: TypeAlias = tuple[int, Callable[[], object]]
+"""The time of an event, and a function that lets it happen."""
 
 
 @frozen
@@ -77,88 +65,74 @@ class ObservedViolation:
 class StepCause:
     """The reason why a server takes a step.
 
-    Properties see `checker_event`, the trace shows `label`. `envelope` is the message, if the server handles one. If
-    `straight`, the messages that the step sends go onto the wire at once.
+    The system sees `checker_event`, the trace shows `label`. `envelope` is the message, if the server handles one. With
+    `send_at_once`, the messages of the step go onto the wire at once. `choice` selects one of several outcomes; without
+    it, the seed does. `lost` has the messages that a crash has lost.
     """
 
-    checker_event: CheckerEvent
+    checker_event: Event
     label: str
     envelope: Envelope | None = None
     send_at_once: bool = False
+    choice: str | None = None
+    lost: tuple[Envelope, ...] = ()
 
     @property
     def kind(self) -> StepKind:
         """The kind of the step in the trace."""
-        return StepKind.LOCAL if self.envelope is None else StepKind.DELIVER
+        return OWN_KINDS.get(self.label, StepKind.LOCAL) if self.envelope is None else StepKind.DELIVER
 
 
-class Cluster(ABC):
-    """The interface of a cluster, and what all modes share.
+class Cluster:
+    """The servers of a run, simulated.
 
-    Each mode adds how a server takes a step, and how time passes. The cluster moves only when a public method is
-    called. Between two calls nothing moves, and its attributes are exact. Each method raises ActionError if it fails.
+    The cluster moves only when a public method is called. Between two calls nothing moves, and its attributes are
+    exact. Each method raises ActionError if it fails.
     """
 
-    mode: str
+    mode = "sim"
+    recorder_class: ClassVar[type[TraceRecorder]] = TraceRecorder
+    late_properties: ClassVar[tuple[str, ...]] = ()
+    """Properties of the whole run, which `late_violation` checks at its end and when a line asks for them."""
 
     def __init__(
-        self, setup: Setup, clock: Clock, *, title: str = "", properties: Iterable[Property] = RAFT_PROPERTIES
+        self,
+        setup: Setup,
+        clock: Clock[Any] | None = None,
+        *,
+        title: str = "",
+        properties: Iterable[Property] | None = None,
     ) -> None:
-        self.setup = setup
-        self.system = setup.system()
-        self.servers = {name: self.system.initial(name) for name in setup.servers}
-        self.servers |= {name: RaftServer(None, ServerDisk()) for name in setup.joining}
-        self.down: dict[str, Down] = dict.fromkeys(setup.joining, "not started")
+        self.setup, self.system = setup, setup.system
+        self.servers: dict[str, Any] = self._initial_states()  # Any: the states of the user's system
+        self.names = tuple(self.servers)
+        self.down: dict[str, str] = {}  # with the reason
         self.cut: set[Link] = set()
-        self.messages = Messages()
-        self.clock = clock
+        self.used: dict[str, int] = {}  # how often each budget was spent
+        self.messages = Messages(setup)
+        self.clock = clock or Clock(setup.seed)
         self.pauses = Pauses()
-        self.clients = Clients()
-        self.replies: dict[str, list[fx.Reply]] = {}
         self.marks: dict[str, set[str]] = {name: set() for name in self.servers}
-        self.watch = PropertyMonitor(properties)
+        self.watch = PropertyMonitor(setup.properties if properties is None else properties)
         self.ignored: dict[str, int] = {}  # properties that are not reported: line of their `ignore`
         self.ignored_found: set[str] = set()  # those of them that were violated
         self.violations: list[ObservedViolation] = []
-        self.recorder = TraceRecorder(self.system, title)
+        self.recorder = self.recorder_class(setup, title, self.servers)
         self.observers: list[Callable[[], None]] = []
-        self._requests_in_progress: list[ReplayableEvent] = []  # a redirect may cancel them
-        self.recorder.begin(self.servers)
+        self._outcomes: dict[str, tuple[State, dict[Event, Outcomes]]] = {}
+        self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
 
-    @abstractmethod
-    def _take(self, name: str, event: ev.Event, cause: StepCause) -> tuple[str, ...]:
-        """Let *name* handle *event*, and return the marks of the step."""
+    def _initial_states(self) -> dict[str, State]:
+        return {name: initial_state(self.system, actor) for name, actor in self.setup.actors.items()}
 
-    @abstractmethod
-    def _restart_server(self, name: str, before: RaftServer) -> RaftServer:
-        """Return *name*, restarted from the disk of *before*."""
+    def check_states(self) -> None:
+        """Check the invariants without a step: at the beginning, and after a scenario has written a field."""
+        self._record_violations(self.watch.begin(self._by_actor()))
 
-    @abstractmethod
     def close(self) -> None:
         """End all threads and processes of the cluster."""
 
-    @abstractmethod
-    def run_until(
-        self, condition: Callable[[], bool], *, steps: int | None = None, milliseconds: int | None = None
-    ) -> bool:
-        """Run the fair scheduler until *condition* holds.
-
-        Return False if the limit is reached first, or if nothing else can happen.
-        """
-
-    @abstractmethod
-    def advance(self, milliseconds: int) -> None:
-        """Let *milliseconds* pass for all servers."""
-
-    def _enter_wire(self, envelope: Envelope) -> None:  # noqa: B027  # a hook: `sim` has no real wire
-        """Put *envelope*, which may be a copy, onto the real wire."""
-
     # Reading the cluster
-
-    @property
-    def names(self) -> tuple[str, ...]:
-        """All servers, in order, including those that are down."""
-        return (*self.setup.servers, *self.setup.joining)
 
     @property
     def step_count(self) -> int:
@@ -173,88 +147,193 @@ class Cluster(ABC):
         """Return whether *name* can take a step: it is up, and not paused."""
         return name not in self.down and name not in self.pauses.paused
 
+    @property
+    def outsiders(self) -> Sequence[str]:
+        """Those that have links to servers and are no servers, such as clients."""
+        return ()
+
+    @property
+    def named_values(self) -> Mapping[str, Plain]:
+        """The values that bare words stand for, such as the names of operations."""
+        return {}
+
+    @property
+    def own_fields(self) -> Mapping[str, Mapping[str, Plain]]:
+        """The fields that the cluster knows and the states do not, by field and server."""
+        return {}
+
+    def late_violation(self, name: str) -> ObservedViolation | None:
+        """Return how the run so far violates *name*, which is one of `late_properties`, or None."""
+        return None
+
     def may_move(self, envelope: Envelope) -> bool:
-        """Return whether *envelope* can reach its next stage: it is not held, and the server there is not paused."""
+        """Return whether *envelope* can reach its next stage."""
         if envelope.stage == "sent":
-            return self.is_running(envelope.source)
-        return not envelope.held_by and envelope.target not in self.pauses.paused
+            return envelope.source not in self.pauses.paused
+        return not envelope.held_by and self.obstacle(envelope) is None
 
-    # Actions: timers and clients
+    def obstacle(self, envelope: Envelope) -> str | None:
+        """Return the reason why `deliver` cannot move *envelope* now, or None if it can."""
+        if envelope.stage == "sent" and envelope.source in self.pauses.paused:
+            return f"{envelope.source} is paused, and the message is in its outbox"
+        if envelope.target in self.pauses.paused:
+            return f"{envelope.target} is paused"
+        ahead = self.messages.ahead_of(envelope)
+        if ahead is not None:
+            return f"the network {self.setup.network} keeps the order, and {describe_envelope(ahead)} comes first"
+        if envelope.stage != "arrived" and self.is_cut_off(envelope):
+            return "the link does not work, and tcp loses no message" if self.setup.network == "tcp" else None
+        return None if self._accepts(envelope) else f"{envelope.target} does not accept it now"
 
-    def fire(self, name: str, timer: fx.Timer) -> None:
-        """Fire *timer* of the running *name*."""
-        point = self.pauses.at_timer(name, timer)
-        if point is not None:
-            self.clock.start(name, timer, 0)
-            self.pause(name, point.text)
-            return
-        self.clock.expire(name, timer)
-        verb = self._log_timer(name, timer)
-        self._take(name, ev.TIMEOUTS[timer], StepCause(Local(verb), verb))
+    def is_cut_off(self, envelope: Envelope) -> bool:
+        """Return whether *envelope* cannot arrive.
 
-    def order(self, name: str, event: ev.Event, text: str) -> None:
-        """Give the running *name* an operator's order. *text* is the line of a scenario that gives it."""
-        self.recorder.replayable_events.append(
-            ReplayableEvent("order", name, text, order=event, line=self.recorder.line)
-        )
-        self._take(name, event, StepCause(Local("order"), text))
-
-    def _log_timer(self, name: str, timer: fx.Timer) -> Verb:
-        """Record that *timer* of *name* has fired, and return the verb for it."""
-        verb = TIMER_VERBS[timer]
-        self._record_event(verb, name)
-        return verb
-
-    def ask(self, operation: Operation, name: str) -> None:
-        """Send the client's command in *operation* to the running *name*."""
-        operation.server, operation.retry_at = name, None
-        operation.attempts += 1
-        if (operation.client, name) in self.cut:
-            self.clients.lose(operation)
-            return
-        checker_event = Local("command", operation.serial - 1)
-        label = f"client {operation.client} {operation.text} to {name}"
-        place = len(self.recorder.replayable_events)
-        words = self._words_when_repeated(operation)
-        self._record_event("client", name, client=operation.client, operation=words, serial=operation.serial)
-        self._requests_in_progress.append(self.recorder.replayable_events[place])
-        try:
-            marks = self._take(name, self.setup.states.event_for(operation.command), StepCause(checker_event, label))
-        finally:
-            self._requests_in_progress.pop()
-        if Mark.REDIRECTED_CLIENT in marks:
-            del self.recorder.replayable_events[place]  # a redirect changes nothing, so a replay can leave it out
-
-    def _words_when_repeated(self, operation: Operation) -> str:
-        """Return the words for *operation* in a replay of the events so far.
-
-        A command whose first attempt never arrived is new in the replay. A repeated command is `again`.
+        A system with crashes decides itself about messages to crashed actors.
         """
-        client, serial = operation.client, operation.serial
-        if operation.attempts == 1 and not operation.text.startswith(AGAIN):
-            return operation.text
-        serials = dict.fromkeys(
-            event.serial
-            for event in self.recorder.replayable_events
-            if event.client == client and not any(event is each for each in self._requests_in_progress)
-        )
-        if serial in serials:
-            return f"{AGAIN}{[*serials].index(serial) + 1}"
-        tries = (each for each in self.clients.operations.values() if (each.client, each.serial) == (client, serial))
-        return next(tries).text
+        is_down = envelope.target in self.down and "crash" not in self.setup.kinds
+        is_cut = (envelope.source, envelope.target) in self.cut and not isinstance(envelope.message, Disconnected)
+        return is_down or is_cut
+
+    def _accepts(self, envelope: Envelope) -> bool:
+        return bool(self.outcomes(envelope.target, self.event_of(envelope)))
+
+    def event_of(self, envelope: Envelope) -> Event:
+        """Return the event that the target of *envelope* gets."""
+        message = envelope.message
+        return message if isinstance(message, Disconnected) else Deliver(self.setup.actors[envelope.source], message)
+
+    def local_event(self, kind: str) -> Local:
+        """Return the next event of *kind*, with its number."""
+        own = self.setup.kinds[kind]
+        return Local(kind, self.used.get(own.budget or "", 0) if own.numbered else 0)
+
+    def outcomes(self, name: str, event: Event) -> Outcomes:
+        """Return the steps that *name* can take on *event*, without taking one."""
+        state = self.servers[name]
+        if name not in self._outcomes or self._outcomes[name][0] is not state:
+            self._outcomes[name] = state, {}
+        known = self._outcomes[name][1]
+        if event not in known:
+            known[event] = run_step(self.system, self.setup.actors[name], state, event, StepObservers())
+        return known[event]
+
+    def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
+        """Return the outcomes of which a line must select one. A cluster whose steps have only one returns none."""
+        return self.outcomes(name, event)
+
+    def line_for(self, name: str, kind: str) -> str | None:
+        """Return the line that lets a local event happen, or None if no line does it alone."""
+        return self.setup.event_line(kind, name)
+
+    # The scheduler
+
+    def next_own_event(self) -> Scheduled | None:
+        """Return the next event without a message that the fair scheduler takes, or None.
+
+        As in a search, these are the local events without a budget. They take turns, one in each tick.
+        """
+        free = [kind.name for kind in self.setup.kinds.values() if kind.budget is None and kind.name not in OWN_KINDS]
+        events = [(name, kind) for kind in free for name in self.names]
+        when, first = self._turn
+        for number in range(first, first + len(events)):
+            name, kind = events[number % len(events)]
+            steps = () if name in self.pauses.paused else self.outcomes(name, Local(kind))
+            if any(one.violations or one.step.sends or one.step.state != self.servers[name] for one in steps):
+                return max(when, self.clock.now), partial(self._take_turn, name, kind, number)
+        return None
+
+    def _take_turn(self, name: str, kind: str, number: int) -> None:
+        self._turn = self.clock.now + TICK_MS, number + 1
+        self.local(name, kind)
+
+    def has_output(self, name: str) -> bool:
+        """Return whether the outbox of *name* has something other than messages."""
+        return False
+
+    def run_until(
+        self, condition: Callable[[], bool], *, steps: int | None = None, milliseconds: int | None = None
+    ) -> bool:
+        """Run the fair scheduler until *condition* holds.
+
+        Return False if the limit is reached first, or if nothing else can happen.
+        """
+        end = None if milliseconds is None else self.clock.now + milliseconds
+        for _ in range(steps if steps is not None else MOST_TURNS):
+            if condition():
+                return True
+            if not self.step(end):
+                break
+        if end is not None and not condition():
+            self.clock.now = max(self.clock.now, end)
+        return condition()
+
+    def advance(self, milliseconds: int) -> None:
+        """Let *milliseconds* pass for all servers."""
+        end = self.clock.now + milliseconds
+        if all(self.step(end) for _ in range(MOST_TURNS)):
+            raise ActionError(f"more than {MOST_TURNS:,} steps in {milliseconds} ms: the cluster runs in circles")
+        self.clock.now = max(self.clock.now, end)
+
+    def step(self, until: int | None = None) -> bool:
+        """Perform the earliest possible event. Return False if there is none (before *until*).
+
+        It handles a message in an inbox, flushes an outbox, lets the message arrive that is due first, or is the
+        `next_own_event`. The clock jumps to its time. So no event is postponed for ever. Crashed servers stay down,
+        paused servers stay paused, cut links stay cut, and held messages stay held.
+        """
+        outboxes = set()
+        for envelope in self.messages.live:
+            if envelope.stage == "arrived" and self.may_move(envelope):
+                self.handle(envelope)
+                return True
+            if envelope.stage == "sent":
+                outboxes.add(envelope.source)
+        for name in self.names:
+            if name not in self.pauses.paused and (name in outboxes or self.has_output(name)):
+                self.flush(name)
+                return True
+        choices = [choice for choice in (self._next_arrival(), self.next_own_event()) if choice]
+        when, action = min(choices, key=lambda choice: choice[0], default=(0, None))
+        if action is None or (until is not None and when > until):
+            return False
+        self.clock.now = max(self.clock.now, when)
+        action()
+        return True
+
+    def _next_arrival(self) -> Scheduled | None:
+        now, best = self.clock.now, None
+        for envelope in self.messages.live:
+            if envelope.stage != "in-flight":
+                continue
+            order = (envelope.not_before_step > self.step_count, max(envelope.due, now))
+            if (best is None or order < best[0]) and self.may_move(envelope):
+                best = order, envelope
+        return None if best is None else (best[0][1], partial(self.arrive, best[1]))
+
+    # Actions: local events
+
+    def local(self, name: str, kind: str, choice: str | None = None, *, number: int | None = None) -> None:
+        """Let a local event of *kind* happen at *name*. Raise NothingToActOn if it is impossible."""
+        event = self.local_event(kind) if number is None else Local(kind, number)
+        chosen = self.choose(name, event, choice).step.choice
+        self.recorder.event("event", name, kind, choice=chosen, text=self.setup.event_line(kind, name))
+        self.take(name, StepCause(event, kind, choice=chosen))
 
     # Actions: messages
 
-    def deliver(self, envelope: Envelope, *, send_at_once: bool = True) -> None:
+    def deliver(self, envelope: Envelope, *, send_at_once: bool = True, choice: str | None = None) -> None:
         """Move *envelope* from its current stage until it is handled, or until a pause point stops it.
 
-        The handler's own messages go onto the wire if *straight*, and else stay in the outbox.
+        The handler's own messages go onto the wire with *send_at_once*, and else stay in the outbox. A message that was
+        handled before arrives again, as the network `ever-sent` allows.
         """
+        if not envelope.live:
+            envelope = self._copy(envelope)
         if envelope.stage == "sent" and not self.leave(envelope):
             return
         if envelope.stage == "in-flight" and not self.arrive(envelope):
             return
-        self.handle(envelope, send_at_once=send_at_once)
+        self.handle(envelope, send_at_once=send_at_once, choice=choice)
 
     def leave(self, envelope: Envelope) -> bool:
         """Move *envelope* from the outbox onto the wire. Return False if a pause point stopped it before or after."""
@@ -268,8 +347,7 @@ class Cluster(ABC):
 
     def arrive(self, envelope: Envelope) -> bool:
         """Move *envelope* from the wire to the inbox. Return False if it was lost, or if a pause point stopped it."""
-        link = (envelope.source, envelope.target)
-        if link in self.cut or not self.is_up(envelope.target):
+        if self.is_cut_off(envelope):
             self.drop(envelope)
             return False
         if self._pause_at(envelope.target, ("before", "receiving"), envelope):
@@ -277,18 +355,24 @@ class Cluster(ABC):
         envelope.stage = "arrived"
         return not self._pause_at(envelope.target, ("after", "receiving"), envelope)
 
-    def handle(self, envelope: Envelope, *, send_at_once: bool = True) -> None:
-        """Let the target handle *envelope*, which is in its inbox."""
-        if self._pause_at(envelope.target, ("before", "handling"), envelope):
-            return
-        checker_event, event = self._record_handling(envelope), ev.MessageReceived(envelope.message)
-        self._take(envelope.target, event, StepCause(checker_event, "deliver", envelope, send_at_once))
+    def _enter_wire(self, envelope: Envelope) -> None:
+        """Put *envelope*, which may be a copy, onto the real wire. A simulation has none."""
 
-    def _record_handling(self, envelope: Envelope) -> CheckerEvent:
+    def handle(self, envelope: Envelope, *, send_at_once: bool = True, choice: str | None = None) -> None:
+        """Let the target handle *envelope*, which is in its inbox."""
+        if not self._pause_at(envelope.target, ("before", "handling"), envelope):
+            self._take_message(envelope, send_at_once, choice)
+
+    def _take_message(self, envelope: Envelope, send_at_once: bool, choice: str | None) -> None:
+        chosen = self.choose(envelope.target, self.event_of(envelope), choice).step.choice
+        event = self._record_handling(envelope, chosen)
+        self.take(envelope.target, StepCause(event, "deliver", envelope, send_at_once, chosen))
+
+    def _record_handling(self, envelope: Envelope, choice: str = "") -> Event:
         """Record that *envelope* is being handled, and return the event for the properties."""
-        self._record_message_event("deliver", envelope)
+        self._record_message_event("deliver", envelope, choice)
         self.messages.end(envelope, "handled")
-        return Deliver(envelope.source, envelope.message)
+        return self.event_of(envelope)
 
     def drop(self, envelope: Envelope) -> None:
         """Lose *envelope*, at any stage."""
@@ -300,55 +384,71 @@ class Cluster(ABC):
     def duplicate(self, envelope: Envelope) -> None:
         """Put a copy of *envelope* on the wire."""
         self._record_message_event("duplicate", envelope)
-        copy = self.messages.put(envelope.message, copy_of=envelope)
+        self._copy(envelope)
+        self._observe()
+
+    def _copy(self, envelope: Envelope) -> Envelope:
+        copy = self.messages.put(envelope.source, envelope.target, envelope.message, copy_of=envelope)
         copy.stage, copy.due = "in-flight", self.clock.now + self.clock.latency()
         self._enter_wire(copy)
         self.recorder.step(StepKind.DUPLICATE, "duplicate", message=envelope, sent=[copy])
-        self._observe()
+        return copy
 
     def flush(self, name: str) -> bool:
-        """Send the outbox of the running *name*, up to a pause point. Return whether anything moved."""
-        moved = False
-        for envelope in self.messages.of(name, "sent"):
-            if not self.is_running(name):
-                return moved
-            self.leave(envelope)
-            moved = True
-        replies = self.replies.pop(name, [])
-        self._deliver_replies(name, replies)
-        return moved or bool(replies)
+        """Send the outbox of *name*, up to a pause point. Return whether anything moved."""
+        outbox = self.messages.of(name, "sent")
+        self._forward_output(name, outbox)
+        return bool(outbox)
+
+    def disconnect(self, first: str, second: str) -> None:
+        """Lose the connection between two servers, with its messages. Both are told."""
+        self.recorder.event("disconnect", first, self.setup.name_in_line(second), payload=second)
+        lost = self._lose_connection(first, second)
+        notices = [self._notify(first, second), self._notify(second, first)]
+        self.recorder.step(StepKind.NETWORK, disconnect_text(first, second), sent=notices, lost=lost)
+        self._observe()
+
+    def _lose_connection(self, first: str, second: str) -> list[Envelope]:
+        lost = [each for each in self.messages.live if {each.source, each.target} == {first, second}]
+        for envelope in lost:
+            self.messages.end(envelope, "dropped")
+        return lost
+
+    def _notify(self, source: str, target: str) -> Envelope:
+        notice = self.messages.put(source, target, Disconnected(self.setup.actors[source]), send_at_once=True)
+        notice.stage, notice.due = "in-flight", self.clock.now + self.clock.latency()
+        return notice
 
     # Actions: faults
 
-    def crash(self, name: str, *, losing_unsynced: bool = False) -> None:
-        """Crash *name*. Its outbox and inbox are lost, and with *losing_unsynced* also unsynced writes."""
-        after = self.system.crashed(self.servers[name], losing_unsynced=losing_unsynced)
-        self._go_down(name, "crashed", after, detail="losing unsynced" if losing_unsynced else "")
+    def crash(self, name: str, *, losing_unsynced: bool = False, choice: str | None = None) -> None:
+        """Crash *name*. Its outbox and inbox are lost. In a system with only restarts, it waits for its restart."""
+        if "crash" not in self.setup.kinds:
+            if "restart" not in self.setup.kinds:
+                raise ActionError("this system has no event `crash` or `restart`; `pause` stops a server")
+            self.recorder.step(StepKind.CRASH, "crash", name, marks=("crashed",), lost=self._take_down(name, "crashed"))
+            self._observe()
+            return
+        event = self.local_event("crash")
+        step = self.choose(name, event, choice).step
+        lost = self._take_down(name, "crashed", choice=step.choice)
+        if not self.setup.is_down(name, step.state):
+            del self.down[name]  # the system recovers in the same step
+        self.take(name, StepCause(event, "crash", send_at_once=True, choice=step.choice, lost=lost))
 
-    def stop(self, name: str) -> None:
-        """Stop *name* gracefully: it sends its outbox first."""
-        if self.is_running(name):
-            self.flush(name)
-        self._go_down(name, "stopped", self.system.crashed(self.servers[name], losing_unsynced=False))
+    def start(self, name: str, *, verb: str = "restart", empty: bool = False, choice: str | None = None) -> None:
+        """Restart *name*."""
+        if "restart" not in self.setup.kinds:
+            raise ActionError("this system has no event `restart`")
+        event = self.local_event("restart")
+        chosen = self.choose(name, event, choice).step.choice
+        self.recorder.event(verb, name, choice=chosen)
+        self.down.pop(name, None)
+        self.take(name, StepCause(event, "restart", choice=chosen))
 
-    def start(self, name: str, *, verb: Literal["start", "restart"] = "restart", empty: bool = False) -> None:
-        """Start *name*, which is down, from its disk or from an *empty* one."""
-        self._record_event(verb, name, detail="empty" if empty else "")
-        before = RaftServer(None, ServerDisk()) if empty else self.servers[name]
-        del self.down[name]
-        after = self._restart_server(name, before)
-        checked_step = Step(after, marks=("restarted",))
-        self.recorder.remember_reaction(before, Local("restart"), checked_step)
-        self.recorder.step(StepKind.RESTART, verb, name, marks=checked_step.marks, after=after)
-        self._apply_step(name, Local("restart"), checked_step)
-        self._observe()
-
-    def wipe(self, name: str) -> None:
-        """Empty the disk of *name*, which is down."""
-        self._record_event("wipe", name)
-        self.servers[name] = RaftServer(None, ServerDisk())
-        self.recorder.step(StepKind.NOTE, f"wipe {name}", name, after=self.servers[name])
-        self._observe()
+    def can_restart(self, name: str) -> bool:
+        """Return whether `start` applies to *name*. In some systems a restart is a crash and the recovery at once."""
+        return name in self.down or "restart" not in self.setup.kinds or bool(self.outcomes(name, Local("restart")))
 
     def pause(self, name: str, why: str = "") -> None:
         """Pause the running *name*, and its timers."""
@@ -367,105 +467,109 @@ class Cluster(ABC):
         self.cut = set(cut)
         self.recorder.step(StepKind.NETWORK, text)
 
-    def inject(self, name: str, server: RaftServer, text: str) -> None:
-        """Replace the state of *name* without a step of the protocol. The caller records the replayable event."""
-        before, self.servers[name] = self.servers[name], server
-        self.recorder.step(StepKind.NOTE, text, name, after=server)
-        self._record_violations(self.watch.begin(dict(self.servers.items())))
-        if before.state is not None and server.state is not None:
-            self._adjust_timers(name, before.state.role, server.state.role)
-
     def note(self, text: str) -> None:
         """Add a note to the trace."""
         self.recorder.step(StepKind.NOTE, text)
 
     # Steps
 
-    def _record_step(
-        self, name: str, event: HandledEvent, after: RaftServer, step: ProtocolStep, cause: StepCause
-    ) -> tuple[list[Envelope], list[fx.Reply]]:
-        """Record that *name* has taken *step* on *event*, to *after*, and return its messages and replies.
+    def choose(self, name: str, event: Event, choice: str | None) -> StepOutcome:
+        """Return the outcome *choice* of *event*, or one by the seed. Raise NothingToActOn if there is none."""
+        outcomes = self.outcomes(name, event)
+        if not outcomes:
+            raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
+        if choice is None:
+            return outcomes[self.clock.choose(len(outcomes))]
+        for outcome in outcomes:
+            if outcome.step.choice == choice or outcome.violations:
+                return outcome
+        raise NothingToActOn(f"this has no outcome ({choice}) now; {choices_of(outcomes)}")
+
+    def take(self, name: str, cause: StepCause) -> tuple[str, ...]:
+        """Let *name* take a step of the system, and return its marks. The caller records the replayable event."""
+        event, before = cause.checker_event, self.servers[name]
+        step, violations, _ = self.choose(name, event, cause.choice)
+        if isinstance(event, Local) and (budget := self.setup.kinds[event.kind].budget) is not None:
+            self.used[budget] = self.used.get(budget, 0) + 1
+        self.recorder.remember_reaction(before, event, result_of(self.setup.actors[name], event, step, violations))
+        if violations:
+            self._record_errors(name, violations, cause)
+            return ()
+        fresh = self._record_step(name, step, cause, tuple(map(str, step.outputs)))
+        self._after_step(name, before, step, fresh if cause.send_at_once else [])
+        return step.marks
+
+    def _after_step(self, name: str, before: State, step: Step, fresh: Collection[Envelope]) -> None:
+        """Send *fresh*, and carry out whatever else the step of *name* asks for."""
+        self._forward_output(name, fresh)
+
+    def _record_step(self, name: str, step: Step, cause: StepCause, outputs: tuple[str, ...]) -> list[Envelope]:
+        """Record that *name* has taken *step*, and return its messages, which are in the outbox now.
 
         The order matters: the trace first, so that a violation has a step to refer to; then the properties; then pause
         points, and last the observers, which see all of it.
         """
         before, envelope = self.servers[name], cause.envelope
-        fresh, replies = self._carry_out(name, step, send_at_once=envelope is not None)
-        marks = tuple(str(mark) for mark in step.marks)
-        self.marks[name].update(marks)
-        changed = after if after != before else None
-        outputs = tuple(f"{reply.client} {reply.serial}: {reply.outcome}" for reply in replies)
-        kind, label = cause.kind, cause.label
-        sends = tuple(Send(each.target, each.message) for each in fresh)
-        checked_step = Step(after, sends, marks, tuple(replies))
-        self.recorder.remember_reaction(before, event, checked_step)
-        self.recorder.step(kind, label, name, message=envelope, sent=fresh, marks=marks, outputs=outputs, after=changed)
-        self._apply_step(name, cause.checker_event, checked_step)
-        self._pause_after(name, before, after, marks, envelope)
-        self._observe()
-        return fresh, replies
-
-    def _record_exception(self, name: str, reason: str, what: StepKind, label: str, envelope: Envelope | None) -> None:
-        """Record that *name* ended during a step, for *reason*, in most cases an exception."""
-        self.recorder.step(what, label, name, message=envelope, marks=("raised",))
-        self._record_violations([StepViolation(NO_HANDLER_ERROR, f"{name} {reason}")])
-        self._observe()
-
-    def _carry_out(self, name: str, step: ProtocolStep, *, send_at_once: bool) -> tuple[list[Envelope], list[fx.Reply]]:
-        """Carry out the effects that are not about storage. Return the messages, now in the outbox, and the replies."""
-        fresh, replies = [], []
-        for effect in step.effects:
-            match effect:
-                case fx.SendMessage(message):
-                    fresh.append(self.messages.put(message, send_at_once=send_at_once))
-                case fx.Reply():
-                    replies.append(effect)
-                case fx.StartTimer() | fx.StopTimer():
-                    self.clock.carry_out(name, effect)
-        return fresh, replies
-
-    def _apply_step(self, name: str, checker_event: CheckerEvent, step: Step) -> None:
-        """Give *name* the state after *step*, and check the properties."""
-        before = self.servers[name]
-        assert isinstance(step.state, RaftServer)
-        self.servers[name] = step.state
-        self._record_violations(self.watch.after(name, before, checker_event, step, dict(self.servers.items())))
-
-    def _pause_after(
-        self, name: str, before: RaftServer, after: RaftServer, marks: tuple[str, ...], envelope: Envelope | None
-    ) -> None:
+        fresh, lost = self._send(name, step, send_at_once=envelope is not None)
+        self.marks[name].update(step.marks)
+        self.recorder.step(
+            cause.kind,
+            cause.label + choice_text(step.choice),
+            name,
+            message=envelope,
+            sent=fresh,
+            marks=step.marks,
+            outputs=outputs,
+            change=(before, step.state) if step.state != before else None,
+            lost=(*cause.lost, *lost),
+        )
+        self._apply_step(name, cause.checker_event, step)
         point = self.pauses.at_message(name, ("after", "handling"), envelope) if envelope is not None else None
-        point = point or self.pauses.after_step(name, before, after, marks)
+        point = point or self.pauses.after_step(name, before, step.state, step.marks)
         if point is not None and self.is_running(name):
             self.pause(name, point.text)
+        self._observe()
+        return fresh
 
-    def _forward_output(self, name: str, fresh: Collection[Envelope], replies: list[fx.Reply]) -> None:
+    def _send(self, name: str, step: Step, *, send_at_once: bool) -> tuple[list[Envelope], list[Envelope]]:
+        """Put the messages of *step* into the outbox. Return them, and the messages that are lost with connections."""
+        fresh: list[Envelope] = []
+        lost: list[Envelope] = []
+        has_connections = self.setup.network == "tcp"
+        for peer in self.names if step.disconnects and has_connections else ():
+            if peer != name:
+                lost += self._lose_connection(name, peer)
+                fresh.append(self._notify(name, peer))
+        for send in step.sends:
+            fresh.append(self.messages.put(name, str(send.target), send.message, send_at_once=send_at_once))
+            if has_connections and self._is_not_told(name, str(send.target)):
+                self.messages.end(fresh[-1], "dropped")
+                lost.append(fresh[-1])
+        return fresh, lost
+
+    def _is_not_told(self, name: str, peer: str) -> bool:
+        """Return whether *name* does not know yet that its connection to *peer* was lost."""
+        waiting = (each for each in self.messages.live if (each.source, each.target) == (peer, name))
+        return any(isinstance(each.message, Disconnected) for each in waiting)
+
+    def _record_errors(self, name: str, violations: Iterable[StepViolation], cause: StepCause) -> None:
+        """Record that the step of *name* has changed nothing, in most cases because it raised an exception."""
+        self.recorder.step(cause.kind, cause.label, name, message=cause.envelope, marks=("raised",))
+        self._record_violations(violations)
+        self._observe()
+
+    def _apply_step(self, name: str, event: Event, step: Step) -> None:
+        """Give *name* the state after *step*, and check the properties."""
+        before, self.servers[name] = self.servers[name], step.state
+        self._record_violations(self.watch.after(self.setup.actors[name], before, event, step, self._by_actor()))
+
+    def _by_actor(self) -> dict[ActorId, State]:
+        return {self.setup.actors[name]: state for name, state in self.servers.items()}
+
+    def _forward_output(self, name: str, fresh: Iterable[Envelope]) -> None:
         for envelope in fresh:
-            if self.is_running(name) and envelope.stage == "sent":
+            if name not in self.pauses.paused and envelope.stage == "sent":
                 self.leave(envelope)
-        if self.is_running(name):
-            self._deliver_replies(name, replies)
-        else:
-            self.replies.setdefault(name, []).extend(replies)
-
-    def _deliver_replies(self, name: str, replies: Iterable[fx.Reply]) -> None:
-        """Hand *replies* to their clients, which follow redirects."""
-        for reply in replies:
-            if (name, reply.client) in self.cut:
-                for operation in self.clients.pending():
-                    if (operation.client, operation.serial) == (reply.client, reply.serial):
-                        self.clients.lose(operation)
-                continue
-            for operation, leader in self.clients.receive(reply, name, self.step_count):
-                if leader is not None:
-                    self._follow(operation, leader)
-
-    def _follow(self, operation: Operation, leader: str) -> None:
-        if self.is_running(leader) and leader in self.servers and operation.attempts < MOST_REDIRECTS:
-            self.ask(operation, leader)
-            return
-        operation.server, operation.attempts = None, operation.attempts % MOST_REDIRECTS
-        operation.retry_at = self.clock.now + RETRY_MS
 
     def _pause_at(self, name: str, moment: Moment, envelope: Envelope) -> bool:
         point: ScenarioPausePoint | None = self.pauses.at_message(name, moment, envelope)
@@ -475,29 +579,25 @@ class Cluster(ABC):
             self.pause(name, point.text)
         return True
 
-    def _go_down(self, name: str, how: Literal["crashed", "stopped"], after: RaftServer, *, detail: str = "") -> None:
-        """Take *name* down. The same step loses its inbox and outbox."""
-        unsent = [each for each in self.messages.live if each.source == name and each.waits_when_repeated]
+    def _take_down(self, name: str, how: str, detail: str = "", choice: str = "") -> tuple[Envelope, ...]:
+        """Mark *name* as down, and return the messages of its inbox and outbox, which are lost."""
+        unsent = [each for each in self.messages.live if each.source == name and each.would_stay_in_outbox]
         if unsent and how == "crashed":
-            self._record_event("flush", name)  # a replay must send them before the crash, which would lose them
+            self.recorder.event("flush", name)  # a replay must send them before the crash, which would lose them
         for envelope in unsent:
             envelope.send_at_once = True
         flushed = unsent or how == "stopped"
-        lost = [*self.messages.of(name, "arrived"), *self.messages.of(name, "sent")]
+        lost = (*self.messages.of(name, "arrived"), *self.messages.of(name, "sent"))
+        lost = () if self.setup.network == "tcp" else lost  # there, the step says whether connections are lost
         for envelope in lost:
             if flushed or envelope.send_at_once or envelope.stage == "arrived":
                 self._record_message_event("drop", envelope)  # in a replay it is on the wire, and would stay there
             self.messages.end(envelope, "dropped")
-        self._record_event("crash" if how == "crashed" else "stop", name, detail=detail)
-        self.replies.pop(name, None)
-        self.clients.lose_all_at(name)
+        self.recorder.event("crash" if how == "crashed" else "stop", name, detail, choice=choice)
         self.clock.forget(name)
         self.pauses.crashed(name)
         self.down[name] = how
-        label = "crash" if how == "crashed" else "stop"
-        self.recorder.step(StepKind.CRASH, label, name, marks=(how,), after=after, lost=lost)
-        self._apply_step(name, Local("crash"), Step(after, marks=(how,)))
-        self._observe()
+        return lost
 
     def _observe(self) -> None:
         for point in self.pauses.conditional(self.is_running):
@@ -514,28 +614,19 @@ class Cluster(ABC):
                     ObservedViolation(violation.property, violation.reason, self.step_count, self.recorder.line)
                 )
 
-    def _adjust_timers(self, name: str, then: Role, now: Role) -> None:
-        """Start and stop timers after a change of role by `set`."""
-        if then is not now and Role.LEADER in (then, now):
-            leads = now is Role.LEADER
-            on, off = (fx.Timer.HEARTBEAT, fx.Timer.ELECTION) if leads else (fx.Timer.ELECTION, fx.Timer.HEARTBEAT)
-            self.clock.carry_out(name, fx.StopTimer(off))
-            self.clock.carry_out(name, fx.StartTimer(on))
+    def _record_message_event(self, verb: str, envelope: Envelope, choice: str = "") -> None:
+        others = self.messages.deliverable if verb == "deliver" else self.messages.live
+        self.recorder.event(
+            verb, message=name_of(self.setup, envelope, others), choice=choice, payload=envelope.message
+        )
 
-    def _record_event(
-        self,
-        verb: Verb,
-        name: str,
-        detail: str = "",
-        *,
-        client: str | None = None,
-        operation: str = "",
-        serial: int = 0,
-    ) -> None:
-        line = self.recorder.line
-        event = ReplayableEvent(verb, name, detail, client=client, operation=operation, line=line, serial=serial)
-        self.recorder.replayable_events.append(event)
 
-    def _record_message_event(self, verb: Verb, envelope: Envelope) -> None:
-        named = name_of(envelope, self.messages.live)
-        self.recorder.replayable_events.append(ReplayableEvent(verb, message=named, line=self.recorder.line))
+def describe_envelope(envelope: Envelope) -> str:
+    """Return type, ends and fields of *envelope* as text."""
+    return message_line(sent_message(envelope))
+
+
+def choices_of(outcomes: Outcomes) -> str:
+    """Return what a line can write to select one of *outcomes*."""
+    choices = [choice_in_line(outcome.step.choice).strip() for outcome in outcomes if outcome.step.choice]
+    return f"write one of {', '.join(choices)} behind it" if choices else "leave the choice out"

@@ -8,39 +8,34 @@
 
 from __future__ import annotations
 
-import operator
-from collections.abc import Callable, Mapping
 from itertools import islice
 from typing import Any, Final
 
 from attrs import define, field, frozen
 
-from raftframe import messages as msg
+from checker.model.system import Message
+from checker.traces.recording import describe_message
 from scenarios.language.terms import Operator, Stage
+from scenarios.runner.cluster.setup import Setup
+from scenarios.runner.cluster.values import MISSING, Plain, compares, is_equal
 
-OPERATORS: Final[Mapping[Operator, Callable[[Any, Any], bool]]] = {  # Any: the callers compare like with like
-    "==": operator.eq,
-    "!=": operator.ne,
-    "<": operator.lt,
-    "<=": operator.le,
-    ">": operator.gt,
-    ">=": operator.ge,
-}
 LIVE: Final[tuple[Stage, ...]] = ("sent", "in-flight", "arrived")
-ASKS_FOR_VOTES: Final = (msg.RequestVote, msg.PreVote)
-ANSWERS_WITH_VOTES: Final = (msg.RequestVoteResponse, msg.PreVoteResponse)
 
 
 @define(eq=False)
 class Envelope:
     """A message with its stage.
 
-    `number` counts all messages of a run, including copies. `due` is the time of arrival. A `straight` message was sent
-    while another was delivered; in a replay it goes onto the wire at once. `delay_ms` is added by a slow disk.
+    `number` counts all messages of a run, including copies. `due` is the time of arrival. `text` describes the message.
+    `send_at_once` marks a message that was sent while another was delivered: in a replay it goes onto the wire at once.
+    `delay_ms` is added by a slow disk.
     """
 
     number: int
-    message: msg.Message
+    source: str
+    target: str
+    message: Any  # Any: a message of the user's system
+    text: str
     stage: Stage = "sent"
     due: int = 0
     held_by: set[str] = field(factory=set)
@@ -51,19 +46,7 @@ class Envelope:
     delay_ms: int = 0
 
     @property
-    def source(self) -> str:
-        return self.message.source
-
-    @property
-    def target(self) -> str:
-        return self.message.target
-
-    @property
-    def type(self) -> str:
-        return type(self.message).__name__
-
-    @property
-    def waits_when_repeated(self) -> bool:
+    def would_stay_in_outbox(self) -> bool:
         """Check whether the message has left its outbox, but would still be in it after a replay.
 
         A replay sends only three kinds of messages: those sent at once, copies, and those that it delivers.
@@ -78,82 +61,46 @@ class Envelope:
 
 @frozen
 class Matcher:
-    """A message pattern with resolved selectors. Empty fields and None match everything. `matches` ignores `nth`."""
+    """A message pattern with resolved selectors. Empty fields and None match everything. `matches` ignores `nth`.
 
+    Each test has the name of a field, a comparison, a value, and the value as the line writes it.
+    """
+
+    setup: Setup
     type: str = "any"
     sources: frozenset[str] | None = None
     targets: frozenset[str] | None = None
-    tests: tuple[tuple[str, Operator, object], ...] = ()
-    answer: str | None = None
+    tests: tuple[tuple[str, Operator, Plain, str], ...] = ()
+    words: tuple[str, ...] = ()
     nth: int | None = None
     text: str = "any message"
 
-    def matches(self, message: msg.Message) -> bool:
-        """Return whether *message* matches the pattern."""
+    def matches(self, envelope: Envelope) -> bool:
+        """Return whether the message in *envelope* matches the pattern."""
+        message, text = envelope.message, envelope.text
         return (
-            self._type_matches(message)
-            and (self.sources is None or message.source in self.sources)
-            and (self.targets is None or message.target in self.targets)
-            and (self.answer is None or _answer(message) == self.answer)
-            and all(self._passes(message, *test) for test in self.tests)
+            (self.sources is None or envelope.source in self.sources)
+            and (self.targets is None or envelope.target in self.targets)
+            and (self.type == "any" or self.setup.is_of_type(message, text, self.type))
+            and all(self._passes(envelope, *test) for test in self.tests)
+            and all(self._has(envelope, word) for word in self.words)
         )
 
-    def _type_matches(self, message: msg.Message) -> bool:
-        name = type(message).__name__
-        match self.type:
-            case "any":
-                return True
-            case "Heartbeat":
-                return isinstance(message, msg.AppendEntries) and not message.entries
-            case "HeartbeatResponse":
-                return name == "AppendEntriesResponse"
-        return name == self.type
+    def _has(self, envelope: Envelope, word: str) -> bool:
+        name, equals, text = word.partition("=")
+        if equals and name.isidentifier():
+            return self._passes(envelope, name, "==", text, text)
+        return self.setup.has_word(envelope.message, envelope.text, word)
 
-    @staticmethod
-    def _passes(message: msg.Message, name: str, compare: Operator, value: object) -> bool:
-        actual = measure(message, name)
-        return actual is not None and OPERATORS[compare](actual, value)
-
-
-def measure(message: msg.Message, name: str) -> int | None:
-    """Return the number called *name* in a pattern, or None if *message* has none.
-
-    `index` is the last log index of a RequestVote or PreVote, the previous index of an AppendEntries, the index of its
-    response, and the last index of a snapshot.
-    """
-    match name, message:
-        case "term", _:
-            return message.term
-        case "entries", msg.AppendEntries():
-            return len(message.entries)
-        case "commit", msg.AppendEntries():
-            return message.commit_index
-        case "index", msg.AppendEntries():
-            return message.previous_index
-        case "index", msg.RequestVote() | msg.PreVote():
-            return message.last_log_index
-        case (
-            "index",
-            msg.AppendEntriesResponse()
-            | msg.ReadIndexResponse()
-            | msg.InstallSnapshot()
-            | msg.InstallSnapshotResponse(),
-        ):
-            return message.index
-    return None
-
-
-def _answer(message: msg.Message) -> str | None:
-    match message:
-        case (
-            msg.RequestVoteResponse(granted=yes)
-            | msg.PreVoteResponse(granted=yes)
-            | msg.AppendEntriesResponse(success=yes)
-            | msg.ReadIndexResponse(success=yes)
-            | msg.InstallSnapshotResponse(installed=yes)
-        ):
-            return "grant" if yes else "reject"
-    return None
+    def _passes(self, envelope: Envelope, name: str, sign: Operator, value: Plain, text: str) -> bool:
+        """Compare a field. A test also holds if the text of the message has it, so that a line of a trace matches."""
+        actual = self.setup.message_field(envelope.message, name)
+        if sign not in ("==", "!="):
+            return actual is not MISSING and compares(actual, sign, value)
+        is_written = f" {name}={text} " in f" {envelope.text} "
+        if actual is MISSING and f" {name}=" not in envelope.text:
+            return False
+        return (is_written or (actual is not MISSING and is_equal(actual, value))) == (sign == "==")
 
 
 @define
@@ -170,6 +117,7 @@ class Hold:
 class Messages:
     """All messages of a run. `live` has those that can still be handled, in the order of delivery."""
 
+    setup: Setup
     everything: list[Envelope] = field(factory=list)
     live: list[Envelope] = field(factory=list)
     holds: dict[str, Hold] = field(factory=dict)
@@ -177,14 +125,38 @@ class Messages:
     _over: dict[Stage, list[Envelope]] = field(factory=lambda: {"handled": [], "dropped": []})
     _counted: dict[tuple[Matcher, Stage | None], tuple[int, int]] = field(factory=dict)
 
-    def put(self, message: msg.Message, *, copy_of: Envelope | None = None, send_at_once: bool = False) -> Envelope:
+    @property
+    def deliverable(self) -> list[Envelope]:
+        """The live messages. On the network `ever-sent`, one handled copy of each other message follows."""
+        if not self.setup.keeps_messages:
+            return self.live
+        known = {(each.source, each.target, each.message) for each in self.live}
+        handled = {(each.source, each.target, each.message): each for each in self._over["handled"]}
+        return [*self.live, *(envelope for key, envelope in handled.items() if key not in known)]
+
+    def ahead_of(self, envelope: Envelope) -> Envelope | None:
+        """Return the message that must be handled before *envelope* because their channel is a queue, or None."""
+        if not self.setup.has_queues or not envelope.live:
+            return None
+        first = next(each for each in self.live if (each.source, each.target) == (envelope.source, envelope.target))
+        return None if first is envelope else first
+
+    def put(
+        self, source: str, target: str, message: Message, *, copy_of: Envelope | None = None, send_at_once: bool = False
+    ) -> Envelope:
         """Add *message* to its source's outbox. A copy gets the stage of its original, and the place behind it."""
         number = len(self.everything) + 1
         envelope = Envelope(
-            number, message, first=number if copy_of is None else copy_of.first, send_at_once=send_at_once
+            number,
+            source,
+            target,
+            message,
+            describe_message(self.setup.system, message),
+            first=number if copy_of is None else copy_of.first,
+            send_at_once=send_at_once,
         )
         self.everything.append(envelope)
-        if copy_of is None:
+        if copy_of is None or not copy_of.live:
             self.live.append(envelope)
         else:
             envelope.copy_of, envelope.stage, envelope.due = copy_of.number, copy_of.stage, copy_of.due
@@ -211,12 +183,16 @@ class Messages:
         for envelope in self.live:
             envelope.held_by.discard(name)
 
-    def matching(self, matcher: Matcher, *, held: bool = True) -> list[Envelope]:
+    def matching(self, matcher: Matcher, *, to_deliver: bool = False) -> list[Envelope]:
         """Return the live matches, oldest first, or only the `nth`.
 
-        Without *held*, leave out messages that are held.
+        Messages *to_deliver* are those of `deliverable` that are not held.
         """
-        envelopes = [e for e in self.live if matcher.matches(e.message) and (held or not e.held_by)]
+        envelopes = [
+            e
+            for e in (self.deliverable if to_deliver else self.live)
+            if matcher.matches(e) and not (to_deliver and e.held_by)
+        ]
         if matcher.nth is not None:
             return envelopes[matcher.nth - 1 : matcher.nth]
         return envelopes
@@ -225,7 +201,7 @@ class Messages:
         """Return the number of matches at *stage* (None: that were ever sent)."""
         if stage in LIVE or stage == "held":
             number = sum(
-                matcher.matches(envelope.message)
+                matcher.matches(envelope)
                 for envelope in self.live
                 if (envelope.held_by if stage == "held" else envelope.stage == stage)
             )
@@ -240,7 +216,7 @@ class Messages:
         """
         messages = self.everything if stage is None else self._over[stage]
         seen, number = self._counted.get((matcher, stage), (0, 0))
-        number += sum(matcher.matches(e.message) for e in islice(messages, seen, None))
+        number += sum(matcher.matches(e) for e in islice(messages, seen, None))
         self._counted[matcher, stage] = len(messages), number
         return number
 
@@ -252,6 +228,6 @@ class Messages:
 
     @staticmethod
     def _catch(hold: Hold, envelope: Envelope) -> None:
-        if hold.matcher.matches(envelope.message):
+        if hold.matcher.matches(envelope):
             hold.caught += 1
             envelope.held_by.add(hold.name)

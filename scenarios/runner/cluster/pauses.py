@@ -12,8 +12,7 @@ from typing import Literal, TypeAlias
 
 from attrs import define, field
 
-from checker.raft.system import RaftServer
-from raftframe.effects import Timer
+from checker.model.system import State
 from scenarios.runner.cluster.messages import Envelope, Matcher
 
 Moment: TypeAlias = tuple[Literal["before", "after"], Literal["sending", "receiving", "handling"]]
@@ -21,15 +20,17 @@ Moment: TypeAlias = tuple[Literal["before", "after"], Literal["sending", "receiv
 
 @define(eq=False)
 class ScenarioPausePoint:
-    """The point where *server* pauses: at a message (*moment*, *matcher*), on an event (*kind*, *value*), or *when*."""
+    """The point where *server* pauses: at a message (*moment*, *matcher*), before *timer* fires, after a
+    step that *is_reached* accepts, or *when* a condition holds.
+    """
 
     server: str
     text: str
     line: int
     moment: Moment | None = None
     matcher: Matcher | None = None
-    kind: Literal["role", "substate", "timer", "commit", "apply"] | None = None
-    value: object = None
+    timer: str | None = None
+    is_reached: Callable[[State, State, tuple[str, ...]], bool] | None = None  # gets both states and the marks
     when: Callable[[], bool] | None = None
 
 
@@ -44,23 +45,21 @@ class Pauses:
     def at_message(self, server: str, moment: Moment, envelope: Envelope) -> ScenarioPausePoint | None:
         """Remove and return the point that *server* has reached with *envelope*."""
         for point in self._points_of(server):
-            if point.moment == moment and point.matcher is not None and point.matcher.matches(envelope.message):
+            if point.moment == moment and point.matcher is not None and point.matcher.matches(envelope):
                 return self._use(point)
         return None
 
-    def at_timer(self, server: str, timer: Timer) -> ScenarioPausePoint | None:
+    def at_timer(self, server: str, timer: str) -> ScenarioPausePoint | None:
         """Remove and return the point that *server* has reached because *timer* is about to fire."""
         for point in self._points_of(server):
-            if point.kind == "timer" and point.value == timer.value:
+            if point.timer == timer:
                 return self._use(point)
         return None
 
-    def after_step(
-        self, server: str, before: RaftServer, after: RaftServer, marks: tuple[str, ...]
-    ) -> ScenarioPausePoint | None:
+    def after_step(self, server: str, before: State, after: State, marks: tuple[str, ...]) -> ScenarioPausePoint | None:
         """Remove and return the point that *server* has reached by a step."""
         for point in self._points_of(server):
-            if point.kind is not None and _reached(point, before, after, marks):
+            if point.is_reached is not None and point.is_reached(before, after, marks):
                 return self._use(point)
         return None
 
@@ -82,19 +81,3 @@ class Pauses:
     def _use(self, point: ScenarioPausePoint) -> ScenarioPausePoint:
         self.points.remove(point)
         return point
-
-
-def _reached(point: ScenarioPausePoint, before: RaftServer, after: RaftServer, marks: tuple[str, ...]) -> bool:
-    then, now = before.state, after.state
-    if then is None or now is None:
-        return False
-    match point.kind:
-        case "role":
-            return then.role != now.role and str(now.role) == point.value
-        case "substate":
-            return point.value in marks
-        case "commit":
-            return isinstance(point.value, int) and then.commit_index < point.value <= now.commit_index
-        case "apply":
-            return isinstance(point.value, int) and then.applied_index < point.value <= now.applied_index
-    return False

@@ -1,453 +1,144 @@
-"""Builds the parts of a cluster from a scenario's header: application, rules, options and timing.
-
-A header names applications and state maps by dotted path, `package.module:Class`, so that the runner depends on none of
-them. The module of an application may have a function `parse_operation(text)`, which parses the commands of its
-clients.
-"""
+"""The system of a run, and how a scenario reads its states and its messages."""
 
 from __future__ import annotations
 
-import importlib
-import inspect
-from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
-from pathlib import Path
-from typing import Any, TypeAlias
+import re
+from collections.abc import Collection, Hashable, Mapping, Sequence
+from typing import ClassVar, Final
 
-from attrs import evolve, field, fields, frozen
+from checker.model.properties import Property
+from checker.model.state_space import EverSent, Fifo, empty_content
+from checker.model.step_runner import StepObservers, run_step
+from checker.model.system import ActorId, EventKind, Local, Message, State, System
+from checker.model.temporal import TemporalProperty
+from checker.traces.lines import kind_of
+from checker.traces.recording import describe_message, describe_state
+from checker.traces.trace import FieldChange
+from scenarios.language.diagnostics import did_you_mean
+from scenarios.language.loaded import Header
+from scenarios.language.text import WORD, is_plain, name_in_line, quoted, unquoted, words_in
+from scenarios.language.vocabulary import CONSTANTS, GROUP_SELECTORS, KEYWORDS
+from scenarios.runner.cluster.values import MISSING, Plain, attribute_of, is_equal
+from scenarios.runner.errors import ActionError
 
-from checker.errors import UsageError, did_you_mean
-from checker.model.description import show
-from checker.model.properties import Invariant, Monitor, Property, StepRule
-from checker.model.step_runner import describe_error
-from checker.raft.application import application_property
-from checker.raft.mutants import find_mutant
-from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import OperatorEvent, RaftSystem, Request
-from raftframe import Options, StandardStateMap
-from raftframe.api import AppAPI
-from raftframe.checked_app import CheckedApp, checked
-from raftframe.comms.wire import Codec
-from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.header import property_name
-from scenarios.language.loaded import Header, Instance
-from scenarios.language.terms import Node, Selector, Span
-from scenarios.language.tree import Client, Reconfigure, Start, Statement, VaryItem, walk_all
-from scenarios.runner.cluster.clock import ScenarioTiming
-from scenarios.runner.errors import SetupError
-from scenarios.runner.importing import Folders, folders_of, importing_from
-from scenarios.runner.own_code import check_reference, split_reference
-
-STANDARD_RULES = "none"
-BANK = "bank_app.app:BankingApp"
-RECORDING = "raftframe.api.app:RecordingApp"
-_BANK_COMMANDS = frozenset({"credit", "debit", "query"})
-_SWITCH = {"on": True, "off": False}
+_SIMPLE_KIND: Final = re.compile(r"[A-Za-z_][\w.-]*( [\w.:=-]+)*")
+_SIMPLE_WORD: Final = re.compile(r"[A-Za-z_]\w*=[^=<>].*|[A-Za-z_]\w*|-?\d+")
+_NEVER_EVENTS: Final = ("try", "call", "define", "use", "case", "event", "show", "let")
 
 
-@frozen
 class Setup:
-    """The parts that a cluster is built from. `headers` has the header lines of a scenario that builds the same one."""
+    """A system with its network and its properties. `Dialect` adds the verbs, and is the class to derive from.
 
-    servers: tuple[str, ...]
-    states: StandardStateMap
-    parse: Callable[[str], Hashable]
-    timing: ScenarioTiming
-    seed: int
-    random_network: bool
-    headers: Mapping[str, str] = field(factory=dict)
-    make_states: Callable[[], StandardStateMap] | None = None  # makes `states` again, also in another process
-    codec: Codec = field(factory=Codec)
-    joining: tuple[str, ...] = ()
-    learners: tuple[str, ...] = ()
-    orders: tuple[OperatorEvent, ...] = ()  # orders that a search may give, beside those that the options allow
-    requests: tuple[Request, ...] = ()  # requests that the clients of a search may send
-    own_states: Mapping[str, StandardStateMap] = field(factory=dict)  # for servers with options of their own
-    own_properties: tuple[Property, ...] = ()  # written by the user
-    event_logs: Path | None = None  # the folder for the event logs of real servers
+    `headers` and `references` have the header lines of a scenario that builds the same setup.
+    """
+
+    traced_fields: ClassVar[Mapping[str, str]] = {}
+    """The field of a trace that shows a field of a scenario, where their names differ."""
+
+    def __init__(self, system: System, header: Header, needs: Collection[str] = ()) -> None:
+        self.system, self.header, self.needs = system, header, needs
+        self.actors: Mapping[str, ActorId] = {str(actor): actor for actor in system.actors}
+        self.kinds: Mapping[str, EventKind] = {kind.name: kind for kind in system.local_kinds}
+        self.network: str = header.network or getattr(system, "network", None) or "unordered"
+        self.has_queues = isinstance(empty_content(self.network), Fifo)
+        self.keeps_messages = isinstance(empty_content(self.network), EverSent)
+        self.seed = header.seed or 0
+        self.own_properties: tuple[Property, ...] = ()
+        self.temporal_properties: tuple[TemporalProperty, ...] = ()
+        self.references: Sequence[tuple[str, str]] = ()  # the headers that name code, with whole paths
+        self.headers: dict[str, str] = {}
+
+    @property
+    def standard_properties(self) -> tuple[Property, ...]:
+        """The properties that every system of the dialect must have."""
+        return ()
 
     @property
     def properties(self) -> tuple[Property, ...]:
         """The properties that must hold after every step."""
-        return (*RAFT_PROPERTIES, *self.own_properties)
+        return (*self.standard_properties, *self.own_properties)
 
-    def system(self, requests: Iterable[Request] = ()) -> RaftSystem:
-        """Return the cluster as a system for the checker. Its clients may also send *requests*."""
-        return RaftSystem(
-            self.states,
-            servers=len(self.servers),
-            requests=(*self.requests, *requests),
-            orders=self.orders,
-            joining=self.joining,
-            learners=self.learners,
-            own_states=self.own_states,
-        )
+    # States
 
-    def problem_in(self, mode: str) -> str | None:
-        """Return the first part of the setup that *mode* does not support, or None.
+    def field(self, name: str, state: State, field: str) -> Plain:
+        """Return *field* of the server *name*: an attribute, a key, or a field that traces show.
 
-        Real servers start together, with equal options.
+        `state` is the whole state, unless it has such a field. Raise ActionError if there is no such field.
         """
-        if mode == "sim":
-            return None
-        unsupported = {
-            "servers that join later": self.joining,
-            "servers without a vote": self.learners,
-            "servers with options of their own": self.own_states,
-            "servers that store later": ["async_storage"] if self.states.options.async_storage else (),
-        }
-        return next(
-            (f"the mode {mode} has no {part} ({', '.join(users)})" for part, users in unsupported.items() if users),
-            None,
-        )
+        value = attribute_of(state, field) if field else MISSING
+        if value is not MISSING:
+            return value
+        if field in ("", "state"):
+            return state
+        described = describe_state(self.system, self.actors[name], state)
+        if field not in described:
+            raise ActionError(f"{name} has no field {field!r}; {did_you_mean(field, list(described))}")
+        text = described[field]
+        return int(text) if re.fullmatch(r"-?\d+", text) else text
 
+    def is_down(self, name: str, state: State) -> bool:
+        """Check whether *name* has crashed: the system has crashes, and *state* allows no further one."""
+        if "crash" not in self.kinds:
+            return False
+        return not run_step(self.system, self.actors[name], state, Local("crash"), StepObservers())
 
-def setup_of(instance: Instance, *, seed: int | None = None, state_map: str | None = None) -> Setup:
-    """Return the setup of *instance*. *seed* and *state_map* override its header. Raise SetupError.
+    def comparable(self, servers: Mapping[str, State], acting: Collection[str]) -> Sequence[State]:
+        """Return the states as `repeat forever` compares them. The servers *acting* take the steps that repeat."""
+        return tuple(servers.values())
 
-    This imports user code inside `importing_from`. The caller must run the setup inside it, too.
-    """
-    for error in errors_in_header(instance, state_map=state_map):
-        raise error
-    with importing_from(code_folders(instance, state_map)):
-        return _create_setup(instance, seed=seed, state_map=state_map)
+    def in_every_round(self, line: str) -> str:
+        """Return *line* without the fields that `comparable` leaves out, since they differ from round to round."""
+        return line
 
+    def describe_change(self, change: FieldChange) -> str:
+        """Return a change of a field in a few words, or an empty text if it follows from other changes."""
+        return f"{change.field} {change.before} → {change.after}"
 
-def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Iterator[SetupError]:
-    """Yield the errors in the options, the members and the references to code. This imports nothing."""
-    header, rules = instance.header, state_map or instance.header.state_map
-    folders = code_folders(instance, state_map)
-    checks: tuple[Callable[[], object], ...] = (
-        lambda: _options_of(instance),
-        lambda: _timing(dict(header.options)),
-        lambda: check_application(header.app, folders),
-        lambda: check_state_map(rules, folders),
-        *(partial(check_reference, "invariant", each, folders) for each in header.invariants),
-    )
-    for check in checks:
-        try:
-            check()
-        except SetupError as error:
-            yield error
+    def describe_output(self, output: Hashable) -> str:
+        """Return an output of a step in a few words."""
+        return f"returns {output}"
 
+    def remark(self, before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
+        """Return the changes between two descriptions of a state, for the comments of a counterexample."""
+        return [f"{field}={text}" for field, text in after.items() if before.get(field) != text]
 
-def code_folders(instance: Instance, state_map: str | None = None) -> Folders:
-    """Return the folders with the modules of *instance*, for `importing_from`, or () if it names no code."""
-    header = instance.header
-    named = (header.app, state_map or header.state_map, *header.invariants)
-    return folders_of(instance.path) if any(name is not None and ":" in name for name in named) else ()
+    # Messages
 
+    def message_type(self, message: Message) -> str:
+        """Return the type that names *message* in a line, or `any` if it has none."""
+        return kind_of(describe_message(self.system, message)) or "any"
 
-def diagnostic_of(error: SetupError, instance: Instance, severity: Severity = Severity.ERROR) -> Diagnostic:
-    """Return *error* as a diagnostic at its header line, or at the first line of the file."""
-    line = instance.header.lines.get(error.key)
-    if line is None:
-        return Diagnostic(severity, str(error), Span(instance.path, 1, 1, 1), binding=instance.binding)
-    binding = instance.binding if "$" in line.code else ()
-    return Diagnostic(severity, str(error), line.span(), line.raw, binding=binding)
-
-
-def check_application(name: str | None, folders: Sequence[Path]) -> None:
-    """Raise SetupError if the application *name* cannot exist."""
-    if name is not None and name != "bank":
-        check_reference("app", name, folders)
-
-
-def check_state_map(name: str | None, folders: Sequence[Path]) -> None:
-    """Raise SetupError if the state map *name* cannot exist."""
-    if name is None or name == STANDARD_RULES:
-        return
-    if ":" in name:
-        check_reference("state_map", name, folders)
-    else:
-        mutant(name)
-
-
-def _options_of(instance: Instance) -> tuple[Options, dict[str, Options]]:
-    """Return the common options, and the options of each server."""
-    header, options = instance.header, dict(instance.header.options)
-    common = parse_options(options, instance.needs)
-    joining = _joining(header, instance.statements)
-    if joining and not common.membership:
-        names = ", ".join(joining)
-        raise SetupError(f"servers: {names} can only join later: add `requires: membership`")
-    return common, {server: parse_options(options, instance.needs, server) for server in header.servers}
-
-
-def _create_setup(instance: Instance, *, seed: int | None, state_map: str | None) -> Setup:
-    header = instance.header
-    chosen = seed if seed is not None else header.seed
-    app, parse = find_application(header.app, instance.statements)
-    options = dict(header.options)
-    timing = _timing(options)
-    rules = state_map or header.state_map
-    common, each = _options_of(instance)
-    make_states = _states_maker(rules, app, common)
-    return Setup(
-        servers=header.servers,
-        states=make_states(),
-        parse=parse,
-        timing=timing,
-        seed=chosen if chosen is not None else 0,
-        random_network=timing.latency_ms[0] != timing.latency_ms[1],
-        headers=_headers(header, state_map, chosen),
-        make_states=make_states,
-        codec=codec_of(app.app),
-        joining=_joining(header, instance.statements),
-        learners=tuple(options.get("learners", "").split()),
-        own_states={server: _states_maker(rules, app, own)() for server, own in each.items() if own != common},
-        own_properties=tuple(own_property(load_named(each, "invariant"), each) for each in header.invariants),
-    )
-
-
-def parts_from_statements(instance: Instance) -> frozenset[str]:
-    """Return the parts of the setup that the statements of *instance* bring in: features, servers, the bank."""
-    uses_bank = instance.header.app is None and _uses_the_bank(instance.statements)
-    return frozenset((*instance.needs, *_joining(instance.header, instance.statements), *([BANK] if uses_bank else [])))
-
-
-def _joining(header: Header, statements: tuple[Statement, ...]) -> tuple[str, ...]:
-    """Return the servers that statements start or add, and that `servers:` does not have."""
-    named = {
-        selector.name
-        for statement in walk_all(statements)
-        for selector in _servers_brought_in(statement)
-        if selector.kind == "server"
-    }
-    return tuple(sorted(named - set(header.servers)))
-
-
-def _servers_brought_in(statement: Node) -> tuple[Selector, ...]:
-    match statement:
-        case Start(servers=servers):
-            return servers
-        case Reconfigure(changes=changes):
-            return tuple(selector for change in changes for selector in change.servers)
-    return ()
-
-
-def _headers(header: Header, state_map: str | None, seed: int | None) -> dict[str, str]:
-    lines = {
-        "app": header.app,
-        "options": ", ".join(f"{name}={value}" for name, value in header.options),
-        "state_map": state_map or header.state_map,
-        "invariant": ", ".join(header.invariants),
-        "seed": None if seed is None else str(seed),
-    }
-    return {name: text for name, text in lines.items() if text}
-
-
-def plain_setup(
-    servers: int,
-    states: StandardStateMap | None = None,
-    parse: Callable[[str], Hashable] = str,
-    headers: Mapping[str, str] | None = None,
-    learners: Collection[str] = (),
-) -> Setup:
-    """Return a setup for a program, with default timing. *headers* should describe *states* and *parse*."""
-    from raftframe.api.app import RecordingApp
-
-    names = tuple(f"s{number}" for number in range(1, servers + 1))
-    lines = dict(headers or {})
-    if learners:
-        lines["options"] = ", ".join(filter(None, (lines.get("options"), f"learners={' '.join(learners)}")))
-    states = states or StandardStateMap(RecordingApp())
-    return Setup(names, states, parse, ScenarioTiming(), 0, False, lines, learners=tuple(learners))
-
-
-Application: TypeAlias = tuple[CheckedApp, Callable[[str], Hashable]]
-
-
-# --- the application -------------------------------------------------------------------------------------------------
-
-
-def find_application(name: str | None, statements: tuple[Statement, ...] = ()) -> Application:
-    """Return the application *name* (`bank`, or `package.module:Class`), and the function that parses its commands.
-
-    Without a name, return the bank if *statements* use it, and else an application that records its commands. Only a
-    class with the methods of an application is called.
-    """
-    path = {None: BANK if _uses_the_bank(statements) else RECORDING, "bank": BANK}.get(name, name)
-    assert path is not None
-    named = load_named(path, "app")
-    if isinstance(named, type) and not issubclass(named, AppAPI):
-        raise SetupError(f"app: {path} is {show(named):.100}, which lacks initial_state, problem_with or apply")
-    if not isinstance(named, AppAPI):
-        raise SetupError(f"app: {path} is {show(named):.100}; name a class with initial_state, problem_with and apply")
-    try:
-        app = checked(named() if isinstance(named, type) else named)
-        app.initial_state()
-    except (Exception, SystemExit) as error:
-        raise SetupError(f"app: {path} cannot be made: it raised {describe_error(error)}") from error
-    module = importlib.import_module(split_reference("app", path)[0])
-    return app, getattr(module, "parse_operation", str)
-
-
-def _uses_the_bank(statements: tuple[Statement, ...]) -> bool:
-    for each in walk_all(statements):
-        if isinstance(each, Client) and each.command in _BANK_COMMANDS:
+    def is_of_type(self, message: Message, text: str, wanted: str) -> bool:
+        """Check whether *wanted* is the type of *message*, its class, its field `type`, or its *text*."""
+        if wanted in (kind_of(text), message.__class__.__name__, text, message):
             return True
-        if isinstance(each, VaryItem) and _BANK_COMMANDS & {getattr(word, "text", "") for word in each.words}:
-            return True
-    return False
+        return is_equal(attribute_of(message, "type"), wanted) or wanted == self.message_type(message)
 
+    def message_field(self, message: Message, name: str) -> Plain:
+        """Return the field *name* of *message*, or MISSING. Dots lead into it."""
+        value: Plain = message
+        for part in name.split("."):
+            value = value if value is MISSING else attribute_of(value, part)
+        return value
 
-def load_named(path: str, what: str) -> Any:  # Any: the user's object
-    """Return the object `package.module:Name`. Raise SetupError if the module or the name does not exist."""
-    module_name, attribute = split_reference(what, path)
-    try:
-        module = importlib.import_module(module_name)
-    except ImportError as error:
-        raise SetupError(f"{what}: cannot import {module_name}: {error}") from error
-    except (Exception, SystemExit) as error:
-        raise SetupError(f"{what}: cannot import {module_name}: it raised {describe_error(error)}") from error
-    if not hasattr(module, attribute):
-        names = [name for name in vars(module) if not name.startswith("_")]
-        raise SetupError(f"{what}: {module_name} has no {attribute}; {did_you_mean(attribute, names)}")
-    return getattr(module, attribute)
+    def has_word(self, message: Message, text: str, word: str) -> bool:
+        """Check whether *word* is among the words of *text*, which describes *message*."""
+        return any(unquoted(word) in (own[0], own[0].strip("'")) for own in words_in(text))
 
+    def words_for(self, message: Message, text: str, rivals: Sequence[Message]) -> Sequence[str]:
+        """Return the tests and words that name *message* in a line. *rivals* have the same type and ends."""
+        words = [word[0] for word in words_in(text)][1:]
+        simple = (word for word in words if _SIMPLE_WORD.fullmatch(word) and re.fullmatch(WORD, word))
+        return [word for word in simple if is_plain(word) and word.isascii() and word not in (*KEYWORDS, "all")]
 
-def codec_of(app: AppAPI) -> Codec:
-    """Return the codec for the data of *app*.
+    # Lines
 
-    This is `CODEC` of its module, or a codec for plain values, collections, and the classes of that module.
-    """
-    module = importlib.import_module(type(app).__module__)
-    codec = getattr(module, "CODEC", None)
-    if codec is None:
-        named = [(name, kind) for name, kind in vars(module).items() if isinstance(kind, type)]
-        classes = [kind for name, kind in named if (kind.__module__, kind.__qualname__) == (module.__name__, name)]
-        return Codec(kind for kind in classes if _has_bytes(kind))
-    if not isinstance(codec, Codec):
-        raise SetupError(f"app: CODEC of {module.__name__} must be a raftframe.comms.wire.Codec, not {codec!r}")
-    return codec
+    def name_in_line(self, name: str) -> str:
+        """Return the name of a server as a line writes it."""
+        return name_in_line(name, (*KEYWORDS, *GROUP_SELECTORS, *CONSTANTS))
 
-
-def _has_bytes(kind: type) -> bool:
-    try:
-        Codec([kind])
-    except ValueError:
-        return False
-    return True
-
-
-# --- the rules -------------------------------------------------------------------------------------------------------
-
-
-def _states_maker(name: str | None, app: AppAPI, options: Options) -> Callable[[], StandardStateMap]:
-    """Return `find_states` with its arguments, to be called later.
-
-    The standard rules are made without this module, so that other processes do not have to import it.
-    """
-    if name in (None, STANDARD_RULES):
-        return partial(StandardStateMap, app, options)
-    return partial(find_states, name, app, options)
-
-
-def find_states(name: str | None, app: AppAPI, options: Options) -> StandardStateMap:
-    """Return the standard rules (*name* None or `none`), those of a mutant, or those of `package.module:Class`."""
-    if name in (None, STANDARD_RULES):
-        return StandardStateMap(app, options)
-    assert name is not None
-    if ":" not in name:
-        return mutant(name)(app, options)
-    named = load_named(name, "state_map")
-    if not isinstance(named, type) or not issubclass(named, StandardStateMap):
-        raise SetupError(f"state_map: {name} is {show(named):.100}; name a class derived from StandardStateMap")
-    try:
-        return named(app, options)
-    except (Exception, SystemExit) as error:
-        raise SetupError(f"state_map: {name} cannot be made: it raised {describe_error(error)}") from error
-
-
-def mutant(name: str) -> Callable[[AppAPI, Options], StandardStateMap]:
-    """Return the rules with the planted bug *name*."""
-    try:
-        return find_mutant(name).states
-    except UsageError as error:
-        raise SetupError(f"state_map: {error}") from error
-
-
-# --- properties ------------------------------------------------------------------------------------------------------
-
-
-def own_property(given: object, reference: str) -> Property:
-    """Return *given*, the object at *reference*, as a property of Raft. Raise SetupError if it cannot be one."""
-    name = property_name(reference)
-    if isinstance(given, Invariant | StepRule | Monitor):
-        return evolve(given, name=name)
-    if not inspect.isfunction(given):
-        raise SetupError(f"invariant: {reference} is {show(given):.100}; name a function")
-    try:
-        return application_property(given, name)
-    except UsageError as error:
-        raise SetupError(f"invariant: {error}") from error
-
-
-# --- the options -----------------------------------------------------------------------------------------------------
-
-
-def parse_options(options: Mapping[str, str], needs: Collection[str] = (), server: str | None = None) -> Options:
-    """Return the protocol's options from their texts, and ignore the runner's options.
-
-    With *server*, return the options of this server. An option can be on at some servers only; without *server* it is
-    then on. Options with the name of a feature in *needs* are on by default.
-    """
-    needs = {*needs, *(("linearizable_reads",) if "lease_reads" in needs else ())}
-    if {"joint", "learners"} & set(needs):
-        needs = {*needs, "membership"}
-    chosen: dict[str, Any] = {}  # Any: a switch or a number, as the field wants it
-    standard = Options().for_scenarios()
-    for option in fields(Options):
-        text, default = options.get(option.name), getattr(standard, option.name)
-        if isinstance(default, bool):
-            chosen[option.name] = _switch(options, option.name, default or option.name in needs, server)
-        elif text is not None:
-            chosen[option.name] = _number(option.name, text)
-    try:
-        return Options(**chosen).for_scenarios()
-    except ValueError as error:
-        raise SetupError(f"options: {error}") from error
-
-
-def _timing(options: Mapping[str, str]) -> ScenarioTiming:
-    standard = ScenarioTiming()
-    network = options.get("network", "steady")
-    if network not in ("steady", "jitter"):
-        raise SetupError(f"options: network={network} is neither steady (5 ms) nor jitter (1 to 10 ms)")
-    election = options.get("election_timeout")
-    heartbeat = options.get("heartbeat_interval")
-    low = standard.election_ms[0] if election is None else _milliseconds("election_timeout", election)
-    return ScenarioTiming(
-        election_ms=(low, 2 * low),
-        heartbeat_ms=standard.heartbeat_ms if heartbeat is None else _milliseconds("heartbeat_interval", heartbeat),
-        latency_ms=(1, 10) if network == "jitter" else standard.latency_ms,
-    )
-
-
-def _switch(options: Mapping[str, str], name: str, default: bool, server: str | None) -> bool:
-    text = options.get(name)
-    if text is None:
-        return default
-    if text.startswith("s"):
-        return server is None or server in text.split()
-    if text not in _SWITCH:
-        raise SetupError(f"options: {name}={text} is neither on nor off")
-    return _SWITCH[text]
-
-
-def _number(name: str, text: str) -> int:
-    if not text.isdigit() or int(text) < 1:
-        raise SetupError(f"options: {name}={text} is not a number of 1 or more")
-    return int(text)
-
-
-def _milliseconds(name: str, text: str) -> int:
-    if text.endswith("ms"):
-        return _number(name, text[:-2])
-    return 1000 * _number(name, text[:-1]) if text.endswith("s") else _number(name, text)
-
-
-def title_of(header: Header, path: str) -> str:
-    """Return the title of the scenario, or the name of its file."""
-    return header.title or Path(path).stem
+    def event_line(self, kind: str, name: str) -> str:
+        """Return the line for a local event, as traces show it: `want ann`, `job it at ann`."""
+        if not _SIMPLE_KIND.fullmatch(kind) or kind.split()[0] in _NEVER_EVENTS:
+            return f"event {quoted(kind)} {self.name_in_line(name)}"
+        return f"{kind}{' at' if ' ' in kind else ''} {self.name_in_line(name)}"

@@ -1,33 +1,14 @@
-"""The verb table: the handler of each kind of statement, the same in every mode."""
+"""The handler of each kind of statement that works for every system, in every mode."""
 
 from __future__ import annotations
 
-from scenarios.runner.run import Handlers
-from scenarios.runner.verbs import (
-    checks,
-    clients,
-    disks,
-    elections,
-    faults,
-    flow,
-    membership,
-    messages,
-    search,
-    snapshots,
-    structure,
-    whitebox,
-)
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.verbs import checks, faults, flow, messages, search, structure
 
 HANDLERS: Handlers = {
-    **elections.HANDLERS,
     **messages.HANDLERS,
     **flow.HANDLERS,
     **faults.HANDLERS,
-    **disks.HANDLERS,
-    **membership.HANDLERS,
-    **snapshots.HANDLERS,
-    **clients.HANDLERS,
-    **whitebox.HANDLERS,
     **checks.HANDLERS,
     **structure.HANDLERS,
     **search.HANDLERS,

@@ -1,19 +1,23 @@
-"""Selects the servers that a verb acts on."""
+"""Selects the servers that a verb acts on, and the outcome of its event."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from checker.model.state_space import FAULTS
+from checker.model.system import Event
 from scenarios.language import tree
 from scenarios.language.terms import Amount, Selectors
+from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.clock import TICK_MS
-from scenarios.runner.errors import NothingToActOn
-from scenarios.runner.run import Run
+from scenarios.runner.cluster.controlled import choices_of
+from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.run import AnyRun
 
 Objection = Callable[[str], str | None]
 
 
-def acting(run: Run, statement: tree.Statement, selectors: Selectors, objection: Objection) -> list[str]:
+def acting(run: AnyRun, statement: tree.Statement, selectors: Selectors, objection: Objection) -> list[str]:
     """Return the servers of *selectors* on which the verb can act.
 
     *objection* returns the reason why it cannot act on a server. A group (`all`, `majority`) leaves out such servers.
@@ -28,7 +32,7 @@ def acting(run: Run, statement: tree.Statement, selectors: Selectors, objection:
     return fitting
 
 
-def not_running(run: Run) -> Objection:
+def not_running(run: AnyRun) -> Objection:
     """Return an objection to servers that cannot take a step."""
 
     def objection(name: str) -> str | None:
@@ -41,17 +45,17 @@ def not_running(run: Run) -> Objection:
     return objection
 
 
-def not_up(run: Run) -> Objection:
+def not_up(run: AnyRun) -> Objection:
     """Return an objection to servers that are down."""
     return lambda name: None if run.cluster.is_up(name) else f"{name} is {run.cluster.down[name]}"
 
 
-def not_down(run: Run) -> Objection:
+def not_down(run: AnyRun) -> Objection:
     """Return an objection to servers that are up."""
     return lambda name: f"{name} is running" if run.cluster.is_up(name) else None
 
 
-def limits_of(run: Run, within: Amount | None, default_ms: int) -> dict[str, int]:
+def limits_of(run: AnyRun, within: Amount | None, default_ms: int) -> dict[str, int]:
     """Return *within* as arguments of `run_until`."""
     if within is None:
         return {"milliseconds": default_ms}
@@ -62,3 +66,21 @@ def limits_of(run: Run, within: Amount | None, default_ms: int) -> dict[str, int
         case "ticks":
             return {"milliseconds": number * TICK_MS}
     return {"milliseconds": number}
+
+
+def expect_fault(run: AnyRun, verb: str) -> None:
+    """Raise ActionError if the network of the run does not have the fault *verb*. `ever-sent` has them for free."""
+    network = run.setup.network
+    if NETWORK_BUDGETS[verb] not in (FAULTS[network] or FAULTS["unordered"]):
+        way_out = "it loses whole connections: write `disconnect`" if network == "tcp" else "write `network: tcp`"
+        raise ActionError(f"`{verb}` does not work on the network {network}; {way_out}")
+
+
+def chosen_outcome(run: AnyRun, name: str, event: Event, choice: str | None) -> str | None:
+    """Return the outcome that a line selects. Raise ActionError if it names none, and *event* has several."""
+    if choice is not None:
+        return choice
+    outcomes = run.cluster.outcomes_to_choose(name, event)
+    if len(outcomes) > 1 and all(outcome.step.choice for outcome in outcomes):
+        raise ActionError(f"this has {len(outcomes)} outcomes at {name}: {choices_of(outcomes)}")
+    return "" if len(outcomes) > 1 else None

@@ -1,4 +1,4 @@
-"""Checks: expect, eventually, always, never, ignore invariant."""
+"""Checks: expect, eventually, always, never, ignore invariant, show."""
 
 from __future__ import annotations
 
@@ -8,26 +8,26 @@ from typing import Final
 from scenarios.language import tree
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster_state import capture_state
-from scenarios.runner.run import Handlers, Run, Watcher, check_name
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.endless import check_loop
+from scenarios.runner.run import AnyRun, Recording, Watcher, check_name
 from scenarios.runner.verbs.acting import limits_of
 
 LASTING_MS: Final = 1_000
-"""How long the condition of `eventually always` must hold: that is several election timeouts."""
+"""How long the condition of `eventually always` must hold: that is several timeouts of most protocols."""
 
 
-def expect(run: Run, statement: tree.Expect) -> None:
+def expect(run: AnyRun, statement: tree.Expect) -> None:
     """Check that the condition holds now."""
     _judge(run, statement, "expect")
 
 
-def eventually(run: Run, statement: tree.Eventually) -> None:
+def eventually(run: AnyRun, statement: tree.Eventually) -> None:
     """Check that the fair scheduler reaches the condition in time, and if it must last, that it does.
 
     After `repeat forever`, check the steps that repeat.
     """
     if run.loop is not None:
-        from scenarios.runner.endless import check_loop  # slow to import: the checker's Raft
-
         check_loop(run, run.loop, statement)
         return
     limits = limits_of(run, statement.within, scheduler.FOREVER_MS)
@@ -40,7 +40,7 @@ def eventually(run: Run, statement: tree.Eventually) -> None:
         _judge(run, statement, "eventually")
 
 
-def _lasting(run: Run, test: Callable[[], bool]) -> Callable[[], bool]:
+def _lasting(run: AnyRun, test: Callable[[], bool]) -> Callable[[], bool]:
     """Return a function that checks whether *test* has held in each of its calls for a while."""
     since: int | None = None
 
@@ -55,7 +55,7 @@ def _lasting(run: Run, test: Callable[[], bool]) -> Callable[[], bool]:
     return has_lasted
 
 
-def _judge(run: Run, statement: tree.Expect | tree.Eventually, check: str) -> None:
+def _judge(run: AnyRun, statement: tree.Expect | tree.Eventually, check: str) -> None:
     failed = run.failed_part(statement.condition)
     if failed is None:
         run.record_pass()
@@ -65,17 +65,29 @@ def _judge(run: Run, statement: tree.Expect | tree.Eventually, check: str) -> No
     run.fail(name, failed.label, statement, part=failed.part, because=statement.because, step=step)
 
 
-def watch(run: Run, statement: tree.Always | tree.Never) -> None:
+def watch(run: AnyRun, statement: tree.Always | tree.Never) -> None:
     """Check a condition after every step from here on."""
     run.watchers.append(Watcher(statement, capture_state(run.cluster)))
 
 
-def ignore(run: Run, statement: tree.IgnoreInvariant) -> None:
+def ignore(run: AnyRun, statement: tree.IgnoreInvariant) -> None:
     """Do not report this invariant from here on. The result lists it as ignored."""
     run.cluster.ignored.setdefault(statement.name, run.cluster.recorder.line or statement.span.line)
 
 
+def show(run: AnyRun, statement: tree.Show) -> None:
+    """Print servers, and compare the lines with the recorded ones."""
+    names = run.resolver().servers(statement.servers) if statement.servers else run.cluster.names
+    lines = tuple(run.setup.show(run.cluster, names, statement.facets or run.instance.vocabulary.facets))
+    run.recordings.append(Recording(statement, lines))
+    if statement.golden is not None and tuple(line.rstrip() for line in statement.golden) != lines:
+        changes = [f"- {line}" for line in statement.golden if line.rstrip() not in lines]
+        changes += [f"+ {line}" for line in lines if line not in statement.golden]
+        run.fail("golden", "what is shown is not what was recorded", statement, extra=changes or ["the order differs"])
+
+
 HANDLERS: Handlers = {
+    tree.Show: show,
     tree.Expect: expect,
     tree.Eventually: eventually,
     tree.Always: watch,

@@ -1,4 +1,4 @@
-"""Faults: crash, restart, stop, start, wipe; partition, cut, isolate, heal.
+"""Faults: crash, restart; partition, cut, isolate, heal, disconnect.
 
 A partition replaces all earlier cuts. Two servers stay connected if they are in the same group; servers that the line
 does not name form one more group. A one-way partition, `cut` and `isolate` keep the earlier cuts.
@@ -11,45 +11,31 @@ from collections.abc import Iterable
 from scenarios.language import tree
 from scenarios.language.terms import Selectors
 from scenarios.runner.cluster.controlled import Link
-from scenarios.runner.errors import NothingToActOn
-from scenarios.runner.run import Handlers, Run
-from scenarios.runner.verbs.acting import acting, not_down, not_up
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.run import AnyRun
+from scenarios.runner.verbs.acting import acting, expect_fault, not_up
 
 
-def crash(run: Run, statement: tree.Crash) -> None:
+def crash(run: AnyRun, statement: tree.Crash) -> None:
     """Crash servers."""
     for name in acting(run, statement, statement.servers, not_up(run)):
-        run.cluster.crash(name, losing_unsynced=statement.losing_unsynced)
+        run.cluster.crash(name, losing_unsynced=statement.losing_unsynced, choice=statement.choice)
 
 
-def restart(run: Run, statement: tree.Restart) -> None:
+def restart(run: AnyRun, statement: tree.Restart) -> None:
     """Start servers that are down."""
-    for name in acting(run, statement, statement.servers, not_down(run)):
-        run.cluster.start(name, verb="restart", empty=statement.empty)
-
-
-def stop(run: Run, statement: tree.Stop) -> None:
-    """Stop servers gracefully."""
-    for name in acting(run, statement, statement.servers, not_up(run)):
-        run.cluster.stop(name)
-
-
-def start(run: Run, statement: tree.Start) -> None:
-    """Start servers that are down."""
-    for name in acting(run, statement, statement.servers, not_down(run)):
-        run.cluster.start(name, verb="start", empty=statement.empty)
-
-
-def wipe(run: Run, statement: tree.Wipe) -> None:
-    """Empty disks."""
-    for name in acting(run, statement, statement.servers, not_down(run)):
-        run.cluster.wipe(name)
+    can_restart = run.cluster.can_restart
+    for name in acting(
+        run, statement, statement.servers, lambda one: None if can_restart(one) else f"{one} is running"
+    ):
+        run.cluster.start(name, verb="restart", empty=statement.empty, choice=statement.choice)
 
 
 # --- links -----------------------------------------------------------------------------------------------------------
 
 
-def partition(run: Run, statement: tree.Partition) -> None:
+def partition(run: AnyRun, statement: tree.Partition) -> None:
     """Cut all links between servers of different groups."""
     groups = _groups(run, statement, statement.groups)
     if statement.one_way:
@@ -62,22 +48,21 @@ def partition(run: Run, statement: tree.Partition) -> None:
     run.cluster.change_links(_between(everyone, everyone) - heard, _text(run, statement))
 
 
-def cut(run: Run, statement: tree.Cut) -> None:
+def cut(run: AnyRun, statement: tree.Cut) -> None:
     """Cut links, and keep the earlier cuts."""
     groups = _groups(run, statement, statement.groups)
     _cut(run, statement, _across(groups, statement.one_way))
 
 
-def isolate(run: Run, statement: tree.Isolate) -> None:
+def isolate(run: AnyRun, statement: tree.Isolate) -> None:
     """Cut all links of a server."""
     names = run.resolver(statement).servers(statement.servers)
-    clients = {operation.client for operation in run.cluster.clients.operations.values()}
-    others = [*run.cluster.names, *sorted(clients)]
+    others = [*run.cluster.names, *run.cluster.outsiders]
     links = {link for name in names for link in _between([name], others) | _between(others, [name])}
     _cut(run, statement, links)
 
 
-def heal(run: Run, statement: tree.Heal) -> None:
+def heal(run: AnyRun, statement: tree.Heal) -> None:
     """Heal links."""
     groups = _groups(run, statement, statement.groups)
     mended = _across(groups, statement.one_way) if groups else run.cluster.cut
@@ -86,13 +71,22 @@ def heal(run: Run, statement: tree.Heal) -> None:
     run.cluster.change_links(run.cluster.cut - mended, _text(run, statement))
 
 
-def _cut(run: Run, statement: tree.Statement, links: set[Link]) -> None:
+def disconnect(run: AnyRun, statement: tree.Disconnect) -> None:
+    """Lose a connection."""
+    expect_fault(run, "disconnect")
+    first, second = map(run.resolver(statement).server, (statement.first, statement.second))
+    if first == second:
+        raise ActionError(f"{first} has no connection to itself")
+    run.cluster.disconnect(first, second)
+
+
+def _cut(run: AnyRun, statement: tree.Statement, links: set[Link]) -> None:
     if links <= run.cluster.cut:
         raise NothingToActOn("every link there is cut already")
     run.cluster.change_links(run.cluster.cut | links, _text(run, statement))
 
 
-def _groups(run: Run, statement: tree.Statement, groups: Iterable[Selectors]) -> list[tuple[str, ...]]:
+def _groups(run: AnyRun, statement: tree.Statement, groups: Iterable[Selectors]) -> list[tuple[str, ...]]:
     resolver = run.resolver(statement)
     return [resolver.servers(group) for group in groups]
 
@@ -107,7 +101,7 @@ def _across(groups: list[tuple[str, ...]], one_way: bool) -> set[Link]:
     return {link for group in groups for other in groups if group is not other for link in _between(group, other)}
 
 
-def _text(run: Run, statement: tree.Statement) -> str:
+def _text(run: AnyRun, statement: tree.Statement) -> str:
     """Return the line with its selectors resolved, such as `partition s1 s2 | s3`, for pictures."""
     resolver, verb = run.resolver(statement), type(statement).__name__.lower()
     match statement:
@@ -122,9 +116,7 @@ def _text(run: Run, statement: tree.Statement) -> str:
 HANDLERS: Handlers = {
     tree.Crash: crash,
     tree.Restart: restart,
-    tree.Stop: stop,
-    tree.Start: start,
-    tree.Wipe: wipe,
+    tree.Disconnect: disconnect,
     tree.Partition: partition,
     tree.Cut: cut,
     tree.Isolate: isolate,

@@ -1,19 +1,55 @@
-"""Flow: run until, pause, resume."""
+"""Events and flow: the events of a system, advance, step, run until, pause, resume."""
 
 from __future__ import annotations
 
+from typing import Final
+
+from checker.errors import did_you_mean
 from scenarios.language import tree
-from scenarios.language.terms import Selector
+from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
-from scenarios.runner.cluster.values import Plain, shown
-from scenarios.runner.errors import ActionError
-from scenarios.runner.resolving import Resolver
-from scenarios.runner.run import Handlers, Run
-from scenarios.runner.verbs.acting import acting, limits_of, not_running
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.errors import ActionError, NothingToActOn, Unresolved
+from scenarios.runner.resolving import pattern_text
+from scenarios.runner.run import AnyRun
+from scenarios.runner.verbs.acting import acting, chosen_outcome, limits_of, not_running
+
+_ALL: Final = (Selector("all", "group"),)
 
 
-def run_until(run: Run, statement: tree.RunUntil) -> None:
+def event(run: AnyRun, statement: tree.Event) -> None:
+    """Let a local event of the system happen."""
+    cluster, kind = run.cluster, statement.kind
+    if kind not in run.setup.kinds:
+        raise ActionError(f"this system has no event {kind!r}; {did_you_mean(kind, list(run.setup.kinds))}")
+
+    def objection(name: str) -> str | None:
+        if name in cluster.pauses.paused or (name in cluster.down and "crash" not in run.setup.kinds):
+            return not_running(run)(name)
+        return None if cluster.outcomes(name, cluster.local_event(kind)) else f"`{kind}` is impossible at {name} now"
+
+    for name in acting(run, statement, statement.servers, objection):
+        choice = chosen_outcome(run, name, cluster.local_event(kind), statement.choice)
+        if kind in ("crash", "restart"):
+            (cluster.crash if kind == "crash" else cluster.start)(name, choice=choice)
+        else:
+            cluster.local(name, kind, choice)
+
+
+def advance(run: AnyRun, statement: tree.Advance) -> None:
+    """Let time pass for all servers."""
+    run.cluster.advance(statement.duration.milliseconds)
+
+
+def step(run: AnyRun, statement: tree.Step) -> None:
+    """Let the fair scheduler take a number of steps."""
+    for _ in range(run.resolver().number(statement.count)):
+        if not run.cluster.step():
+            raise NothingToActOn("no event is possible")
+
+
+def run_until(run: AnyRun, statement: tree.RunUntil) -> None:
     """Run the fair scheduler until the condition holds."""
     limits = limits_of(run, statement.within, scheduler.FOREVER_MS)
     if not run.cluster.run_until(run.test(statement.condition), **limits):
@@ -21,17 +57,32 @@ def run_until(run: Run, statement: tree.RunUntil) -> None:
         raise ActionError(f"the condition was not reached: {failed.label if failed is not None else ''}")
 
 
-def pause(run: Run, statement: tree.Pause) -> None:
+def pause(run: AnyRun, statement: tree.Pause) -> None:
     """Pause servers now, or at a pause point."""
-    if statement.point is None:
-        for name in acting(run, statement, statement.servers, not_running(run)):
+    if isinstance(statement.point, tree.PauseOnMessage):
+        _run_until_sent(run, statement, statement.point.pattern)
+    if statement.point is None or isinstance(statement.point, tree.PauseOnMessage):
+        for name in acting(run, statement, statement.servers or _ALL, not_running(run)):
             run.cluster.pause(name)
         return
     for name in run.resolver(statement).servers(statement.servers):
         run.cluster.pauses.points.append(_point(run, statement, name))
 
 
-def _point(run: Run, statement: tree.Pause, name: str) -> ScenarioPausePoint:
+def _run_until_sent(run: AnyRun, statement: tree.Pause, pattern: Pattern) -> None:
+    """Run until a matching message was sent and nobody has handled it. The pattern is resolved after each step."""
+
+    def is_waiting() -> bool:
+        try:
+            return bool(run.cluster.messages.matching(run.resolver(statement).matcher(pattern)))
+        except Unresolved:
+            return False
+
+    if not run.cluster.run_until(is_waiting, milliseconds=scheduler.FOREVER_MS):
+        raise ActionError(f"no message `{pattern_text(pattern)}` was sent in {scheduler.FOREVER_MS / 1000:g} s")
+
+
+def _point(run: AnyRun, statement: tree.Pause, name: str) -> ScenarioPausePoint:
     resolver, line = run.resolver(statement), statement.span.line
     match statement.point:
         case tree.PauseAtMessage(side, moment, pattern):
@@ -39,29 +90,28 @@ def _point(run: Run, statement: tree.Pause, name: str) -> ScenarioPausePoint:
             return ScenarioPausePoint(
                 name, f"{side} {moment} {matcher.text}", line, moment=(side, moment), matcher=matcher
             )
-        case tree.PauseOn(kind, value):
-            chosen = _event_value(resolver, value)
-            return ScenarioPausePoint(name, f"on {kind} {shown(chosen)}", line, kind=kind, value=chosen)
         case tree.PauseWhen(condition):
             return ScenarioPausePoint(name, "when the condition holds", line, when=run.test(condition))
-    raise ActionError("a pause point is missing")
+    raise ActionError("this system has no such pause point")
 
 
-def _event_value(resolver: Resolver, value: object) -> Plain:
-    """Return *value*. A word such as `leader` is the name of a role here, not a server."""
-    if isinstance(value, Selector) and value.kind == "role":
-        return value.name
-    return resolver.value(value)  # type: ignore[arg-type]  # the tree says Value
-
-
-def resume(run: Run, statement: tree.Resume) -> None:
+def resume(run: AnyRun, statement: tree.Resume) -> None:
     """Resume paused servers. `resume all` accepts that none is paused, because a crash also ends a pause."""
     paused = run.cluster.pauses.paused
-    if [selector.name for selector in statement.servers] == ["all"] and not paused:
+    if statement.servers in ((), _ALL) and not paused:
         return
-    names = acting(run, statement, statement.servers, lambda name: None if name in paused else f"{name} is not paused")
+    names = acting(
+        run, statement, statement.servers or _ALL, lambda name: None if name in paused else f"{name} is not paused"
+    )
     for name in names:
         run.cluster.resume(name)
 
 
-HANDLERS: Handlers = {tree.RunUntil: run_until, tree.Pause: pause, tree.Resume: resume}
+HANDLERS: Handlers = {
+    tree.Event: event,
+    tree.Advance: advance,
+    tree.Step: step,
+    tree.RunUntil: run_until,
+    tree.Pause: pause,
+    tree.Resume: resume,
+}

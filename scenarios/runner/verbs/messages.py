@@ -6,51 +6,65 @@ from scenarios.language import tree
 from scenarios.language.terms import Pattern
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.clock import TICK_MS
+from scenarios.runner.cluster.controlled import describe_envelope
 from scenarios.runner.cluster.messages import LIVE, Envelope, Hold
+from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn
-from scenarios.runner.run import Handlers, Run
-from scenarios.runner.verbs.acting import acting, not_running
+from scenarios.runner.run import AnyRun
+from scenarios.runner.verbs.acting import acting, chosen_outcome, expect_fault, not_running
 
 
-def matches(run: Run, statement: tree.Statement, pattern: Pattern, *, held: bool = True) -> list[Envelope]:
+def matches(run: AnyRun, statement: tree.Statement, pattern: Pattern, *, to_deliver: bool = False) -> list[Envelope]:
     """Return the messages that match *pattern*, oldest first.
 
-    Raise NothingToActOn if there are none. The error lists the stages at which other matches are.
+    Raise NothingToActOn if there are none. The error says where other matches are, or which messages there are.
     """
-    matcher = run.resolver(statement).matcher(pattern)
-    envelopes = run.cluster.messages.matching(matcher, held=held)
+    matcher, messages = run.resolver(statement).matcher(pattern), run.cluster.messages
+    envelopes = messages.matching(matcher, to_deliver=to_deliver)
     if envelopes:
         return envelopes
-    messages = run.cluster.messages
-    counts = {stage: messages.count(matcher, stage) for stage in (*LIVE, "held", "handled", "dropped")}
+    held = next((envelope for envelope in messages.matching(matcher) if envelope.held_by), None)
+    if held is not None:
+        hold = min(held.held_by)
+        name = "all" if hold.startswith("line ") else hold
+        raise NothingToActOn(f"{describe_envelope(held)} is held by `{hold}`: write `release {name}` first")
+    counts = {stage: messages.count(matcher, stage) for stage in (*LIVE, "handled", "dropped")}
     stages = ", ".join(f"{count} {stage}" for stage, count in counts.items() if count)
-    raise NothingToActOn(f"no message matches `{matcher.text}`; matches: {stages or 'none was ever sent'}")
+    others = "; ".join(map(describe_envelope, messages.live[:3])) if run.instance.header.system and not stages else ""
+    found = f"matches: {stages or 'none was ever sent'}{f'; in flight: {others}' if others else ''}"
+    raise NothingToActOn(f"no message matches `{matcher.text}`; {found}")
 
 
-def deliver(run: Run, statement: tree.Deliver) -> None:
+def deliver(run: AnyRun, statement: tree.Deliver) -> None:
     """Deliver the oldest match, or all present matches."""
-    chosen = matches(run, statement, statement.pattern, held=False)
+    cluster, chosen = run.cluster, matches(run, statement, statement.pattern, to_deliver=True)
     for envelope in chosen if statement.every else chosen[:1]:
-        if not envelope.live:
+        if not envelope.live and not run.setup.keeps_messages:
             continue  # lost by what the one before it caused
-        problem = scheduler.can_be_delivered(run.cluster, envelope)
+        problem = cluster.obstacle(envelope)
         if problem is not None:
-            raise NothingToActOn(f"{scheduler.describe(run.cluster, envelope)} cannot be delivered: {problem}")
-        run.cluster.deliver(envelope)
+            raise NothingToActOn(f"{describe_envelope(envelope)} cannot be delivered: {problem}")
+        event = cluster.event_of(envelope)
+        choice = None if cluster.is_cut_off(envelope) else chosen_outcome(run, envelope.target, event, statement.choice)
+        if choice:
+            cluster.choose(envelope.target, event, choice)  # raises before the message moves
+        cluster.deliver(envelope, choice=choice)
 
 
-def drop(run: Run, statement: tree.Drop) -> None:
+def drop(run: AnyRun, statement: tree.Drop) -> None:
     """Drop every matching message."""
+    expect_fault(run, "drop")
     for envelope in matches(run, statement, statement.pattern):
         run.cluster.drop(envelope)
 
 
-def duplicate(run: Run, statement: tree.Duplicate) -> None:
+def duplicate(run: AnyRun, statement: tree.Duplicate) -> None:
     """Copy the oldest match."""
+    expect_fault(run, "duplicate")
     run.cluster.duplicate(matches(run, statement, statement.pattern)[0])
 
 
-def delay(run: Run, statement: tree.Delay) -> None:
+def delay(run: AnyRun, statement: tree.Delay) -> None:
     """Delay the matches."""
     amount = run.resolver().number(statement.amount.value)
     for envelope in matches(run, statement, statement.pattern):
@@ -62,8 +76,10 @@ def delay(run: Run, statement: tree.Delay) -> None:
             envelope.due = run.cluster.clock.now + amount * (TICK_MS if statement.amount.unit == "ticks" else 1)
 
 
-def reorder(run: Run, statement: tree.Reorder) -> None:
+def reorder(run: AnyRun, statement: tree.Reorder) -> None:
     """Change the order of the matches."""
+    if run.setup.has_queues:
+        raise ActionError(f"the network {run.setup.network} keeps the order of messages: write `network: unordered`")
     envelopes = matches(run, statement, statement.pattern)
     if sorted(statement.order) != list(range(1, len(envelopes) + 1)):
         raise ActionError(f"{len(envelopes)} messages match; name each of 1 to {len(envelopes)} once")
@@ -75,7 +91,7 @@ def reorder(run: Run, statement: tree.Reorder) -> None:
         live[place].due = due
 
 
-def hold(run: Run, statement: tree.Hold) -> None:
+def hold(run: AnyRun, statement: tree.Hold) -> None:
     """Hold matches until the release."""
     messages = run.cluster.messages
     name = statement.name or f"line {statement.span.line}"
@@ -84,7 +100,7 @@ def hold(run: Run, statement: tree.Hold) -> None:
     messages.hold(Hold(name, run.resolver(statement).matcher(statement.pattern), statement.span.line))
 
 
-def release(run: Run, statement: tree.Release) -> None:
+def release(run: AnyRun, statement: tree.Release) -> None:
     """End one hold, or all of them."""
     holds = run.cluster.messages.holds
     if not holds or (statement.name is not None and statement.name not in holds):
@@ -93,13 +109,13 @@ def release(run: Run, statement: tree.Release) -> None:
         run.cluster.messages.release(name)
 
 
-def settle(run: Run, statement: tree.Settle) -> None:
+def settle(run: AnyRun, statement: tree.Settle) -> None:
     """Deliver messages until none is left."""
     names = run.resolver(statement).servers(statement.servers) if statement.servers else run.cluster.names
     scheduler.settle(run.cluster, names)
 
 
-def flush(run: Run, statement: tree.Flush) -> None:
+def flush(run: AnyRun, statement: tree.Flush) -> None:
     """Send the messages in outboxes."""
     moved = [run.cluster.flush(name) for name in acting(run, statement, statement.servers, not_running(run))]
     if not any(moved):

@@ -3,25 +3,26 @@
 from __future__ import annotations
 
 from scenarios.language import tree
+from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError
-from scenarios.runner.run import Handlers, Run
+from scenarios.runner.run import AnyRun
 
 
-def explore(run: Run, statement: tree.Explore) -> None:
+def explore(run: AnyRun, statement: tree.Explore) -> None:
     """Search from here, and leave the state as it is."""
     from scenarios.runner import exploration  # slow to import: the compiled kernel
 
     exploration.explore(run, statement)
 
 
-def reach(run: Run, statement: tree.Reach) -> None:
+def reach(run: AnyRun, statement: tree.Reach) -> None:
     """Search for a state, and go on from it."""
     from scenarios.runner import exploration  # slow to import: the compiled kernel
 
     exploration.reach(run, statement)
 
 
-def outside(run: Run, statement: tree.Statement) -> None:
+def outside(run: AnyRun, statement: tree.Statement) -> None:
     """Reject a search option outside of `explore` and `reach`."""
     raise ActionError(f"{type(statement).__name__.lower()} belongs below `explore` or `reach`")
 

@@ -6,37 +6,37 @@ from scenarios.language import tree
 from scenarios.language.diagnostics import Via
 from scenarios.language.terms import Selector
 from scenarios.runner.cluster.values import Plain
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.endless import repeat_forever
 from scenarios.runner.errors import NothingToActOn
-from scenarios.runner.run import Handlers, Run
+from scenarios.runner.run import AnyRun
 
 
-def section(run: Run, statement: tree.Section) -> None:
+def section(run: AnyRun, statement: tree.Section) -> None:
     """Add a heading to the trace."""
     run.cluster.note(f"section: {statement.title}")
 
 
-def note(run: Run, statement: tree.Note) -> None:
+def note(run: AnyRun, statement: tree.Note) -> None:
     """Add a note to the trace."""
     run.cluster.note(statement.text)
 
 
-def let(run: Run, statement: tree.Let) -> None:
+def let(run: AnyRun, statement: tree.Let) -> None:
     """Bind a variable to the current value."""
     run.variables[statement.name] = run.resolver(statement).value(statement.value)
 
 
-def repeat(run: Run, statement: tree.Repeat) -> None:
+def repeat(run: AnyRun, statement: tree.Repeat) -> None:
     """Execute the body several times, or for ever."""
     if statement.count is None:
-        from scenarios.runner.endless import repeat_forever  # slow to import: the checker's Raft
-
         repeat_forever(run, statement.body)
         return
     for _ in range(run.resolver().number(statement.count)):
         run.execute_all(statement.body)
 
 
-def for_each(run: Run, statement: tree.For) -> None:
+def for_each(run: AnyRun, statement: tree.For) -> None:
     """Execute the body once for each item."""
     resolver = run.resolver()
     items: list[Plain] = []
@@ -48,26 +48,26 @@ def for_each(run: Run, statement: tree.For) -> None:
         run.execute_all(statement.body)
 
 
-def when(run: Run, statement: tree.When) -> None:
+def when(run: AnyRun, statement: tree.When) -> None:
     """Execute the body if the condition holds now."""
     if run.test(statement.condition)():
         run.execute_all(statement.body)
 
 
-def case(run: Run, statement: tree.Case) -> None:
+def case(run: AnyRun, statement: tree.Case) -> None:
     """Execute the case that this instance has selected."""
     run.cluster.note(f"case: {statement.title}")
     run.execute_all(statement.body)
 
 
-def call(run: Run, statement: tree.Call) -> None:
+def call(run: AnyRun, statement: tree.Call) -> None:
     """Execute the body of a `define`. Errors inside name the lines that called it."""
     run.chain.append(Via(statement.span, run.reporter.sources.text(statement.span)))
     run.execute_all(statement.body)
     run.chain.pop()
 
 
-def try_(run: Run, statement: tree.Try) -> None:
+def try_(run: AnyRun, statement: tree.Try) -> None:
     """Execute the statement, and accept that it finds nothing to act on."""
     try:
         run.handlers[type(statement.statement)](run, statement.statement)

@@ -14,13 +14,13 @@ from typing import Any
 import pytest
 
 from checker.errors import UsageError
-from examples.lock_server import lock_server, mutual_exclusion, trusting_lock_server
 from scenarios.explorer.explorer import Explorer
 from scenarios.explorer.scenario_position import ScenarioPosition
 from scenarios.explorer.server import TOKEN_HEADER, ExplorerServer
-from scenarios.explorer.system_position import ExploredSystem
 from scenarios.explorer.tree import RunTree
 from scenarios.session import ScenarioSession
+
+LOCK = Path(__file__).parents[3] / "examples" / "lock_server.py"
 
 
 def explore(folder: Path, state_map: str | None = None) -> Explorer:
@@ -28,10 +28,10 @@ def explore(folder: Path, state_map: str | None = None) -> Explorer:
     return Explorer(RunTree.of(ScenarioPosition(ScenarioSession.begin(state_map=state_map), "new")), folder)
 
 
-def explore_lock(folder: Path, system: Any = trusting_lock_server) -> Explorer:
+def explore_lock(folder: Path, system: str = "trusting_lock_server", invariant: str = "") -> Explorer:
     """Return an explorer of the lock server."""
-    explored = ExploredSystem("lock", system(), (mutual_exclusion,), "unordered", lambda trace, _path: trace.title)
-    return Explorer(RunTree.of(explored.begin()), folder)
+    session = ScenarioSession.of_system(f"{LOCK}:{system}", invariants=[invariant or f"{LOCK}:mutual_exclusion"])
+    return Explorer(RunTree.of(ScenarioPosition(session, "lock")), folder)
 
 
 def execute(explorer: Explorer, *lines: str, node: int = 0) -> dict[str, Any]:
@@ -222,12 +222,10 @@ def test_an_event_that_would_violate_a_property_says_so(tmp_path: Path) -> None:
 
 
 def test_a_reason_leaves_out_the_states_that_the_page_shows(tmp_path: Path) -> None:
-    def nobody_waits(states: Any) -> bool:
-        return "waiting" not in str(states["ann"]).lower()
+    file = tmp_path / "waiting.py"
+    file.write_text("def nobody_waits(states):\n    return 'waiting' not in str(states['ann']).lower()\n")
 
-    explored = ExploredSystem("lock", trusting_lock_server(), (nobody_waits,), "unordered", lambda *_: "")
-
-    view = execute(Explorer(RunTree.of(explored.begin()), tmp_path), "want ann")
+    view = execute(explore_lock(tmp_path, invariant=f"{file}:nobody_waits"), "want ann")
 
     assert view["broken"] == [{"name": "nobody_waits", "reason": "it returned False"}]
 
@@ -238,18 +236,18 @@ def test_a_search_of_a_system_ends_in_a_file(tmp_path: Path) -> None:
     answer = search(explorer, bounds={"wishes": 3, "releases": 2, "duplicates": 1})
 
     assert [each["name"] for each in answer["broken"]] == ["mutual_exclusion"]
-    for name in ("trace.json", "test_trace.py"):
+    for name in ("trace.json", "test_trace.py", "found.scenario"):
         saved = explorer.answer({"ask": "save", "node": answer["selected"], "title": "two holders", "name": name})
-        assert saved["outcome"] == "fail: mutual_exclusion"
+        assert saved["outcome"].startswith("fail: ") and "mutual_exclusion" in saved["outcome"]
 
 
 def test_only_a_violation_is_a_test(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="a test needs a run that violates a property"):
-        explore_lock(tmp_path, lock_server).answer({"ask": "save", "node": 0, "title": "", "name": "test_a.py"})
+        explore_lock(tmp_path, "lock_server").answer({"ask": "save", "node": 0, "title": "", "name": "test_a.py"})
 
 
 def test_an_impossible_event_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match="this cannot happen now: done ann"):
+    with pytest.raises(UsageError, match="`done` is impossible at ann now"):
         execute(explore_lock(tmp_path), "done ann")
 
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from scenarios.language.catalogue import coverage, entries, exceptions, sources
-from scenarios.language.features import BUILT, FEATURES
 from scenarios.language.loader import load
+from scenarios.raft.catalogue import coverage, entries, exceptions, sources
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
+from scenarios.raft.words import FEATURES
 
 LIBRARY = Path(__file__).parents[3] / "scenarios" / "library"
 
@@ -49,7 +50,11 @@ def test_every_entry_has_a_scenario_or_a_reason() -> None:
     """Of our own list and of etcd's files, whatever needs only what is built; at most ten have a reason instead."""
     written = {identity for path in LIBRARY.rglob("*.scenario") for identity in covers(path)}
 
-    due = {one.id for one in entries().values() if one.source in ("cat", "etcd") and BUILT.issuperset(one.features)}
+    due = {
+        one.id
+        for one in entries().values()
+        if one.source in ("cat", "etcd") and BUILT_IN_RAFT.built.issuperset(one.features)
+    }
 
     assert due - written - exceptions().keys() == set()
     assert len(exceptions()) <= 10

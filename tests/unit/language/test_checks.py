@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from attrs import evolve
 
-from scenarios.language.features import STANDARD
 from scenarios.language.loader import load
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 
 from .support import loaded, said
 
@@ -33,7 +33,9 @@ def test_unknown_mode_is_the_callers_mistake() -> None:
 def test_a_verb_names_the_feature_it_needs() -> None:
     """Though `requires:` does not name it, the instance is a skip, and the file gets a warning."""
     text = "scenario: some\nservers: 3\n\ncompact s1 to 1\nexpect s1.learners == []\n"
-    file = load(text=text, vocabulary=evolve(STANDARD, built=STANDARD.built - {"learners", "snapshots"}))
+    file = load(
+        text=text, vocabulary_of=lambda *_: evolve(BUILT_IN_RAFT, built=BUILT_IN_RAFT.built - {"learners", "snapshots"})
+    )
 
     assert file.instances[0].missing == ("learners", "snapshots")
     assert [found.message for found in file.warnings] == ["this line needs snapshots", "this line needs learners"]
@@ -43,7 +45,9 @@ def test_building_a_feature_is_adding_its_name() -> None:
     """A vocabulary with the feature built makes the same file run."""
     text = "scenario: some\nservers: 3\nrequires: transfer\n\ntransfer s1 -> s2\n"
 
-    (instance,) = load(text=text, vocabulary=STANDARD.extended(built={"transfer"})).instances
+    (instance,) = load(
+        text=text, vocabulary_of=lambda *_: evolve(BUILT_IN_RAFT, built=frozenset({"transfer"}))
+    ).instances
 
     assert instance.skip_reason is None
 
@@ -53,7 +57,7 @@ def test_a_projects_own_invariant() -> None:
     text = "scenario: some\nservers: 3\n\nalways never_broke\nsettle\n"
 
     assert not load(text=text).ok
-    assert load(text=text, vocabulary=STANDARD.extended(invariants={"never_broke"})).ok
+    assert load(text=text, vocabulary_of=lambda *_: BUILT_IN_RAFT.extended(invariants={"never_broke"})).ok
 
 
 @pytest.mark.parametrize(
@@ -87,12 +91,6 @@ def test_races_are_found_in_modes_with_real_time() -> None:
 def test_an_unused_parameter() -> None:
     """Its instances would all be the same."""
     assert said("settle", "servers: 3\nparam: N = 1, 2") == ["parameter `N` is never used"]
-
-
-def test_injection_is_visible() -> None:
-    """`given` and `set` mark an instance."""
-    assert loaded("given all.term = 7\nsettle").instances[0].injected
-    assert not loaded("settle").instances[0].injected
 
 
 def test_other_applications_bring_their_own_commands() -> None:

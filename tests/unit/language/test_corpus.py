@@ -8,8 +8,8 @@ import pytest
 from attrs import evolve
 
 from scenarios.language.diagnostics import render_all
-from scenarios.language.features import STANDARD
 from scenarios.language.loader import load
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 
 from .support import CORPUS, FILES
 
@@ -20,7 +20,7 @@ def test_loads_without_errors(file: Path) -> None:
     loaded = load(file)
 
     assert loaded.ok, render_all(loaded.diagnostics)
-    assert loaded.instances or not loaded.header.servers  # a file with defines for others
+    assert loaded.instances or loaded.defines  # a file with defines for others
     assert "Token(" not in repr([instance.statements for instance in loaded.instances])
 
 
@@ -45,8 +45,8 @@ def test_rows_of_a_table_go_together() -> None:
 
 def test_missing_features_are_named() -> None:
     """A file that needs what is not built is skipped, with the names of the features."""
-    without = evolve(STANDARD, built=STANDARD.built - {"async_storage"})
-    (instance,) = load(FILES / "etcd" / "async_storage_writes.scenario", vocabulary=without).instances
+    without = evolve(BUILT_IN_RAFT, built=BUILT_IN_RAFT.built - {"async_storage"})
+    (instance,) = load(FILES / "etcd" / "async_storage_writes.scenario", vocabulary_of=lambda *_: without).instances
 
     assert instance.missing == ("async_storage",)
-    assert instance.skip_reason == "requires async_storage (not built)"
+    assert instance.skip_reason == "requires async_storage, which this system lacks"

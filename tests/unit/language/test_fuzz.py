@@ -10,14 +10,14 @@ from hypothesis import strategies as st
 from scenarios.language.diagnostics import render_all
 from scenarios.language.formatter import format_text
 from scenarios.language.loader import load
-from scenarios.language.verbs import VERBS
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.example_counts import examples
 
 from .support import CORPUS, FILES
 
 WORDS = sorted(
     {word for file in CORPUS for word in file.read_text(encoding="utf-8").split()}
-    | set(VERBS)
+    | set(BUILT_IN_RAFT.verbs)
     | {
         "\t",
         '"',

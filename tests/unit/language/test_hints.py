@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.language import features, tree
+from scenarios.language import tree
 from scenarios.language.header import KEYS
-from scenarios.language.hints import OTHER_LINE, SAME_LINE, WORDS, suggest_line
-from scenarios.language.terms import Compare, Configuration, FieldRef, Log, Selector
-from scenarios.language.verbs import STATEMENT_VERBS
+from scenarios.language.hints import WORDS, suggest_line
+from scenarios.language.terms import Compare, FieldRef, Items, Number, Selector
+from scenarios.language.vocabulary import STAGES
+from scenarios.raft import words as features
+from scenarios.raft.hints import OTHER_LINES, SYNONYMS
+from scenarios.raft.tree import Voters
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 
 from .support import loaded, said, statement
 
@@ -17,12 +21,13 @@ CLOSED_LISTS = {
     "message type": features.MESSAGE_TYPES,
     "role": features.ROLES,
     "outcome": features.OUTCOMES,
-    "stage": features.STAGES,
+    "stage": STAGES,
     "header": KEYS,
+    "verb": BUILT_IN_RAFT.statement_verbs,
 }
 
 
-@pytest.mark.parametrize("line", sorted(set(OTHER_LINE.values())))
+@pytest.mark.parametrize("line", OTHER_LINES)
 def test_a_line_that_is_suggested_is_right(line: str) -> None:
     """It can be copied into the file."""
     assert loaded(f"elect s1\n{line}").ok
@@ -30,11 +35,10 @@ def test_a_line_that_is_suggested_is_right(line: str) -> None:
 
 def test_words_that_are_suggested_exist() -> None:
     """Each is in its list, and no word of a list is taken for one of another tool."""
-    assert set(SAME_LINE.values()) <= set(STATEMENT_VERBS)
-    assert not (SAME_LINE.keys() | OTHER_LINE.keys()) & set(STATEMENT_VERBS)
-    for kind, words in WORDS.items():
-        assert set(words.values()) <= set(CLOSED_LISTS[kind])
-        assert not words.keys() & set(CLOSED_LISTS[kind])
+    assert not set(" ".join(OTHER_LINES.values()).split()) & set(CLOSED_LISTS["verb"])
+    for kind, words in [*WORDS.items(), *SYNONYMS.items()]:
+        assert words.keys() <= set(CLOSED_LISTS[kind])
+        assert not set(" ".join(words.values()).split()) & set(CLOSED_LISTS[kind])
 
 
 @pytest.mark.parametrize(
@@ -55,7 +59,7 @@ def test_words_that_are_suggested_exist() -> None:
 )
 def test_statements_of_other_tools(line: str, hint: str) -> None:
     """The hint is what to write instead."""
-    assert suggest_line(line, STATEMENT_VERBS) == hint
+    assert suggest_line(line, BUILT_IN_RAFT) == hint
     assert [found.label for found in loaded(line).errors] == [hint]
 
 
@@ -79,7 +83,9 @@ def test_lists_may_have_commas() -> None:
     """As in Python; an empty place is an error."""
     s1 = Selector("s1", "server")
 
-    assert statement("expect s1.log == [1, 1]") == tree.Expect(Compare(FieldRef((s1,), "log"), "==", Log((1, 1))))
-    voters = Configuration(("s1", "s2"))
+    assert statement("expect s1.log == [1, 1]") == tree.Expect(
+        Compare(FieldRef((s1,), "log"), "==", Items((Number(1), Number(1))))
+    )
+    voters = Voters(("s1", "s2"))
     assert statement("expect s1.config == [s1, s2]") == tree.Expect(Compare(FieldRef((s1,), "config"), "==", voters))
     assert said("expect s1.log == [1,, 1]")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 
 from scenarios.language import tree
+from scenarios.raft import tree as raft
 
 from .support import loaded, said
 
@@ -52,7 +53,7 @@ def test_any_word_can_be_a_parameter() -> None:
 
     first, second = loaded("$verb s1", header).instances
 
-    assert (type(first.statements[0]), type(second.statements[0])) == (tree.Crash, tree.Stop)
+    assert (type(first.statements[0]), type(second.statements[0])) == (tree.Crash, raft.Stop)
 
 
 def test_builtin_parameters() -> None:

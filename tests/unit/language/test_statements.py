@@ -9,14 +9,11 @@ from scenarios.language.terms import (
     Amount,
     And,
     Compare,
-    Configuration,
     Contains,
     Duration,
     FieldRef,
     InvariantHolds,
-    LeaderCount,
-    Log,
-    LogsMatch,
+    Items,
     MarkSeen,
     MessageCount,
     MessageIs,
@@ -24,15 +21,16 @@ from scenarios.language.terms import (
     Not,
     Number,
     Or,
-    OutcomeIs,
     Pattern,
-    ProgressIs,
     Quiet,
     RoleIs,
     Selector,
+    Text,
     Word,
 )
-from scenarios.language.verbs import verb_of
+from scenarios.raft import tree as raft
+from scenarios.raft.tree import LeaderCount, LogsMatch, OutcomeIs, ProgressIs
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 
 from .support import instance, statement
 
@@ -41,18 +39,19 @@ K = Selector("k", "variable")
 C1 = Selector("c1", "client")
 ALL = Selector("all", "group")
 LEADER = Selector("leader", "role")
+CREDIT = (Text("credit"), Text(" "), Text("10"))
 
 
 @pytest.mark.parametrize(
     ("line", "expected"),
     [
-        ("elect s1", tree.Elect((S1,))),
-        ("timeout s1 leader *", tree.Timeout((S1, LEADER, ALL))),
-        ("tick s1 2 elections", tree.Tick((S1,), Number(2), "elections")),
-        ("tick s1", tree.Tick((S1,))),
-        ("let k = 2\ntick s1 $k", tree.Tick((S1,), K)),
-        ("let k = 2\ntick s1 s2 $k heartbeats", tree.Tick((S1, S2), K, "heartbeats")),
-        ("let k = s1\ntick $k", tree.Tick((K,))),
+        ("elect s1", raft.Elect((S1,))),
+        ("timeout s1 leader *", raft.Timeout((S1, LEADER, ALL))),
+        ("tick s1 2 elections", raft.Tick((S1,), Number(2), "elections")),
+        ("tick s1", raft.Tick((S1,))),
+        ("let k = 2\ntick s1 $k", raft.Tick((S1,), K)),
+        ("let k = 2\ntick s1 s2 $k heartbeats", raft.Tick((S1, S2), K, "heartbeats")),
+        ("let k = s1\ntick $k", raft.Tick((K,))),
         ("let k = 2\ndeliver any nth $k", tree.Deliver(Pattern("any", nth=K))),
         ("let k = 2\nrepeat $k\n  step $k", tree.Repeat(K, (tree.Step(K),))),
         ("repeat forever\n  step", tree.Repeat(None, (tree.Step(),))),
@@ -82,8 +81,8 @@ LEADER = Selector("leader", "role")
             "pause s1 before handling RequestVote from s2",
             tree.Pause((S1,), tree.PauseAtMessage("before", "handling", Pattern("RequestVote", S2))),
         ),
-        ("pause s1 on commit 1", tree.Pause((S1,), tree.PauseOn("commit", Number(1)))),
-        ("pause s1 on role leader", tree.Pause((S1,), tree.PauseOn("role", LEADER))),
+        ("pause s1 on commit 1", tree.Pause((S1,), raft.PauseOn("commit", Number(1)))),
+        ("pause s1 on role leader", tree.Pause((S1,), raft.PauseOn("role", LEADER))),
         ("pause s1 when quiet", tree.Pause((S1,), tree.PauseWhen(Quiet()))),
         ("crash s1 s2 losing unsynced", tree.Crash((S1, S2), losing_unsynced=True)),
         ("restart s1 empty", tree.Restart((S1,), empty=True)),
@@ -91,33 +90,33 @@ LEADER = Selector("leader", "role")
         ("partition all -> s1", tree.Partition(((ALL,), (S1,)), one_way=True)),
         ("heal", tree.Heal()),
         ("heal s1 | s2", tree.Heal(((S1,), (S2,)))),
-        ("disk all release append 1", tree.Disk((ALL,), "release", "append", Number(1))),
+        ("disk all release append 1", raft.Disk((ALL,), "release", "append", Number(1))),
         (
             "client c1 credit 10 to s1 as op1 => ok 10",
-            tree.Client("c1", "credit", (Number(10),), S1, False, "op1", tree.Outcome("ok", (Number(10),))),
+            raft.Client("c1", CREDIT, False, S1, False, "op1", raft.Outcome("ok", (Text("10"),))),
         ),
-        ("client c1 query via leader", tree.Client("c1", "query", (), LEADER, True)),
+        ("client c1 query via leader", raft.Client("c1", (Text("query"),), False, LEADER, True)),
         (
             "reconfigure remove s1 add s2 joint explicit to s1 => refused",
-            tree.Reconfigure(
-                (tree.Change("remove", (S1,)), tree.Change("add", (S2,))),
+            raft.Reconfigure(
+                (raft.Change("remove", (S1,)), raft.Change("add", (S2,))),
                 "joint",
                 "explicit",
                 S1,
-                tree.Outcome("refused"),
+                raft.Outcome("refused"),
             ),
         ),
-        ("leave joint to s1", tree.LeaveJoint(S1)),
-        ("transfer s1 -> s2", tree.Transfer(S1, S2)),
-        ("transfer s1", tree.Transfer(S1)),
-        ("snapshot s1 -> s2", tree.Snapshot(S1, S2)),
-        ("snapshot s1", tree.Snapshot(S1)),
-        ("compact s1 to 7", tree.Compact(S1, Number(7))),
-        ("forget leader s1", tree.ForgetLeader(S1)),
-        ("unreachable s1 -> s2", tree.Unreachable(S1, S2)),
-        ("given all.term = 7", tree.GivenField(FieldRef((ALL,), "term"), Number(7))),
-        ("given logs\n  s1: 1 1 4", tree.GivenLogs((tree.LogLine(S1, Log((1, 1, 4))),))),
-        ("set s2.log = [1 2]", tree.SetField(FieldRef((S2,), "log"), Log((1, 2)))),
+        ("leave joint to s1", raft.LeaveJoint(S1)),
+        ("transfer s1 -> s2", raft.Transfer(S1, S2)),
+        ("transfer s1", raft.Transfer(S1)),
+        ("snapshot s1 -> s2", raft.Snapshot(S1, S2)),
+        ("snapshot s1", raft.Snapshot(S1)),
+        ("compact s1 to 7", raft.Compact(S1, Number(7))),
+        ("forget leader s1", raft.ForgetLeader(S1)),
+        ("unreachable s1 -> s2", raft.Unreachable(S1, S2)),
+        ("given all.term = 7", raft.GivenField(FieldRef((ALL,), "term"), Number(7))),
+        ("given logs\n  s1: 1 1 4", raft.GivenLogs((raft.LogLine(S1, raft.LogTerms((1, 1, 4))),))),
+        ("set s2.log = [1 2]", raft.SetField(FieldRef((S2,), "log"), Items((Number(1), Number(2))))),
         ("show s2 state messages", tree.Show((S2,), ("state", "messages"))),
         ("show s2\n| s2  follower\n|   more", tree.Show((S2,), (), ("s2  follower", "  more"))),
         ("show s2\n  | s2 # no comment", tree.Show((S2,), (), ("s2 # no comment",))),
@@ -132,7 +131,7 @@ LEADER = Selector("leader", "role")
         ("repeat 2\n  settle", tree.Repeat(Number(2), (tree.Settle(),))),
         (
             "for x in s1, s2\n  timeout $x",
-            tree.For("x", (S1, S2), (tree.Timeout((Selector("x", "variable"),)),)),
+            tree.For("x", (S1, S2), (raft.Timeout((Selector("x", "variable"),)),)),
         ),
         ("when quiet\n  settle", tree.When(Quiet(), (tree.Settle(),))),
         ('case "a"\n  settle', tree.Case("a", (tree.Settle(),))),
@@ -146,7 +145,7 @@ LEADER = Selector("leader", "role")
                         (
                             tree.VaryItem("deliver"),
                             tree.VaryItem("crash", (S1, S2)),
-                            tree.VaryItem("client", words=(C1, Word("credit"), Number(10)), target=S1),
+                            raft.VaryRequest("client", words=CREDIT, target=S1),
                         )
                     ),
                 ),
@@ -182,7 +181,7 @@ def test_a_line_makes_this_tree(line: str, expected: tree.Statement) -> None:
         ("s1.term = 3", Compare(FieldRef((S1,), "term"), "==", Number(3))),
         ("s1.term <= s2.term", Compare(FieldRef((S1,), "term"), "<=", FieldRef((S2,), "term"))),
         ("s1.leader == none", Compare(FieldRef((S1,), "leader"), "==", Word("none"))),
-        ("s1.config == [s1 s2 | s1]", Compare(FieldRef((S1,), "config"), "==", Configuration(("s1", "s2"), ("s1",)))),
+        ("s1.config == [s1 s2 | s1]", Compare(FieldRef((S1,), "config"), "==", raft.Voters(("s1", "s2"), ("s1",)))),
         ("s1.log contains leave_joint", Contains(FieldRef((S1,), "log"), Word("leave_joint"))),
         (
             "count(AppendEntries s1 -> s2 held) == 3",
@@ -190,7 +189,7 @@ def test_a_line_makes_this_tree(line: str, expected: tree.Statement) -> None:
         ),
         ("count(RequestVote sent) == 1", MessageCount(Pattern("RequestVote"), "==", Number(1), "sent")),
         ("count(any held) == 1", MessageCount(Pattern("any"), "==", Number(1), "held")),
-        ("count(any reject) == 1", MessageCount(Pattern("any", answer="reject"), "==", Number(1))),
+        ("count(any reject) == 1", MessageCount(Pattern("any", words=("reject",)), "==", Number(1))),
         ("RequestVote is not in-flight", MessageIs(Pattern("RequestVote"), "in-flight", negated=True)),
         ("progress(s1 -> s2) == probe", ProgressIs("progress", S1, S2, "==", Word("probe"))),
         ("mark truncated_suffix at s3", MarkSeen("truncated_suffix", (S3,))),
@@ -228,10 +227,10 @@ def test_calls_carry_their_expanded_body() -> None:
     """A define's arguments are gone from the body of the call."""
     made = instance("define twice $x\n  repeat 2\n    timeout $x\n\ncall twice s2").statements
 
-    assert made == (tree.Call("twice", ("s2",), (tree.Repeat(Number(2), (tree.Timeout((S2,)),)),)),)
+    assert made == (tree.Call("twice", ("s2",), (tree.Repeat(Number(2), (raft.Timeout((S2,)),)),)),)
 
 
 def test_a_statement_knows_its_verb() -> None:
     """From the tree back to the table, through `try`."""
-    assert verb_of(statement("try drop RequestVote")).name == "drop"
-    assert verb_of(statement("given logs\n  s1: 1")).name == "given"
+    assert BUILT_IN_RAFT.verb_of(statement("try drop RequestVote")).name == "drop"
+    assert BUILT_IN_RAFT.verb_of(statement("given logs\n  s1: 1")).name == "given"

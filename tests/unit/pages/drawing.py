@@ -11,6 +11,7 @@ import inspect
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
+from itertools import groupby
 from pathlib import Path
 
 from checker.raft.mutants import MUTANTS
@@ -23,12 +24,14 @@ from raftframe.states.leader import LeaderState
 from raftframe.states.pre_candidate import PreCandidateState
 from raftframe.states.rules.base import Rules
 from raftframe.states.state_map import TRANSITIONS, StandardStateMap
-from scenarios.language import features
 from scenarios.language.header import KEYS
-from scenarios.language.help_text import TOPICS
+from scenarios.language.help_text import topics_of
 from scenarios.language.loaded import LoadedFile
 from scenarios.language.loader import load
-from scenarios.language.verbs import GROUPS, VERBS, Verb
+from scenarios.language.verbs import Verb
+from scenarios.language.vocabulary import MODES, SEARCH_LIMITS, STAGES
+from scenarios.raft import words as features
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.repository import ROOT
 
 SECTION = re.compile(r"§[\d.]+|figure \d+(?:, rules? \d+(?: and \d+)?)?")
@@ -39,22 +42,22 @@ SECTION = re.compile(r"§[\d.]+|figure \d+(?:, rules? \d+(?: and \d+)?)?")
 
 def verbs() -> Iterator[str]:
     """Draw one table for each group of verbs."""
-    for group, rows in GROUPS.items():
+    for group, rows in groupby(BUILT_IN_RAFT.verbs.values(), key=lambda verb: verb.group):
         yield f"**{group}**"
         yield ""
         yield from table(("form", "effect", "example", "modes"), map(_verb_row, rows))
 
 
 def _verb_row(verb: Verb) -> tuple[str, ...]:
-    possible = VERBS["explore"].modes if verb.place == "option" else verb.modes
-    modes = "all" if len(possible) == len(features.MODES) else ", ".join(possible)
+    possible = BUILT_IN_RAFT.verbs["explore"].modes if verb.place == "option" else verb.modes
+    modes = "all" if len(possible) == len(MODES) else ", ".join(possible)
     example = next(line for line in verb.example.splitlines() if line.startswith(verb.name))
     return f"`{verb.syntax}`", verb.help, f"`{example}`", modes
 
 
 def example_of(name: str) -> LoadedFile:
     """Load a scenario that holds the example of a verb."""
-    verb = VERBS[name]
+    verb = BUILT_IN_RAFT.verbs[name]
     example = f"explore\n  {verb.example}" if verb.place == "option" else verb.example
     return load("example.scenario", text=f"scenario: an example\nservers: 5\n\n{example}\n", read=_library)
 
@@ -65,7 +68,7 @@ def _library(path: Path) -> str:
 
 def topic(name: str) -> Iterator[str]:
     """Draw the table of conditions or of message patterns."""
-    _introduction, rows = TOPICS[name]
+    _introduction, rows = topics_of(BUILT_IN_RAFT)[name]
     yield from table(
         ("form", "meaning"), ((" · ".join(f"`{form}`" for form in forms), it) for forms, it in rows.items())
     )
@@ -79,10 +82,7 @@ def headers() -> Iterator[str]:
 def lists() -> Iterator[str]:
     """Draw every closed list."""
     yield from table(("invariant", "it holds when"), ((f"`{k}`", text) for k, text in features.INVARIANTS.items()))
-    rows = (
-        (f"`{name}`", text if name in features.BUILT else f"{text} (does not exist yet)")
-        for name, text in features.FEATURES.items()
-    )
+    rows = ((f"`{name}`", text) for name, text in features.FEATURES.items())
     yield from table(("feature (`requires:`)", "meaning"), rows)
     settings = ((f"`{name}`", features.OPTION_VALUES.get(name, ("", "anything"))[1]) for name in features.OPTIONS)
     yield from table(("option (`options:`)", "value"), settings)
@@ -91,12 +91,12 @@ def lists() -> Iterator[str]:
         ("roles", features.ROLES),
         ("fields", features.FIELDS),
         ("fields that `given` and `set` write", sorted(features.SETTABLE)),
-        ("stages", features.STAGES),
+        ("stages", STAGES),
         ("outcomes", features.OUTCOMES),
         ("facets of `show`", features.FACETS),
         ("marks", (mark.value for mark in Mark)),
-        ("kinds of `vary`", features.VARY_KINDS),
-        ("kinds of `limit`", features.LIMIT_KINDS),
+        ("kinds of `vary`", ("deliver", *features.BUDGETS)),
+        ("kinds of `limit`", (*SEARCH_LIMITS, *BUILT_IN_RAFT.limits, *features.BUDGETS.values())),
         ("commands of the bank", features.COMMANDS),
     )
     yield from table(("list", "words"), ((name, _code(each)) for name, each in words))

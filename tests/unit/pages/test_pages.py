@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from checker.raft.mutants import MUTANTS
-from scenarios.language.verbs import VERBS
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.documents import blocks
 from tests.tidy.repository import ROOT, shown
 
@@ -24,12 +24,12 @@ def test_what_is_drawn_from_the_code_is_up_to_date(page: str) -> None:
     assert (ROOT / page).read_text(encoding="utf-8") == drawing.drawn(page)
 
 
-@pytest.mark.parametrize("verb", VERBS)
+@pytest.mark.parametrize("verb", BUILT_IN_RAFT.verbs)
 def test_the_example_of_a_verb_is_right(verb: str) -> None:
     """A line of it begins with the verb, and it loads without an error."""
     loaded = drawing.example_of(verb)
 
-    assert verb in [line.split()[0] for line in VERBS[verb].example.splitlines() if line]
+    assert verb in [line.split()[0] for line in BUILT_IN_RAFT.verbs[verb].example.splitlines() if line]
     assert not loaded.errors, "\n".join(map(str, loaded.errors))
 
 

@@ -114,7 +114,7 @@ def test_clients_that_could_have_seen_too_many_orders(monkeypatch: pytest.Monkey
     steps = f"elect s1\n{lost}crash s1\nelect s2\nsettle\nclient c9 credit 1 to s2 => ok"
 
     assert run(steps).verdict is Verdict.PASS
-    monkeypatch.setattr("scenarios.runner.cluster.clients.MOST_TRIES", 5)
+    monkeypatch.setattr("scenarios.raft.clients.MOST_TRIES", 5)
     result = run(steps)
 
     assert (result.verdict, result.reason) == (

@@ -9,12 +9,12 @@ import sys
 import time
 from pathlib import Path
 
-from scenarios.runner.cluster.scratch import PREFIX, YOUNG_S, ScratchFolder
+from scenarios.raft.builtin.scratch import PREFIX, YOUNG_S, ScratchFolder
 
 MAKES_ONE = """
 import sys, time
 from pathlib import Path
-from scenarios.runner.cluster.scratch import ScratchFolder
+from scenarios.raft.builtin.scratch import ScratchFolder
 made = ScratchFolder(Path(sys.argv[1]))
 (made.path / "s1.sqlite").write_text("a log")
 print(made.path, flush=True)

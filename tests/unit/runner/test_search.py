@@ -11,9 +11,8 @@ from checker.traces.minimise import minimise
 from checker.traces.trace import Violation
 from scenarios.language.loader import load
 from scenarios.runner import Verdict, run_file, run_instance, run_loaded
-from scenarios.runner.cluster.setup import setup_of
-from scenarios.runner.counterexample import CounterexampleFile
-from scenarios.runner.replay import replay, replay_attempt
+from scenarios.runner.counterexample import CounterexampleFile, replay, replay_attempt
+from scenarios.runner.setting_up import dialect_of
 
 from .support import fails, passes, run
 
@@ -158,7 +157,7 @@ def test_a_run_can_be_minimised() -> None:
     """A failing run fails again when it is replayed, and can be shortened."""
     loaded = load(text=f"scenario: t\n{FORGETFUL}\n{TWO_LEADERS}\n")
     assert loaded.ok, loaded.errors
-    setup = setup_of(loaded.instances[0])
+    setup = dialect_of(loaded.instances[0])
     events = run_instance(loaded.instances[0]).replayable_events
 
     shorter = minimise(events, replay_attempt(setup, "election_safety"))
@@ -180,7 +179,7 @@ def test_every_run_is_a_list_of_replayable_events() -> None:
     assert result.verdict is Verdict.PASS, result.failures
     assert result.trace is not None
 
-    again = replay(setup_of(loaded.instances[0]), result.replayable_events).cluster
+    again = replay(dialect_of(loaded.instances[0]), result.replayable_events).cluster
 
     last = {server: fields for step in result.trace.steps for server, fields in step.after.items()}
     assert {name: dict(again.system.describe_state(name, state)) for name, state in again.servers.items()} == last
@@ -201,7 +200,7 @@ def test_what_a_crash_loses_is_lost_in_a_repetition() -> None:
         loaded = load(text=f"scenario: t\nservers: 3\n\n{steps}\n")
         result = run_instance(loaded.instances[0])
 
-        again = replay(setup_of(loaded.instances[0]), result.replayable_events).cluster
+        again = replay(dialect_of(loaded.instances[0]), result.replayable_events).cluster
 
         expected = {number.number for number in again.messages.live}
         assert result.trace is not None
@@ -213,7 +212,7 @@ def test_step_numbers_agree(tmp_path: Path) -> None:
     """The numbers in a written counterexample are those of its run, of its trace and of its report."""
     steps = TWO_LEADERS.replace("timeout s1\nsettle s1", "heartbeat s3\ntimeout s1\nsettle s1")
     loaded = load(text=f"scenario: t\n{FORGETFUL}\n{steps}\n")
-    setup, events = setup_of(loaded.instances[0]), run_instance(loaded.instances[0]).replayable_events
+    setup, events = dialect_of(loaded.instances[0]), run_instance(loaded.instances[0]).replayable_events
     again = replay(setup, events, looking_for="one_vote_per_term")
     assert again.violation is not None
     violation = Violation("one_vote_per_term", again.violation.reason, again.violation.step)

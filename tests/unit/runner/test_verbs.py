@@ -116,7 +116,7 @@ NOTHING = {
     "deliver": ("deliver RequestVote s1 -> s2", "none was ever sent"),
     "deliver twice": ("timeout s1\ndeliver RequestVote s1 -> s2\ndeliver RequestVote s1 -> s2", "1 handled"),
     "deliver to the paused": ("timeout s1\npause s2\ndeliver RequestVote s1 -> s2", "s2 is paused"),
-    "deliver what is held": ("hold RequestVote\ntimeout s1\ndeliver RequestVote s1 -> s2", "1 held"),
+    "deliver what is held": ("hold RequestVote\ntimeout s1\ndeliver RequestVote s1 -> s2", "is held by `line 4`"),
     "drop": ("drop RequestVote", "none was ever sent"),
     "duplicate": ("duplicate RequestVote", "none was ever sent"),
     "delay": ("delay RequestVote by 3 steps", "none was ever sent"),

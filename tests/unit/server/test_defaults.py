@@ -13,7 +13,7 @@ from raftframe.comms.parts import EncodedParts
 from raftframe.comms.wire import Codec
 from raftframe.entries import Command
 from raftframe.options import BATCH_BYTES, INFLIGHT, SNAPSHOT_EVERY
-from scenarios.runner.cluster.setup import parse_options
+from scenarios.raft.builtin.setup import parse_options
 
 from .support import PATIENCE_S, Bench
 

@@ -1,0 +1,41 @@
+"""The table of dialects. The language and the runner load them by name, and so import none of them.
+
+A *dialect* adds words to the scenario language and gives them a meaning: see `scenarios/runner/dialect.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from importlib import import_module
+from typing import Any, Final
+
+from scenarios.language.vocabulary import Vocabulary
+
+STANDARD_VOCABULARY: Final = "scenarios.raft.vocabulary:BUILT_IN_RAFT"
+STANDARD_DIALECT: Final = "scenarios.raft.builtin.dialect:BuiltInRaft"
+"""The dialect of a scenario without `system:`."""
+
+DIALECTS: Final[Mapping[str, str]] = {}
+"""The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
+
+NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {}
+"""The bare names that `system:` takes: the vocabulary of such a file, and the system that runs it without `--system`.
+"""
+
+
+def imported(reference: str) -> Any:  # Any: a vocabulary, or the class of a dialect
+    """Return the object `module:NAME` of these tables."""
+    module, _, name = reference.partition(":")
+    return getattr(import_module(module), name)
+
+
+def standard_vocabulary() -> Vocabulary:
+    """Return the words of a scenario without `system:`."""
+    vocabulary: Vocabulary = imported(STANDARD_VOCABULARY)
+    return vocabulary
+
+
+def dialect_reference(system: object) -> str | None:
+    """Return the dialect of *system* as `module:Class`, or None if the table has none."""
+    classes = (f"{kind.__module__}:{kind.__qualname__}" for kind in type(system).__mro__)
+    return next((DIALECTS[name] for name in classes if name in DIALECTS), None)

@@ -1,0 +1,1 @@
+"""The Raft of this project in scenarios: its setup, its disks, its operators' orders, and its three modes."""

@@ -1,0 +1,236 @@
+"""The part of a cluster of the built-in Raft that all modes share.
+
+In a `SimCluster` the `RaftServer` values are the servers. In other modes they mirror the state of real servers. Writes
+and syncs happen at once, inside the action. With `async_storage`, a disk can hold them until they are released.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Iterable, Mapping
+from typing import Literal, TypeAlias, cast
+
+from attrs import evolve
+
+from checker.model.properties import Property
+from checker.model.step_runner import NO_HANDLER_ERROR, Outcomes, StepViolation
+from checker.model.system import Event, Local, Send, State, Step
+from checker.raft.logs import NO_LOG, describe_log
+from checker.raft.system import RaftServer, RaftSystem, ServerDisk
+from checker.traces.departures import compare_steps, raised
+from checker.traces.trace import ActorLog, Departure, StepKind, TraceStep
+from raftframe import Command, Log, Role
+from raftframe import effects as fx
+from raftframe import events as ev
+from raftframe.effects import Timer
+from raftframe.marks import Mark
+from raftframe.protocol import StepResult as ProtocolStep
+from scenarios.raft.builtin.field_writes import FieldWrite
+from scenarios.raft.builtin.setup import RaftParts
+from scenarios.raft.clients import Operation
+from scenarios.raft.clock import RaftClock
+from scenarios.raft.cluster import TIMER_VERBS, RaftCluster
+from scenarios.raft.setup import RaftSetup
+from scenarios.runner.cluster.controlled import StepCause
+from scenarios.runner.cluster.messages import Envelope
+from scenarios.runner.cluster.setup import Setup
+from scenarios.runner.cluster.trace_recorder import TraceRecorder
+
+HandledEvent: TypeAlias = ev.Event | Event
+"""What a server handles in a step: an event of the protocol, or one of the checker's, such as `restart`."""
+
+
+class _Recorder(TraceRecorder):
+    """Describes only the entries of a log that are new, and compares events of the protocol with standard Raft."""
+
+    def __init__(self, setup: Setup, title: str, servers: Mapping[str, State]) -> None:
+        super().__init__(setup, title, servers)
+        self._system = cast(RaftSystem, setup.system)
+        self._latest_logs: dict[str, tuple[Log, ActorLog]] = {}
+        for name, server in servers.items():
+            self._changed_log(name, cast(RaftServer, server))
+
+    def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
+        fields, logs = self._system.describe_state(name, now), self._changed_log(name, cast(RaftServer, now))
+        return evolve(step, after={name: fields}, logs=logs)
+
+    def _changed_log(self, name: str, server: RaftServer) -> dict[str, ActorLog]:
+        """Return the log of *server* if it or its commit index changed."""
+        log, commit_index, before = server.durable.log, server.commit_index, self._latest_logs.get(name)
+        if before is not None and before[0] is log and before[1].commit == commit_index:
+            return {}  # as in most steps
+        described = describe_log(log, commit_index, before or NO_LOG)
+        self._latest_logs[name] = log, described
+        return {} if before is not None and described == before[1] else {name: described}
+
+    def departure_of(self, name: str, before: State, event: HandledEvent, result: Step | str) -> Departure | None:
+        reference = self._system.reference()
+        if reference is None:
+            return None
+        standard, server = cast(RaftSystem, reference.system), cast(RaftServer, before)
+        try:
+            there = standard.step(name, server, event) if isinstance(event, Event) else standard.handle(server, event)
+        except (Exception, SystemExit):
+            return None  # its rules do not know what others have made of the server
+        if there is None:
+            return None
+        return (
+            raised(reference, result)
+            if isinstance(result, str)
+            else compare_steps(self._system, reference, name, result, there)
+        )
+
+
+class BuiltInCluster(RaftCluster):
+    """Each mode adds how a server takes a step, and how time passes."""
+
+    system: RaftSystem
+    servers: dict[str, RaftServer]
+    recorder_class = _Recorder
+
+    def __init__(
+        self,
+        setup: RaftSetup,
+        parts: RaftParts,
+        clock: RaftClock,
+        *,
+        title: str = "",
+        properties: Iterable[Property] | None = None,
+    ) -> None:
+        self.parts = parts
+        super().__init__(setup, clock, title=title, properties=properties)
+        self.down = dict.fromkeys(parts.joining, "not started")
+
+    def _initial_states(self) -> dict[str, State]:
+        servers: dict[str, State] = {name: self.system.initial(name) for name in self.parts.servers}
+        return servers | {name: RaftServer(None, ServerDisk()) for name in self.parts.joining}
+
+    @abstractmethod
+    def _take(self, name: str, event: ev.Event, cause: StepCause) -> tuple[str, ...]:
+        """Let *name* handle *event*, and return the marks of the step."""
+
+    @abstractmethod
+    def _restart_server(self, name: str, before: RaftServer) -> RaftServer:
+        """Return *name*, restarted from the disk of *before*."""
+
+    def is_cut_off(self, envelope: Envelope) -> bool:
+        return envelope.target in self.down or (envelope.source, envelope.target) in self.cut
+
+    def _accepts(self, envelope: Envelope) -> bool:
+        return True
+
+    def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
+        return ()
+
+    def _is_applied_once(self, command: Command) -> bool:
+        states = self.parts.states
+        return states.options.sessions and isinstance(states.event_for(command), ev.ClientRequest)
+
+    def knows_leader(self, name: str) -> bool:
+        """Return whether *name* is a follower that knows its leader."""
+        state = self.servers[name].state
+        return state is not None and state.role is Role.FOLLOWER and state.leader is not None
+
+    def can_restart(self, name: str) -> bool:
+        return name in self.down
+
+    # Actions
+
+    def _fire(self, name: str, timer: Timer) -> None:
+        self._take(name, ev.TIMEOUTS[timer], StepCause(Local(TIMER_VERBS[timer]), TIMER_VERBS[timer]))
+
+    def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
+        return Mark.REDIRECTED_CLIENT not in self._take(name, self.parts.states.event_for(operation.command), cause)
+
+    def _take_message(self, envelope: Envelope, send_at_once: bool, choice: str | None) -> None:
+        cause = StepCause(self._record_handling(envelope), "deliver", envelope, send_at_once)
+        self._take(envelope.target, ev.MessageReceived(envelope.message), cause)
+
+    def order(self, name: str, event: ev.Event, text: str) -> None:
+        """Give the running *name* an operator's order. *text* is the line of a scenario that gives it."""
+        self.recorder.event("order", name, text=text, payload=event)
+        self._take(name, event, StepCause(Local("order"), text))
+
+    def crash(self, name: str, *, losing_unsynced: bool = False, choice: str | None = None) -> None:
+        """Crash *name*. Its outbox and inbox are lost, and with *losing_unsynced* also unsynced writes."""
+        after = self.system.crashed(self.servers[name], losing_unsynced=losing_unsynced)
+        self._go_down(name, "crashed", after, detail="losing unsynced" if losing_unsynced else "")
+
+    def stop(self, name: str) -> None:
+        """Stop *name* gracefully: it sends its outbox first."""
+        if self.is_running(name):
+            self.flush(name)
+        self._go_down(name, "stopped", self.system.crashed(self.servers[name], losing_unsynced=False))
+
+    def start(self, name: str, *, verb: str = "restart", empty: bool = False, choice: str | None = None) -> None:
+        """Start *name*, which is down, from its disk or from an *empty* one."""
+        self.recorder.event(verb, name, "empty" if empty else "")
+        before = RaftServer(None, ServerDisk()) if empty else self.servers[name]
+        del self.down[name]
+        after = self._restart_server(name, before)
+        checked_step = Step(after, marks=("restarted",))
+        self.recorder.remember_reaction(before, Local("restart"), checked_step)
+        self.recorder.step(StepKind.RESTART, verb, name, marks=checked_step.marks, change=(before, after))
+        self._apply_step(name, Local("restart"), checked_step)
+        self._observe()
+
+    def wipe(self, name: str) -> None:
+        """Empty the disk of *name*, which is down."""
+        self.recorder.event("wipe", name)
+        before, self.servers[name] = self.servers[name], RaftServer(None, ServerDisk())
+        self.recorder.step(StepKind.NOTE, f"wipe {name}", name, change=(before, self.servers[name]))
+        self._observe()
+
+    def inject(self, name: str, server: RaftServer, text: str) -> None:
+        """Replace the state of *name* without a step of the protocol. The caller records the replayable event."""
+        before, self.servers[name] = self.servers[name], server
+        self.recorder.step(StepKind.NOTE, text, name, change=(before, server))
+        self.check_states()
+        if before.state is not None and server.state is not None:
+            self._adjust_timers(name, before.state.role, server.state.role)
+
+    def write(self, write: FieldWrite) -> None:
+        """Write a field of a server, as a replayable event. Raise ActionError if field or value do not fit."""
+        after, in_line = write.on(self.servers[write.server]), write.as_scenario_line()
+        self.recorder.event("inject", write.server, text=str(in_line), payload=in_line)
+        self.inject(write.server, after, str(write))
+
+    # Steps
+
+    def _record_protocol_step(
+        self, name: str, event: HandledEvent, after: RaftServer, step: ProtocolStep, cause: StepCause
+    ) -> tuple[list[Envelope], list[fx.Reply]]:
+        """Record that *name* has taken *step* on *event*, to *after*, and return its messages and replies."""
+        sends, replies = [], []
+        for effect in step.effects:
+            match effect:
+                case fx.SendMessage(message):
+                    sends.append(Send(message.target, message))
+                case fx.Reply():
+                    replies.append(effect)
+                case fx.StartTimer() | fx.StopTimer():
+                    self.clock.carry_out(name, effect)
+        checked_step = Step(after, tuple(sends), tuple(map(str, step.marks)), tuple(replies))
+        self.recorder.remember_reaction(self.servers[name], event, checked_step)
+        outputs = tuple(f"{reply.client} {reply.serial}: {reply.outcome}" for reply in replies)
+        return self._record_step(name, checked_step, cause, outputs), replies
+
+    def _record_exception(self, name: str, reason: str, label: str, envelope: Envelope | None) -> None:
+        """Record that *name* ended during a step, for *reason*, in most cases an exception."""
+        violation = StepViolation(NO_HANDLER_ERROR, f"{name} {reason}")
+        self._record_errors(name, [violation], StepCause(Local(label), label, envelope))
+
+    def _go_down(self, name: str, how: Literal["crashed", "stopped"], after: RaftServer, *, detail: str = "") -> None:
+        """Take *name* down. The same step loses its inbox and outbox."""
+        lost, label = self._take_down(name, how, detail), "crash" if how == "crashed" else "stop"
+        self.recorder.step(StepKind.CRASH, label, name, marks=(how,), change=(self.servers[name], after), lost=lost)
+        self._apply_step(name, Local("crash"), Step(after, marks=(how,)))
+        self._observe()
+
+    def _adjust_timers(self, name: str, then: Role, now: Role) -> None:
+        """Start and stop timers after a change of role by `set`."""
+        if then is not now and Role.LEADER in (then, now):
+            leads = now is Role.LEADER
+            on, off = (fx.Timer.HEARTBEAT, fx.Timer.ELECTION) if leads else (fx.Timer.ELECTION, fx.Timer.HEARTBEAT)
+            self.clock.carry_out(name, fx.StopTimer(off))
+            self.clock.carry_out(name, fx.StartTimer(on))

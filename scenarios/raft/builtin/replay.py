@@ -1,0 +1,101 @@
+"""Carries out the events that only the built-in Raft has, and the actions of its searches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import cast
+
+from checker.model.state_space import Action, Delivery
+from raftframe.effects import Timer
+from scenarios.raft.builtin.disks import LATER_KINDS, LaterKind
+from scenarios.raft.builtin.simulated import HELD_AS, SimCluster
+from scenarios.raft.cluster import TIMER_VERBS, request_event
+from scenarios.raft.reader import written_command
+from scenarios.raft.replay import RaftReplayer
+from scenarios.runner.cluster.trace_recorder import ReplayableEvent
+from scenarios.runner.errors import ActionError
+
+
+class BuiltInReplayer(RaftReplayer):
+    """Also gives orders, writes fields, and holds and releases disks.
+
+    A search numbers the commands of all clients together, on from those that were sent before.
+    """
+
+    cluster: SimCluster
+    _requests_sent = 0
+
+    def _at(self, name: str, event: ReplayableEvent) -> bool:
+        cluster = self.cluster
+        match event.verb:
+            case "inject":
+                try:
+                    cluster.write(event.payload)
+                except ActionError:
+                    return False
+            case "disk":
+                return self._hold_or_release(name, event.detail)
+            case "expire" if cluster.knows_leader(name):
+                cluster.fire(name, Timer.LEASE)
+            case "order" if cluster.is_up(name):
+                cluster.order(name, event.payload, event.text)
+            case "stop" if cluster.is_up(name):
+                cluster.stop(name)
+            case "wipe" if not cluster.is_up(name):
+                cluster.wipe(name)
+            case _:
+                return super()._at(name, event)
+        return True
+
+    def _hold_or_release(self, name: str, detail: str) -> bool:
+        action, word, *count = detail.split()
+        kind = cast(LaterKind, word)
+        if action == "release":
+            return self.cluster.release_disk(name, kind, int(count[0]) if count else None)
+        self.cluster.hold_disk(name, kind)
+        return True
+
+    def perform_all(self, actions: Iterable[Action]) -> None:
+        """Hold all deferred work first, because in a search it happens only by events of its own."""
+        cluster = self.cluster
+        self._requests_sent = cluster.clients.last_serial
+        for name in cluster.names if cluster.parts.states.options.async_storage else ():
+            for kind in LATER_KINDS:
+                if (name, kind) not in cluster.held_disks:
+                    cluster.hold_disk(name, kind)
+        super().perform_all(actions)
+
+    def _keep_a_copy(self, action: Delivery, later: Sequence[Action]) -> None:
+        copies = sum(envelope.message == action.message for envelope in self.cluster.messages.live)
+        if self.cluster.parts.delivers_twice and action in later and copies == 1:
+            self.cluster.duplicate(self._in_flight(action))
+
+    def _local(self, name: str, kind: str, choice: str) -> None:
+        cluster = self.cluster
+        timer = next((timer for timer, verb in TIMER_VERBS.items() if verb == kind), None)
+        if timer is not None:
+            cluster.fire(name, timer)
+        elif kind in HELD_AS:
+            cluster.release_disk(name, HELD_AS[kind], 1)
+        elif kind in cluster.system.orders:
+            cluster.order(name, cluster.system.orders[kind].event, cluster.system.orders[kind].line(name))
+        elif kind in ("crash", "restart"):
+            super()._local(name, kind, choice)
+        elif kind == "command" or kind.startswith("client "):
+            self._at(name, self._request_event(name, kind))
+        else:
+            raise ActionError(f"no line of a scenario stands for the event `{kind}`")
+
+    def _request_event(self, name: str, kind: str) -> ReplayableEvent:
+        """Return the client's request in the local event *kind* as a replayable event."""
+        number = self._requests_sent
+        self._requests_sent += 1
+        if kind == "command":
+            commands = self.cluster.parts.commands
+            return request_event("c1", written_command(commands[number % len(commands)]), name, number + 1)
+        _, client, text = kind.split(" ", 2)  # as checker.raft.system.Request names it
+        request = self.cluster.system.requests.get(kind)
+        if request is None or request.serial is None:
+            return request_event(client, text, name, number + 1)
+        again = self.cluster.clients.words_to_repeat(client, request.serial)
+        return request_event(client, again or written_command(str(request.operation)), name, request.serial)

@@ -1,0 +1,416 @@
+"""Builds the parts of a cluster from a scenario's header: application, rules, options and timing.
+
+A header names applications and state maps by dotted path, `package.module:Class`, so that the runner depends on none of
+them. The module of an application may have a function `parse_operation(text)`, which parses the commands of its
+clients.
+"""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from attrs import evolve, field, fields, frozen
+
+from checker.errors import UsageError
+from checker.model.description import show
+from checker.model.properties import Invariant, Monitor, Property, StepRule
+from checker.model.step_runner import describe_error
+from checker.raft.application import application_property, problem_with_parameters
+from checker.raft.mutants import find_mutant
+from checker.raft.system import OperatorEvent, RaftSystem, Request
+from raftframe import Options, StandardStateMap
+from raftframe.api import AppAPI
+from raftframe.checked_app import CheckedApp, checked
+from raftframe.comms.wire import Codec
+from scenarios.language.header import property_name
+from scenarios.language.loaded import Header, Instance
+from scenarios.language.terms import Node, Selector
+from scenarios.language.tree import Statement, walk_all
+from scenarios.raft.checks import first_word
+from scenarios.raft.clock import ScenarioTiming
+from scenarios.raft.tree import Client, Reconfigure, Start, VaryRequest
+from scenarios.runner.dialect import Overrides
+from scenarios.runner.errors import SetupError
+from scenarios.runner.importing import Folders
+from scenarios.runner.own_code import check_reference, split_reference
+from scenarios.runner.user_code import load_name
+
+STANDARD_RULES = "none"
+BANK = "bank_app.app:BankingApp"
+RECORDING = "raftframe.api.app:RecordingApp"
+_BANK_COMMANDS = frozenset({"credit", "debit", "query"})
+_SWITCH = {"on": True, "off": False}
+
+
+@frozen
+class RaftParts:
+    """The parts that a cluster is built from. `headers` has the header lines of a scenario that builds the same one."""
+
+    servers: tuple[str, ...]
+    states: StandardStateMap
+    parse: Callable[[str], Hashable]
+    timing: ScenarioTiming
+    seed: int
+    headers: Mapping[str, str] = field(factory=dict)
+    make_states: Callable[[], StandardStateMap] | None = None  # makes `states` again, also in another process
+    codec: Codec = field(factory=Codec)
+    joining: tuple[str, ...] = ()
+    learners: tuple[str, ...] = ()
+    orders: tuple[OperatorEvent, ...] = ()  # orders that a search may give, beside those that the options allow
+    requests: tuple[Request, ...] = ()  # requests that the clients of a search may send
+    own_states: Mapping[str, StandardStateMap] = field(factory=dict)  # for servers with options of their own
+    own_properties: tuple[Property, ...] = ()  # written by the user
+    commands: tuple[str, ...] = ("x",)  # the texts of the numbered commands of a search
+    delivers_twice: bool = False  # the network of the search is `ever-sent`
+    event_logs: Path | None = None  # the folder for the event logs of real servers
+
+    def system(self, requests: Iterable[Request] = ()) -> RaftSystem:
+        """Return the cluster as a system for the checker. Its clients may also send *requests*."""
+        return RaftSystem(
+            self.states,
+            servers=len(self.servers),
+            requests=(*self.requests, *requests),
+            orders=self.orders,
+            joining=self.joining,
+            learners=self.learners,
+            own_states=self.own_states,
+        )
+
+    def problem_in(self, mode: str) -> str | None:
+        """Return the first part of the setup that *mode* does not support, or None.
+
+        Real servers start together, with equal options.
+        """
+        if mode == "sim":
+            return None
+        unsupported = {
+            "servers that join later": self.joining,
+            "servers without a vote": self.learners,
+            "servers with options of their own": self.own_states,
+            "servers that store later": ["async_storage"] if self.states.options.async_storage else (),
+        }
+        return next(
+            (f"the mode {mode} has no {part} ({', '.join(users)})" for part, users in unsupported.items() if users),
+            None,
+        )
+
+
+def errors_in_parts(instance: Instance, folders: Folders, state_map: str | None) -> Iterator[SetupError]:
+    """Yield the errors in the options, the members and the references to code. This imports nothing."""
+    header, rules = instance.header, state_map or instance.header.state_map
+    checks: tuple[Callable[[], object], ...] = (
+        lambda: _options_of(instance),
+        lambda: _timing(dict(header.options)),
+        lambda: check_application(header.app, folders),
+        lambda: check_state_map(rules, folders),
+        *(partial(check_reference, "invariant", each, folders, problem_with_parameters) for each in header.invariants),
+    )
+    for check in checks:
+        try:
+            check()
+        except SetupError as error:
+            yield error
+
+
+def check_application(name: str | None, folders: Sequence[Path]) -> None:
+    """Raise SetupError if the application *name* cannot exist."""
+    if name is not None and name != "bank":
+        check_reference("app", name, folders)
+
+
+def check_state_map(name: str | None, folders: Sequence[Path]) -> None:
+    """Raise SetupError if the state map *name* cannot exist."""
+    if name is None or name == STANDARD_RULES:
+        return
+    if ":" in name:
+        check_reference("state_map", name, folders)
+    else:
+        mutant(name)
+
+
+def _options_of(instance: Instance) -> tuple[Options, dict[str, Options]]:
+    """Return the common options, and the options of each server."""
+    header, options = instance.header, dict(instance.header.options)
+    common = parse_options(options, instance.needs)
+    joining = _joining(header, instance.statements)
+    if joining and not common.membership:
+        names = ", ".join(joining)
+        raise SetupError(f"servers: {names} can only join later: add `requires: membership`")
+    return common, {server: parse_options(options, instance.needs, server) for server in header.servers}
+
+
+def parts_of(instance: Instance, overrides: Overrides) -> RaftParts:
+    """Return the parts of *instance*. This imports the user's code. Raise SetupError."""
+    header, seed, state_map = instance.header, overrides.seed, overrides.state_map
+    chosen = seed if seed is not None else header.seed
+    app, parse = find_application(header.app, instance.statements)
+    options = dict(header.options)
+    timing = _timing(options)
+    rules = state_map or header.state_map
+    common, each = _options_of(instance)
+    make_states = _states_maker(rules, app, common)
+    return RaftParts(
+        servers=header.servers,
+        states=make_states(),
+        parse=parse,
+        timing=timing,
+        seed=chosen if chosen is not None else 0,
+        headers=_headers(header, state_map, chosen),
+        make_states=make_states,
+        codec=codec_of(app.app),
+        joining=_joining(header, instance.statements),
+        event_logs=overrides.event_logs,
+        learners=tuple(options.get("learners", "").split()),
+        own_states={server: _states_maker(rules, app, own)() for server, own in each.items() if own != common},
+        own_properties=tuple(own_property(load_named(each, "invariant"), each) for each in header.invariants),
+    )
+
+
+def parts_from_statements(instance: Instance) -> frozenset[str]:
+    """Return the parts of the setup that the statements of *instance* bring in: features, servers, the bank."""
+    uses_bank = instance.header.app is None and _uses_the_bank(instance.statements)
+    return frozenset((*instance.needs, *_joining(instance.header, instance.statements), *([BANK] if uses_bank else [])))
+
+
+def _joining(header: Header, statements: tuple[Statement, ...]) -> tuple[str, ...]:
+    """Return the servers that statements start or add, and that `servers:` does not have."""
+    named = {
+        selector.name
+        for statement in walk_all(statements)
+        for selector in _servers_brought_in(statement)
+        if selector.kind == "server"
+    }
+    return tuple(sorted(named - set(header.servers)))
+
+
+def _servers_brought_in(statement: Node) -> tuple[Selector, ...]:
+    match statement:
+        case Start(servers=servers):
+            return servers
+        case Reconfigure(changes=changes):
+            return tuple(selector for change in changes for selector in change.servers)
+    return ()
+
+
+def _headers(header: Header, state_map: str | None, seed: int | None) -> dict[str, str]:
+    lines = {
+        "app": header.app,
+        "options": ", ".join(f"{name}={value}" for name, value in header.options),
+        "state_map": state_map or header.state_map,
+        "invariant": ", ".join(header.invariants),
+        "seed": None if seed is None else str(seed),
+    }
+    return {name: text for name, text in lines.items() if text}
+
+
+def plain_parts(
+    servers: int,
+    states: StandardStateMap | None = None,
+    parse: Callable[[str], Hashable] = str,
+    headers: Mapping[str, str] | None = None,
+    learners: Collection[str] = (),
+) -> RaftParts:
+    """Return the parts for a program, with default timing. *headers* should describe *states* and *parse*."""
+    from raftframe.api.app import RecordingApp
+
+    names = tuple(f"s{number}" for number in range(1, servers + 1))
+    lines = dict(headers or {})
+    if learners:
+        lines["options"] = ", ".join(filter(None, (lines.get("options"), f"learners={' '.join(learners)}")))
+    states = states or StandardStateMap(RecordingApp())
+    return RaftParts(names, states, parse, ScenarioTiming(), 0, lines, learners=tuple(learners))
+
+
+Application: TypeAlias = tuple[CheckedApp, Callable[[str], Hashable]]
+
+
+# --- the application -------------------------------------------------------------------------------------------------
+
+
+def find_application(name: str | None, statements: tuple[Statement, ...] = ()) -> Application:
+    """Return the application *name* (`bank`, or `package.module:Class`), and the function that parses its commands.
+
+    Without a name, return the bank if *statements* use it, and else an application that records its commands. Only a
+    class with the methods of an application is called.
+    """
+    path = {None: BANK if _uses_the_bank(statements) else RECORDING, "bank": BANK}.get(name, name)
+    assert path is not None
+    named = load_named(path, "app")
+    if isinstance(named, type) and not issubclass(named, AppAPI):
+        raise SetupError(f"app: {path} is {show(named):.100}, which lacks initial_state, problem_with or apply")
+    if not isinstance(named, AppAPI):
+        raise SetupError(f"app: {path} is {show(named):.100}; name a class with initial_state, problem_with and apply")
+    try:
+        app = checked(named() if isinstance(named, type) else named)
+        app.initial_state()
+    except (Exception, SystemExit) as error:
+        raise SetupError(f"app: {path} cannot be made: it raised {describe_error(error)}") from error
+    module = importlib.import_module(split_reference("app", path)[0])
+    return app, getattr(module, "parse_operation", str)
+
+
+def _uses_the_bank(statements: tuple[Statement, ...]) -> bool:
+    for each in walk_all(statements):
+        if isinstance(each, Client | VaryRequest) and first_word(each.words) in _BANK_COMMANDS:
+            return True
+    return False
+
+
+def load_named(path: str, what: str) -> Any:  # Any: the user's object
+    """Return the object that the header *what* names. Raise SetupError if the module or the name does not exist."""
+    module, name = split_reference(what, path)
+    try:
+        return load_name(f"{module}:{name}", f"the header `{what}`")
+    except UsageError as error:
+        raise SetupError(f"{what}: {error}") from error
+
+
+def rules_option(state_map: str) -> str:
+    """Return the option of the command line that chooses *state_map*: a mutant's name, or `package.module:Class`."""
+    return f"--state-map {state_map}" if ":" in state_map else f"--mutant {state_map}"
+
+
+def codec_of(app: AppAPI) -> Codec:
+    """Return the codec for the data of *app*.
+
+    This is `CODEC` of its module, or a codec for plain values, collections, and the classes of that module.
+    """
+    module = importlib.import_module(type(app).__module__)
+    codec = getattr(module, "CODEC", None)
+    if codec is None:
+        named = [(name, kind) for name, kind in vars(module).items() if isinstance(kind, type)]
+        classes = [kind for name, kind in named if (kind.__module__, kind.__qualname__) == (module.__name__, name)]
+        return Codec(kind for kind in classes if _has_bytes(kind))
+    if not isinstance(codec, Codec):
+        raise SetupError(f"app: CODEC of {module.__name__} must be a raftframe.comms.wire.Codec, not {codec!r}")
+    return codec
+
+
+def _has_bytes(kind: type) -> bool:
+    try:
+        Codec([kind])
+    except ValueError:
+        return False
+    return True
+
+
+# --- the rules -------------------------------------------------------------------------------------------------------
+
+
+def _states_maker(name: str | None, app: AppAPI, options: Options) -> Callable[[], StandardStateMap]:
+    """Return `find_states` with its arguments, to be called later.
+
+    The standard rules are made without this module, so that other processes do not have to import it.
+    """
+    if name in (None, STANDARD_RULES):
+        return partial(StandardStateMap, app, options)
+    return partial(find_states, name, app, options)
+
+
+def find_states(name: str | None, app: AppAPI, options: Options) -> StandardStateMap:
+    """Return the standard rules (*name* None or `none`), those of a mutant, or those of `package.module:Class`."""
+    if name in (None, STANDARD_RULES):
+        return StandardStateMap(app, options)
+    assert name is not None
+    if ":" not in name:
+        return mutant(name)(app, options)
+    named = load_named(name, "state_map")
+    if not isinstance(named, type) or not issubclass(named, StandardStateMap):
+        raise SetupError(f"state_map: {name} is {show(named):.100}; name a class derived from StandardStateMap")
+    try:
+        return named(app, options)
+    except (Exception, SystemExit) as error:
+        raise SetupError(f"state_map: {name} cannot be made: it raised {describe_error(error)}") from error
+
+
+def mutant(name: str) -> Callable[[AppAPI, Options], StandardStateMap]:
+    """Return the rules with the planted bug *name*."""
+    try:
+        return find_mutant(name).states
+    except UsageError as error:
+        raise SetupError(f"state_map: {error}") from error
+
+
+# --- properties ------------------------------------------------------------------------------------------------------
+
+
+def own_property(given: object, reference: str) -> Property:
+    """Return *given*, the object at *reference*, as a property of Raft. Raise SetupError if it cannot be one."""
+    name = property_name(reference)
+    if isinstance(given, Invariant | StepRule | Monitor):
+        return evolve(given, name=name)
+    if not inspect.isfunction(given):
+        raise SetupError(f"invariant: {reference} is {show(given):.100}; name a function")
+    try:
+        return application_property(given, name)
+    except UsageError as error:
+        raise SetupError(f"invariant: {error}") from error
+
+
+# --- the options -----------------------------------------------------------------------------------------------------
+
+
+def parse_options(options: Mapping[str, str], needs: Collection[str] = (), server: str | None = None) -> Options:
+    """Return the protocol's options from their texts, and ignore the runner's options.
+
+    With *server*, return the options of this server. An option can be on at some servers only; without *server* it is
+    then on. Options with the name of a feature in *needs* are on by default.
+    """
+    needs = {*needs, *(("linearizable_reads", "check_quorum") if "lease_reads" in needs else ())}
+    if {"joint", "learners"} & set(needs):
+        needs = {*needs, "membership"}
+    chosen: dict[str, Any] = {}  # Any: a switch or a number, as the field wants it
+    standard = Options().for_scenarios()
+    for option in fields(Options):
+        text, default = options.get(option.name), getattr(standard, option.name)
+        if isinstance(default, bool):
+            chosen[option.name] = _switch(options, option.name, default or option.name in needs, server)
+        elif text is not None:
+            chosen[option.name] = _number(option.name, text)
+    try:
+        return Options(**chosen).for_scenarios()
+    except ValueError as error:
+        raise SetupError(f"options: {error}") from error
+
+
+def _timing(options: Mapping[str, str]) -> ScenarioTiming:
+    standard = ScenarioTiming()
+    network = options.get("network", "steady")
+    if network not in ("steady", "jitter"):
+        raise SetupError(f"options: network={network} is neither steady (5 ms) nor jitter (1 to 10 ms)")
+    election = options.get("election_timeout")
+    heartbeat = options.get("heartbeat_interval")
+    low = standard.election_ms[0] if election is None else _milliseconds("election_timeout", election)
+    return ScenarioTiming(
+        election_ms=(low, 2 * low),
+        heartbeat_ms=standard.heartbeat_ms if heartbeat is None else _milliseconds("heartbeat_interval", heartbeat),
+        latency_ms=(1, 10) if network == "jitter" else standard.latency_ms,
+    )
+
+
+def _switch(options: Mapping[str, str], name: str, default: bool, server: str | None) -> bool:
+    text = options.get(name)
+    if text is None:
+        return default
+    if text.startswith("s"):
+        return server is None or server in text.split()
+    if text not in _SWITCH:
+        raise SetupError(f"options: {name}={text} is neither on nor off")
+    return _SWITCH[text]
+
+
+def _number(name: str, text: str) -> int:
+    if not text.isdigit() or int(text) < 1:
+        raise SetupError(f"options: {name}={text} is not a number of 1 or more")
+    return int(text)
+
+
+def _milliseconds(name: str, text: str) -> int:
+    if text.endswith("ms"):
+        return _number(name, text[:-2])
+    return 1000 * _number(name, text[:-1]) if text.endswith("s") else _number(name, text)

@@ -1,0 +1,164 @@
+"""The `sim` mode: a cluster whose servers are values, and whose steps are function calls."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from typing import Final
+
+from attrs import evolve
+
+from checker.model.properties import Property
+from checker.model.step_runner import describe_error
+from checker.model.system import Local
+from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
+from raftframe import effects as fx
+from raftframe import events as ev
+from raftframe.marks import Mark
+from raftframe.protocol import StepResult as ProtocolStep
+from scenarios.raft.builtin.cluster import BuiltInCluster, HandledEvent
+from scenarios.raft.builtin.disks import LATER_KINDS, Fault, LaterKind
+from scenarios.raft.builtin.setup import RaftParts
+from scenarios.raft.clock import RaftClock
+from scenarios.raft.cluster import TIMER_VERBS
+from scenarios.raft.setup import RaftSetup
+from scenarios.runner.cluster.controlled import StepCause
+
+HELD_AS: Final[Mapping[str, LaterKind]] = {STORE: "append", RECEIPT: "sync", APPLY: "apply"}
+"""The word of `disk n hold` for each kind of deferred event."""
+
+
+class SimCluster(BuiltInCluster):
+    """A cluster whose servers are values: a step is a function call."""
+
+    mode = "sim"
+
+    def __init__(
+        self, setup: RaftSetup, parts: RaftParts, *, title: str = "", properties: Iterable[Property] | None = None
+    ) -> None:
+        self.disks: dict[str, Fault] = {}
+        self.held_disks: set[tuple[str, LaterKind]] = set()
+        super().__init__(setup, parts, RaftClock(parts.seed, timing=parts.timing), title=title, properties=properties)
+        for name in parts.servers:
+            self.clock.carry_out(name, fx.StartTimer(fx.Timer.ELECTION))
+
+    def _take(self, name: str, event: ev.Event, cause: StepCause) -> tuple[str, ...]:
+        """Let *name* handle *event*, and return the marks of that step.
+
+        With `async_storage`, deferred writes that no `disk hold` stops follow at once, as steps of their own.
+        """
+        take_step = partial(self.system.take, self.servers[name], event)
+        marks = self._take_by(take_step, name, event, cause)
+        self.catch_up(name, send_at_once=cause.send_at_once)
+        return marks
+
+    def _take_by(
+        self,
+        take_step: Callable[[], tuple[RaftServer, ProtocolStep]],
+        name: str,
+        event: HandledEvent,
+        cause: StepCause,
+    ) -> tuple[str, ...]:
+        try:
+            after, step = take_step()
+        except (Exception, SystemExit) as error:  # an exception of the rules or the application is a violation
+            reason = describe_error(error)
+            self.recorder.remember_reaction(self.servers[name], event, reason)
+            self._record_exception(name, f"raised {reason}", cause.label, cause.envelope)
+            return ()
+        fault = self.disks.get(name)
+        problem = fault.problem_with(step.effects) if fault is not None else None
+        if problem is not None:
+            self._fail(name, problem, cause)
+            return ()
+        fresh, replies = self._record_protocol_step(name, event, after, step, cause)
+        for sent in fresh:
+            sent.delay_ms = fault.delay_ms(step.effects) if fault is not None else 0
+        self._forward(name, fresh if cause.send_at_once else [], replies)
+        return tuple(map(str, step.marks))
+
+    # Deferred writes and applications (option `async_storage`)
+
+    def complete(self, name: str, kind: LaterKind, *, send_at_once: bool = False) -> bool:
+        """Complete the oldest deferred *kind* of the running *name*. Return False if there is none."""
+        server, system = self.servers[name], self.system
+        match kind:
+            case "append":
+                has_work, take_step, event = bool(server.stores), system.complete_store, STORE
+            case "sync":
+                has_work, take_step, event = bool(server.receipts), system.complete_receipt, RECEIPT
+            case "apply":
+                has_work, take_step, event = bool(server.applies), system.complete_apply, APPLY
+        if has_work:
+            cause = StepCause(Local(event), event, send_at_once=send_at_once)
+            self._take_by(partial(take_step, server), name, Local(event), cause)
+        return has_work
+
+    def catch_up(self, name: str, *, send_at_once: bool = False) -> None:
+        """Complete all deferred work of *name* that is not held."""
+        if self.servers[name].state is None or not self.parts.states.options.async_storage:
+            return
+        free = [kind for kind in LATER_KINDS if (name, kind) not in self.held_disks]
+        while self.is_running(name) and any(self.complete(name, kind, send_at_once=send_at_once) for kind in free):
+            pass
+
+    def hold_disk(self, name: str, kind: LaterKind) -> None:
+        """Hold deferred work of *kind* at *name* until it is released."""
+        self.recorder.event("disk", name, f"hold {kind}")
+        self.held_disks.add((name, kind))
+        self.note(f"disk {name} hold {kind}")
+
+    def release_disk(self, name: str, kind: LaterKind, count: int | None = None) -> bool:
+        """Complete *count* deferred operations of *name*. Without *count*, complete all and end the hold.
+
+        Return False if there were too few, or no hold.
+        """
+        self.recorder.event("disk", name, f"release {kind}" if count is None else f"release {kind} {count}")
+        if count is None:
+            held = (name, kind) in self.held_disks
+            self.held_disks.discard((name, kind))
+            self.note(f"disk {name} release {kind}")
+            self.catch_up(name)
+            return held
+        completed = sum(self.complete(name, kind) for _ in range(count))
+        self.catch_up(name)
+        return completed == count
+
+    def resume(self, name: str) -> None:
+        """Resume the paused *name*, and complete the work that it deferred during the pause."""
+        super().resume(name)
+        self.catch_up(name)
+
+    def set_disk(self, name: str, fault: Fault | None) -> None:
+        """Give the disk of *name* the *fault*, or repair it (None)."""
+        self.disks.pop(name, None)
+        if fault is not None:
+            self.disks[name] = fault
+        words = "ok" if fault is None else " ".join(filter(None, (fault.action, fault.kind)))
+        self.note(f"disk {name} {words}")
+
+    def line_for(self, name: str, kind: str) -> str | None:
+        """Return the line for a timer, an order that has an effect, or deferred work that a disk holds."""
+        if kind in HELD_AS:
+            return f"disk {name} release {HELD_AS[kind]} 1" if (name, HELD_AS[kind]) in self.held_disks else None
+        if kind in self.system.orders:
+            is_ignored = any(Mark.IGNORED_ORDER in one.step.marks for one in self.outcomes(name, Local(kind)))
+            return None if is_ignored else self.system.orders[kind].line(name)
+        verb = "start" if kind == "restart" and self.down.get(name) == "not started" else kind
+        return f"{verb} {name}" if kind in (*TIMER_VERBS.values(), "crash", "restart") else None
+
+    def _fail(self, name: str, problem: str, cause: StepCause) -> None:
+        """Crash *name* because of a failed write. As in `raftframe.server`, it does not take the step."""
+        event = self.recorder.replayable_events.pop()
+        if event.verb == "deliver":
+            self.recorder.replayable_events.append(
+                evolve(event, verb="drop")
+            )  # the disk of a replay works, so there the message must be lost
+        marks = ("disk_failed",)
+        self.recorder.step(cause.kind, cause.label, name, message=cause.envelope, marks=marks)
+        self.note(f"{name} ends: {problem}")
+        self._go_down(name, "crashed", self.system.crashed(self.servers[name], losing_unsynced=False))
+
+    def _restart_server(self, name: str, before: RaftServer) -> RaftServer:
+        self.clock.carry_out(name, fx.StartTimer(fx.Timer.ELECTION))
+        return self.system.restarted(name, before)

@@ -1,0 +1,1 @@
+"""The handlers of the verbs that only the built-in Raft has."""

@@ -1,0 +1,55 @@
+"""Disks: disk fail, full, slow, ok; hold, release. Faults last until `disk n ok`, holds until the release."""
+
+from __future__ import annotations
+
+from scenarios.raft import tree as raft
+from scenarios.raft.builtin.cluster import BuiltInCluster
+from scenarios.raft.builtin.disks import FAULTS, LATER_KINDS, Fault, LaterKind
+from scenarios.raft.builtin.simulated import SimCluster
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.run import Run
+
+
+def disk(run: Run[BuiltInCluster], statement: raft.Disk) -> None:
+    """Give disks a fault, repair them, or hold and release their work."""
+    assert isinstance(run.cluster, SimCluster), "the loader refuses this verb in other modes"
+    if statement.action in ("hold", "release"):
+        _hold_or_release(run, run.cluster, statement)
+        return
+    if statement.count is not None:
+        raise ActionError(f"`disk ... {statement.action}` takes no count: the fault lasts until `disk ... ok`")
+    if statement.kind is not None and (statement.action != "fail" or statement.kind not in FAULTS):
+        kinds = ", ".join(FAULTS)
+        raise ActionError(f"`disk ... {statement.action} {statement.kind}`: only `fail` takes a kind, of {kinds}")
+    for name in run.resolver(statement).servers(statement.servers):
+        if statement.action == "ok" and name not in run.cluster.disks:
+            raise NothingToActOn(f"the disk of {name} is ok")
+        fault = None if statement.action == "ok" else Fault(statement.action, statement.kind)
+        run.cluster.set_disk(name, fault)
+
+
+def _hold_or_release(run: Run[BuiltInCluster], cluster: SimCluster, statement: raft.Disk) -> None:
+    if statement.kind not in (None, *LATER_KINDS):
+        kinds = " or ".join(LATER_KINDS)
+        raise ActionError(f"`disk ... {statement.action} {statement.kind}`: the deferred work is {kinds}")
+    if not run.cluster.parts.states.options.async_storage:
+        raise ActionError(f"`disk ... {statement.action}`: these servers defer no work without `async_storage`")
+    resolver = run.resolver(statement)
+    count = None if statement.count is None else resolver.number(statement.count)
+    for name in resolver.servers(statement.servers):
+        for kind in LATER_KINDS:
+            if statement.kind in (None, kind):
+                _hold_or_release_at(cluster, name, kind, statement.action == "hold", count)
+
+
+def _hold_or_release_at(cluster: SimCluster, name: str, kind: LaterKind, hold: bool, count: int | None) -> None:
+    if hold and count is not None:
+        raise ActionError("`disk ... hold` takes no count: it holds until the release")
+    if hold:
+        cluster.hold_disk(name, kind)
+    elif not cluster.release_disk(name, kind, count) and count is None:
+        raise NothingToActOn(f"the disk of {name} holds no {kind}")
+
+
+HANDLERS: Handlers = {raft.Disk: disk}

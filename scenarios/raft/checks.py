@@ -1,0 +1,127 @@
+"""Checks Raft's statements against their scenario: operations must exist, and words must fit their fields."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+
+from scenarios.language.assembler import AssembledStatement
+from scenarios.language.checks import own_nodes
+from scenarios.language.diagnostics import did_you_mean, suggest
+from scenarios.language.loaded import Header
+from scenarios.language.terms import Compare, Contains, Node, Number, Selector, Starts, Text, Value, Word
+from scenarios.language.tree import Crash
+from scenarios.raft.tree import (
+    Await,
+    Client,
+    Disk,
+    GivenField,
+    GivenLogs,
+    LogsMatch,
+    OutcomeIs,
+    ProgressIs,
+    Reconfigure,
+)
+from scenarios.raft.words import COMMANDS, FIELD_WORDS, PROGRESS_STATES, ROLES
+
+
+def _operations(entries: Iterable[AssembledStatement]) -> set[str]:
+    return {entry.statement.name for entry in entries if isinstance(entry.statement, Client) and entry.statement.name}
+
+
+def check_operations(entries: Sequence[AssembledStatement], _header: Header) -> None:
+    """Report names of operations that no `client` statement defines."""
+    known = _operations(entries)
+    for entry in entries:
+        for node in own_nodes(entry.statement):
+            if isinstance(node, OutcomeIs | Await) and node.operation not in known:
+                hint = suggest(node.operation, known) if known else "name one: client c1 credit 10 as op1"
+                entry.reader.error(f"no client statement is named `{node.operation}`", node.span, hint)
+
+
+def check_conditions(entries: Sequence[AssembledStatement], _header: Header) -> None:
+    """Report conditions that cannot hold, and warn of those that always do."""
+    for entry in entries:
+        for node in own_nodes(entry.statement):
+            if isinstance(node, ProgressIs):
+                _check_progress(entry, node)
+            if isinstance(node, LogsMatch) and len(node.servers) == 1 and node.servers[0].kind == "server":
+                entry.reader.warn("a single log always matches itself", node.span, "name two servers")
+
+
+def check_words(entries: Sequence[AssembledStatement], _header: Header) -> None:
+    """Report unknown words that fields are compared with."""
+    known = FIELD_WORDS | set(ROLES) | _operations(entries)
+    for entry in entries:
+        for node in own_nodes(entry.statement):
+            if isinstance(node, Contains | Compare | Starts):
+                _check_word(entry, node, known)
+
+
+def first_word(words: Sequence[Value]) -> str:
+    """Return the first word of a command, or an empty text if it is known only in the run."""
+    return words[0].value.partition(" ")[0] if words and isinstance(words[0], Text) else ""
+
+
+def check_commands(entries: Sequence[AssembledStatement], header: Header) -> None:
+    """Report unknown commands of the bank.
+
+    Without `app:`, the application is the bank if a client uses one of its commands. A command that is nearly one of
+    them counts too.
+    """
+    if header.app not in (None, "bank"):
+        return
+    clients = [each.statement for each in entries if isinstance(each.statement, Client) and not each.statement.repeats]
+    bank = header.app == "bank" or any(first_word(client.words) in COMMANDS for client in clients)
+    for entry in entries:
+        if isinstance(entry.statement, Client) and not entry.statement.repeats:
+            word, span = first_word(entry.statement.words), entry.statement.words[0].span
+            if word and word not in COMMANDS and (bank or (word.islower() and did_you_mean(word, COMMANDS))):
+                entry.reader.error(f"unknown command `{word}`", span, suggest(word, COMMANDS))
+
+
+def needs_of(node: Node) -> Iterable[str | None]:
+    """Return the features that *node* needs."""
+    match node:
+        case ProgressIs():
+            return {"progress"}
+        case Reconfigure():
+            learner = any(change.action == "learner" for change in node.changes)
+            return {"joint" if node.style == "joint" else None, "learners" if learner else None}
+        case Crash(losing_unsynced=True):
+            return {"unsynced"}
+        case Disk():
+            return {"async_storage" if node.action in ("hold", "release") else "disk_faults"}
+        case Selector(name="learner" | "learners", kind="role"):
+            return {"learners"}
+    return ()
+
+
+def _check_word(entry: AssembledStatement, node: Contains | Compare | Starts, known: Collection[str]) -> None:
+    """Report an unknown word on the right side of a comparison."""
+    value = node.right if isinstance(node, Compare) else node.value
+    if not isinstance(value, Word):
+        return
+    if value.text not in known and node.left.name != "state":
+        entry.reader.error(f"unknown word `{value.text}`", value.span, suggest(value.text, known))
+
+
+def _check_progress(entry: AssembledStatement, node: ProgressIs) -> None:
+    """Report a `progress` that is compared with no state, and an `inflight` with no number."""
+    if node.measure == "inflight":
+        if not isinstance(node.value, Number | Selector):
+            entry.reader.error("`inflight` is a number", node.value.span, "write: inflight(s1 -> s2) == 3")
+    elif not isinstance(node.value, Word) or node.value.text not in PROGRESS_STATES:
+        word = node.value.text if isinstance(node.value, Word) else ""
+        entry.reader.error(f"unknown progress state `{word}`", node.value.span, suggest(word, PROGRESS_STATES))
+
+
+def check_given(entries: Sequence[AssembledStatement], _header: Header) -> None:
+    """Report each `given` after the first action, because `given` takes effect before the servers start."""
+    acted = False
+    for entry in entries:
+        given = isinstance(entry.statement, GivenLogs | GivenField)
+        if given and acted:
+            entry.reader.error(
+                "`given` must come before the first action", entry.statement.span, "move it up, or use `set`"
+            )
+        acted = acted or (not given and entry.verb.group not in ("checks", "structure", "white box"))

@@ -1,0 +1,227 @@
+"""A cluster of any Raft: it has clients, and timers on the logical clock.
+
+Replies to clients leave at once. If the server has reached a pause point, they wait in its outbox. Only the scheduler
+moves the clock.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial
+from typing import Final
+
+from attrs import evolve
+
+from checker.model.properties import Property
+from checker.model.system import Local, State, Step
+from raftframe import Command
+from raftframe import effects as fx
+from raftframe.effects import Timer
+from scenarios.raft.clients import RETRY_MS, Clients, Operation
+from scenarios.raft.clock import RaftClock
+from scenarios.raft.setup import RaftSetup
+from scenarios.raft.words import AGAIN
+from scenarios.runner.cluster.controlled import Cluster, ObservedViolation, Scheduled, StepCause
+from scenarios.runner.cluster.messages import Envelope
+from scenarios.runner.cluster.trace_recorder import ReplayableEvent
+from scenarios.runner.cluster.values import Plain
+
+LINEARIZABLE: Final = "linearizable"
+MOST_REDIRECTS: Final = 20
+TIMER_VERBS: Final = {Timer.ELECTION: "timeout", Timer.HEARTBEAT: "heartbeat", Timer.LEASE: "expire"}
+"""The verb that fires each timer."""
+
+
+class RaftCluster(Cluster, ABC):
+    """The servers of Raft, with their clients and timers."""
+
+    setup: RaftSetup
+    clock: RaftClock
+    late_properties = (LINEARIZABLE,)
+
+    def __init__(
+        self,
+        setup: RaftSetup,
+        clock: RaftClock | None = None,
+        *,
+        title: str = "",
+        properties: Iterable[Property] | None = None,
+    ) -> None:
+        super().__init__(setup, clock or RaftClock(setup.seed), title=title, properties=properties)
+        self.clients = Clients()
+        self.replies: dict[str, list[fx.Reply]] = {}
+        self._requests_in_progress: list[ReplayableEvent] = []  # a redirect may cancel them
+
+    @abstractmethod
+    def _fire(self, name: str, timer: Timer) -> None:
+        """Let *name* take the step for *timer*."""
+
+    @abstractmethod
+    def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
+        """Let *name* take the step for a client's *operation*. Return False if it has only redirected the client."""
+
+    def _carry_out(self, name: str, before: State, step: Step) -> list[fx.Reply]:
+        """Start and stop the timers of *name* after *step*, and return its replies to clients."""
+        return []
+
+    def _is_applied_once(self, command: Command) -> bool:
+        """Return whether *command* must get the same answer each time that its client repeats it."""
+        return False
+
+    # Reading the cluster
+
+    def read(self, name: str, field: str) -> Plain:
+        """Return *field* of the server *name*."""
+        return self.setup.field(name, self.servers[name], field)
+
+    def leads(self, name: str) -> bool:
+        """Return whether *name* is up and has the role of a leader."""
+        return self.is_up(name) and self.read(name, "role") == "leader"
+
+    @property
+    def outsiders(self) -> Sequence[str]:
+        return sorted({operation.client for operation in self.clients.operations.values()})
+
+    @property
+    def named_values(self) -> Mapping[str, Plain]:
+        return {name: operation.command for name, operation in self.clients.operations.items()}
+
+    @property
+    def own_fields(self) -> Mapping[str, Mapping[str, Plain]]:
+        return {"timeout": {name: self.clock.duration(name, Timer.ELECTION) for name in self.names}}
+
+    def late_violation(self, name: str) -> ObservedViolation | None:
+        """Return why the clients' history is not linearizable, or None. Raise Undecided at the limit of the check."""
+        app = self.setup.application
+        problem = None if app is None else self.clients.problem(app, self._is_applied_once)
+        if app is None or problem is None:
+            return None
+        return ObservedViolation(name, problem, self.clients.step_of_contradiction(app, self._is_applied_once), None)
+
+    # The scheduler
+
+    def next_own_event(self) -> Scheduled | None:
+        """Return the next timeout, or the next retry of a client."""
+        due = self.clock.next()
+        timeout: Scheduled | None = due and (max(due[0], self.clock.now), partial(self.fire, due[1], due[2]))
+        return min(filter(None, (timeout, self.next_retry())), key=lambda choice: choice[0], default=None)
+
+    def next_retry(self) -> Scheduled | None:
+        """Return the next retry by a client that found no leader, or None if there is none."""
+        retrying = [each for each in self.clients.pending() if each.retry_at is not None]
+        running = [name for name in self.names if self.is_running(name)]
+        if not retrying or not running:
+            return None
+        operation = min(retrying, key=lambda each: each.retry_at or 0)
+        reachable = [name for name in running if (operation.client, name) not in self.cut] or running
+        target = reachable[operation.attempts % len(reachable)]
+        return max(operation.retry_at or 0, self.clock.now), partial(self.ask, operation, target)
+
+    def has_output(self, name: str) -> bool:
+        return bool(self.replies.get(name))
+
+    # Actions: timers and clients
+
+    def fire(self, name: str, timer: Timer) -> None:
+        """Fire *timer* of the running *name*."""
+        point = self.pauses.at_timer(name, timer)
+        if point is not None:
+            self.clock.start(name, timer, 0)
+            self.pause(name, point.text)
+            return
+        self.clock.expire(name, timer)
+        self.recorder.event(TIMER_VERBS[timer], name)
+        self._fire(name, timer)
+
+    def ask(self, operation: Operation, name: str) -> None:
+        """Send the client's command in *operation* to the running *name*."""
+        operation.server, operation.retry_at = name, None
+        operation.attempts += 1
+        if (operation.client, name) in self.cut:
+            self.clients.lose(operation)
+            return
+        cause = StepCause(
+            Local("command", operation.serial - 1), f"client {operation.client} {operation.text} to {name}"
+        )
+        events = self.recorder.replayable_events
+        place = len(events)
+        event = request_event(operation.client, self._words_when_repeated(operation), name, operation.serial)
+        events.append(evolve(event, line=self.recorder.line))
+        self._requests_in_progress.append(events[place])
+        try:
+            has_effect = self._submit(name, operation, cause)
+        finally:
+            self._requests_in_progress.pop()
+        if not has_effect:
+            del events[place]  # a redirect changes nothing, so a replay can leave it out
+
+    def _words_when_repeated(self, operation: Operation) -> str:
+        """Return the words for *operation* in a replay of the events so far.
+
+        A command whose first attempt never arrived is new in the replay. A repeated command is `again`.
+        """
+        client, serial = operation.client, operation.serial
+        if operation.attempts == 1 and not operation.text.startswith(AGAIN):
+            return operation.text
+        serials = dict.fromkeys(
+            event.serial
+            for event in self.recorder.replayable_events
+            if event.verb == "client"
+            and event.payload[0] == client
+            and not any(event is each for each in self._requests_in_progress)
+        )
+        if serial in serials:
+            return f"{AGAIN}{[*serials].index(serial) + 1}"
+        tries = (each for each in self.clients.operations.values() if (each.client, each.serial) == (client, serial))
+        return next(tries).text
+
+    def flush(self, name: str) -> bool:
+        """Send the outbox of the running *name*, up to a pause point. Return whether anything moved."""
+        moved = super().flush(name)
+        replies = self.replies.pop(name, []) if self.is_running(name) else []
+        self._deliver_replies(name, replies)
+        return moved or bool(replies)
+
+    # Steps
+
+    def _after_step(self, name: str, before: State, step: Step, fresh: Collection[Envelope]) -> None:
+        self._forward(name, fresh, self._carry_out(name, before, step))
+
+    def _forward(self, name: str, fresh: Collection[Envelope], replies: list[fx.Reply]) -> None:
+        self._forward_output(name, fresh)
+        if self.is_running(name):
+            self._deliver_replies(name, replies)
+        elif self.is_up(name):
+            self.replies.setdefault(name, []).extend(replies)
+
+    def _deliver_replies(self, name: str, replies: Iterable[fx.Reply]) -> None:
+        """Hand *replies* to their clients, which follow redirects."""
+        for reply in replies:
+            if (name, reply.client) in self.cut:
+                for operation in self.clients.pending():
+                    if (operation.client, operation.serial) == (reply.client, reply.serial):
+                        self.clients.lose(operation)
+                continue
+            for operation, leader in self.clients.receive(reply, name, self.step_count):
+                if leader is not None:
+                    self._follow(operation, leader)
+
+    def _follow(self, operation: Operation, leader: str) -> None:
+        if self.is_running(leader) and leader in self.servers and operation.attempts < MOST_REDIRECTS:
+            self.ask(operation, leader)
+            return
+        operation.server, operation.attempts = None, operation.attempts % MOST_REDIRECTS
+        operation.retry_at = self.clock.now + RETRY_MS
+
+    def _take_down(self, name: str, how: str, detail: str = "", choice: str = "") -> tuple[Envelope, ...]:
+        self.replies.pop(name, None)
+        self.clients.lose_all_at(name)
+        return super()._take_down(name, how, detail, choice)
+
+
+def request_event(client: str, words: str, name: str, serial: int) -> ReplayableEvent:
+    """Return the event that *client* sends a command to *name*. *words* are the command as a line writes it."""
+    return ReplayableEvent(
+        "client", name, text=f"client {client} {words} to {name}", payload=(client, words), serial=serial
+    )

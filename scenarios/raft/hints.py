@@ -1,0 +1,86 @@
+"""Raft's words for the words of other tools: those of the Raft paper, its TLA+ specification, etcd's datadriven tests,
+Jepsen and Stateright. `scenarios/language/hints.py` makes suggestions of them.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+OTHER_LINES: Final = {
+    "client c1 credit 10 to s1": "append cas clientrequest command credit invoke propose request send submit write",
+    "client c1 debit 10 to s1": "debit",
+    "client c1 query to s1": "get query read",
+    "crash s1": "nemesis",
+    "deliver RequestVote s1 -> s2": "vote",
+    "deliver any to s1 all": "delivermsgs",
+    "disk s1 release append": "processappendthread",
+    "disk s1 release apply": "processapplythread",
+    "drop any s1 -> s2": "dropmessage",
+    "duplicate any s1 -> s2": "duplicatemessage",
+    "elect s1": "becomeleader leader",
+    "expect log_matching": "invariant",
+    "forget leader s2": "forgetleader",
+    "reconfigure add s4": "addserver confchange proposeconfchange",
+    "reconfigure remove s3": "removeserver",
+    "run until one leader": "waitfor waituntil while",
+    "set s1.timeout = 5": "setrandomizedelectiontimeout",
+    "settle": "stabilize",
+    "settle s1": "processready",
+    "show all state": "raftstate",
+    "show s1 log": "raftlog",
+    "show s1 progress": "status",
+    "snapshot s1 -> s3": "sendsnapshot",
+    "tick s1 1 elections": "tickelection",
+    "tick s1 1 heartbeats": "tickheartbeat",
+    "timeout s1": "becomecandidate election startelection",
+    "unreachable s1 -> s2": "reportunreachable",
+}
+"""Lines of ours, and the verbs that other tools have for them."""
+
+SYNONYMS: Final = {
+    "field": {
+        "applied": "appliedindex lastapplied",
+        "commit": "commitindex committed",
+        "config": "configuration",
+        "first": "firstindex",
+        "last": "index lastindex lastlogindex",
+        "last_term": "lastlogterm",
+        "leader": "lead leaderid",
+        "log": "entries",
+        "match_index": "match",
+        "next_index": "next",
+        "snapshot": "snapshotindex",
+        "state": "value",
+        "term": "currentterm",
+        "voted_for": "vote votedfor",
+        "votes": "votesgranted",
+    },
+    "message type": {
+        "AppendEntries": "AE AppendEntriesRequest MsgApp",
+        "AppendEntriesResponse": "AppendEntriesReply AppendEntriesResult MsgAppResp",
+        "Heartbeat": "MsgHeartbeat",
+        "HeartbeatResponse": "MsgHeartbeatResp",
+        "InstallSnapshot": "MsgSnap",
+        "PreVote": "MsgPreVote",
+        "PreVoteResponse": "MsgPreVoteResp",
+        "ReadIndex": "MsgReadIndex",
+        "ReadIndexResponse": "MsgReadIndexResp",
+        "RequestVote": "MsgVote RequestVoteRequest RV VoteRequest",
+        "RequestVoteResponse": "MsgVoteResp RequestVoteReply RequestVoteResult Vote VoteResponse",
+        "TimeoutNow": "MsgTimeoutNow",
+    },
+    "outcome": {
+        "failed": "error fail",
+        "ok": "accepted done success",
+        "refused": "rejected",
+        "unknown": "info timeout",
+    },
+    "role": {"follower": "replica", "leader": "elected leading master primary"},
+    "verb": {
+        "snapshot": "backup",
+        "stop": "shutdown terminate",
+        "timeout": "campaign",
+        "transfer": "transferleadership",
+    },
+}
+"""The words of each closed list, and those that other tools have for them."""

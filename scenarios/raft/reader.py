@@ -1,0 +1,273 @@
+"""Reads the rules of `raft.lark`, and the commands of clients.
+
+A command is the user's text. It reaches the application as it stands, with three exceptions: a word that is one string
+loses its quotes, `$name` is the value of a variable, and a word such as `s1.commit` is the value of this field.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, ClassVar, Final, cast
+
+from lark import Token
+
+from scenarios.language.diagnostics import suggest
+from scenarios.language.hints import suggest_word
+from scenarios.language.layout import variables
+from scenarios.language.parsing import SyntaxProblem
+from scenarios.language.reader import LineReader, Parts, is_word, operator_of
+from scenarios.language.terms import Condition, FieldRef, Items, Number, Selector, Span, Text, Value, Word
+from scenarios.language.text import is_plain, is_string, quoted, split_at, unquoted, words_in
+from scenarios.language.tree import VaryItem
+from scenarios.raft.tree import (
+    Change,
+    CommittedMatch,
+    LeaderCount,
+    LogLine,
+    LogsMatch,
+    LogTerms,
+    Outcome,
+    OutcomeIs,
+    PauseOn,
+    ProgressIs,
+    VaryRequest,
+    Voters,
+)
+from scenarios.raft.words import (
+    AGAIN,
+    DISK_KINDS,
+    FIELDS,
+    MESSAGE_TYPES,
+    OUTCOMES,
+    ROLE_SELECTORS,
+    ROLES,
+    SETTABLE,
+    TIMERS,
+)
+
+_FIELD_WORD: Final = re.compile(rf"(s[1-9]\d*|leader|follower|candidate|\$\w+)\.({'|'.join(FIELDS)})")
+_TARGET: Final = re.compile(rf"s[1-9]\d*|\$\w+|{'|'.join((*ROLE_SELECTORS, 'others', 'majority', 'minority'))}")
+
+
+def written_command(text: str) -> str:
+    """Return the words with which a line sends the command *text*: *text* itself, or a string."""
+    words = [word[0] for word in words_in(text)]
+    has_meaning = any(is_string(word) or _FIELD_WORD.fullmatch(word) for word in words)
+    has_tail = len(words) > 2 and (words[-2] == "as" or (words[-2] in ("to", "via") and _TARGET.fullmatch(words[-1])))
+    is_split = any(len(split_at(text, separator)) > 1 for separator in ("=>", ","))
+    is_other = text.startswith(AGAIN) or text in ("again", "to", "via", "as") or words[-1:] == ["as"]
+    is_open = sum(map(text.count, "([{")) != sum(map(text.count, ")]}"))
+    return text if is_plain(text) and not (has_meaning or has_tail or is_split or is_other or is_open) else quoted(text)
+
+
+class RaftReader(LineReader):
+    """Reads one line of a scenario about Raft."""
+
+    keyword_rules: ClassVar[Mapping[str, tuple[str, ...]]] = {
+        **LineReader.keyword_rules,
+        "await": ("operation", "outcome"),
+        "leave": ("target",),
+        "link": ("source", "target"),
+        "transfer": ("source", "target"),
+        "snapshot": ("server", "target"),
+        "compact": ("server", "index"),
+        "forget": ("server",),
+    }
+
+    def _list(self, span: Span, first: tuple[Value, ...], second: tuple[Value, ...] | None) -> Value:
+        """Read the voters of a configuration, or any other list."""
+        items = first + (second or ())
+        servers = [item.name for item in items if isinstance(item, Selector) and item.kind == "server"]
+        if second is None and (not items or len(servers) < len(items)):
+            return Items(items, span=span)
+        if second is not None and len(servers) < len(items):
+            self.error("a joint configuration has only servers", span, "write: [s1 s2 | s1]")
+        return Voters(tuple(servers[: len(first)]), None if second is None else tuple(servers[len(first) :]), span=span)
+
+    def _state_is(self, span: Span, *parts: Any) -> Condition:
+        """Read `s1 is leader` or `op1 is ok`. The subject decides: a server has a role, an operation an outcome."""
+        subject, negated, word = parts[0], parts[-2] is not None, parts[-1]
+        is_message = subject.name == "any" or subject.name in MESSAGE_TYPES
+        if len(parts) == 3 and is_word(subject) and not is_message and word not in ROLES:
+            return OutcomeIs(subject.name, self._choose("outcome", word, OUTCOMES), negated, span=span)
+        return super()._state_is(span, *parts)
+
+    # --- clients ------------------------------------------------------------------------------------------------------
+
+    def _client(self, _span: Span, client: Token, rest: Token) -> Parts:
+        if self.vocabulary.selector_kind(client) != "client":
+            self.error(f"`{client}` is not a client", self._at(client), "clients are c1, c2, ...")
+        start = rest.start_pos or 0
+        end = start + len(split_at(rest, "=>")[0])
+        outcome = self._part("outcome", end) if end < len(self.line.text) else None
+        words: Sequence[re.Match[str]] = words_in(self.line.text, start, end)
+        name = None
+        if len(words) > 2 and words[-2][0] == "as" and re.fullmatch(r"[A-Za-z_][\w-]*", words[-1][0]):
+            words, name = words[:-2], words[-1][0]
+        via = len(words) > 2 and words[-2][0] == "via"
+        words, target = self._without_target(words)
+        if not words:
+            raise SyntaxProblem("expected a command", start, start + 1, "")
+        named = {"client": str(client), "target": target, "via": via and target is not None, "name": name}
+        return {**named, **self._command(words), "outcome": outcome}
+
+    def _without_target(self, words: Sequence[re.Match[str]]) -> tuple[Sequence[re.Match[str]], Selector | None]:
+        """Split `to SERVER` or `via SERVER` from the end of a command. `move 5 to bob` has no server."""
+        if len(words) < 3 or words[-2][0] not in ("to", "via") or not _TARGET.fullmatch(words[-1][0]):
+            return words, None
+        return words[:-2], self._selector(self.line.span(*words[-1].span()), self._token(*words[-1].span()))
+
+    def _command(self, words: Sequence[re.Match[str]]) -> Parts:
+        repeats = len(words) > 1 and f"{words[0][0]} " == AGAIN
+        return {"words": self._texts(words[repeats:]), "repeats": repeats}
+
+    def _texts(self, words: Sequence[re.Match[str]]) -> tuple[Value, ...]:
+        """Return values whose texts, one after the other, are the text of *words*."""
+        values: list[Value] = []
+        for word in words:
+            span, done = self.line.span(*word.span()), 0
+            values += [Text(" ", span=span)] * bool(values)
+            if _FIELD_WORD.fullmatch(word[0]):
+                values.append(self._part("value", *word.span()))
+                continue
+            for variable in variables(word[0]):
+                values += [
+                    Text(word[0][done : variable.start()], span=span),
+                    Selector(variable[1], "variable", span=span),
+                ]
+                done = variable.end()
+            values.append(Text(unquoted(word[0][done:]), span=span))
+        return tuple(values)
+
+    def _outcome(self, span: Span, word: Token, rest: Token | None) -> Outcome:
+        if word not in OUTCOMES and not suggest_word("outcome", word, OUTCOMES, self.vocabulary).startswith("did you"):
+            self.error(f"unknown outcome `{word}`", self._at(word), f"for an answer, write: => ok {word}")
+            return Outcome("ok", span=span)
+        if rest is not None and word == "redirected":
+            return Outcome(str(word), (self._part("value", rest.start_pos or 0),), span=span)
+        values = () if rest is None else self._texts(words_in(self.line.text, rest.start_pos or 0))
+        return Outcome(self._choose("outcome", word, OUTCOMES), values, span=span)
+
+    def _vary_item(self, span: Span, kind: str, words: Sequence[re.Match[str]]) -> VaryItem:
+        if kind != "client" or self.vocabulary.is_open:
+            return super()._vary_item(span, kind, words[:1] if kind == "client" else words)
+        has_client = len(words) > 1 and self.vocabulary.selector_kind(words[1][0]) == "client"
+        command, target = self._without_target(words[1 + has_client :])
+        client = words[1][0] if has_client else "c1"
+        return VaryRequest(kind, target=target, client=client, **self._command(command), span=span)
+
+    # --- conditions and other lines -----------------------------------------------------------------------------------
+
+    def _leader_count(self, span: Span, quantity: Token) -> LeaderCount:
+        return LeaderCount(cast(Any, str(quantity)), span=span)
+
+    def _logs_match(self, span: Span, *servers: Selector) -> LogsMatch:
+        return LogsMatch(self._servers_only(servers), span=span)
+
+    def _committed_match(self, span: Span, *servers: Selector) -> CommittedMatch:
+        return CommittedMatch(self._servers_only(servers), span=span)
+
+    def _progress_is(
+        self, span: Span, measure: Token, source: Selector, target: Selector, operator: Token, value: Value
+    ) -> ProgressIs:
+        source, target = self._one_server(source), self._one_server(target)
+        return ProgressIs(cast(Any, str(measure)), source, target, operator_of(operator), value, span=span)
+
+    def _elect(self, _span: Span, *parts: Any) -> Parts:
+        outcome: Outcome | None = parts[-1]
+        if outcome is not None and outcome != Outcome("refused"):
+            self.error("`elect` has only one outcome to check", outcome.span, "write: elect s3 => refused")
+        if outcome is not None and len(parts) == 1:
+            self.error("`=> refused` needs a server", outcome.span, "write: elect s3 => refused")
+        return {"servers": self._servers_only(parts[:-1]), "refused": outcome is not None}
+
+    def _tick(self, _span: Span, *parts: Any) -> Parts:
+        """Read `tick`. The last variable may be the number, as in `tick s1 $k heartbeats`."""
+        *servers, number, unit = parts
+        named: Parts = {}
+        if number is not None:
+            named["count"] = self._count(self._at(number), number)
+            named |= self._tick_unit(unit, self._at(unit)) if unit is not None else {}
+        elif len(servers) > 2 and servers[-1].kind == "word" and servers[-2].kind == "variable":
+            named = {"count": servers[-2], **self._tick_unit(servers[-1].name, servers[-1].span)}
+            del servers[-2:]
+        elif len(servers) > 1 and servers[-1].kind == "variable":
+            named["count"] = servers.pop()
+        return {"servers": self._servers_only(servers), **named}
+
+    def _tick_unit(self, unit: str, span: Span) -> Parts:
+        word = unit if unit.endswith("s") else f"{unit}s"
+        if word not in ("ticks", "heartbeats", "elections"):
+            self.error(f"unknown unit `{unit}`", span, suggest(unit, ("ticks", "heartbeats", "elections")))
+        return {"unit": str(word)}
+
+    def _on_event(self, span: Span, kind: Token, value: Value) -> PauseOn:
+        self._choose("pause point", kind, self._closed(("role", "substate", "timer", "commit", "apply")))
+        closed: Mapping[str, Collection[str]] = {
+            "role": ROLES,
+            "substate": self.vocabulary.marks or (),
+            "timer": TIMERS,
+        }
+        word = value.name if isinstance(value, Selector) else value.text if isinstance(value, Word) else ""
+        if kind in closed and closed[kind] and word not in closed[kind]:
+            self.error(f"unknown {kind} `{word}`", value.span, suggest(word, closed[kind]))
+        if kind in ("commit", "apply") and not isinstance(value, Number | Selector):
+            self.error(f"`on {kind}` needs an index", value.span, f"write: on {kind} 3")
+        return PauseOn(cast(Any, str(kind)), value, span=span)
+
+    def _crash(self, _span: Span, *parts: Any) -> Parts:
+        *servers, losing, what = parts
+        if what is not None and what != "unsynced":
+            self.error(f"unexpected `{what}`", self._at(what), "did you mean `unsynced`?")
+        return {"servers": self._servers_only(servers), "losing_unsynced": losing is not None}
+
+    def _start(self, _span: Span, *parts: Any) -> Parts:
+        return {"servers": self._servers_only(parts[:-1]), "empty": parts[-1] is not None}
+
+    def _disk(self, _span: Span, *parts: Any) -> Parts:
+        *servers, action, kind, count = parts
+        if kind is not None:
+            self._choose("kind of write", kind, DISK_KINDS)
+        return {
+            "servers": self._servers_only(servers),
+            "action": str(action),
+            "kind": None if kind is None else str(kind),
+            "count": count,
+        }
+
+    def _change(self, span: Span, action: Token, *servers: Selector) -> Change:
+        return Change(cast(Any, str(action)), self._servers_only(servers), span=span)
+
+    def _reconfigure(self, _span: Span, *parts: Any) -> Parts:
+        *changes, style, leave, target, outcome = parts
+        if leave is not None:
+            self._choose("transition", leave, ("auto", "implicit", "explicit"))
+            if style != "joint":
+                self.error(f"`{leave}` works only with `joint`", self._at(leave), f"write: joint {leave}")
+        return {
+            "changes": tuple(changes),
+            "style": None if style is None else str(style),
+            "leave": None if leave is None else str(leave),
+            "target": None if target is None else self._one_server(target),
+            "outcome": outcome,
+        }
+
+    def _given(self, span: Span, *parts: Any) -> Parts:
+        return {} if len(parts) == 1 else self._set(span, *parts)
+
+    def _set(self, _span: Span, target: FieldRef, operator: Token, value: Value) -> Parts:
+        if operator != "=":
+            self.error(f"unexpected `{operator}`", self._at(operator), "did you mean `=`?")
+        if target.name in FIELDS and target.name not in SETTABLE:
+            self.error(f"`{target.name}` cannot be set", target.span, suggest(target.name, SETTABLE))
+        if target.path:
+            self.error("a part of a field cannot be set", target.span, f"set the whole of `{target.name}`")
+        return {"target": target, "value": value}
+
+    def _row(self, span: Span, server: Token, *terms: Token) -> LogLine:
+        selector = self._one_server(self._selector(self._at(server), server))
+        log = LogTerms(tuple(self._integer(term) for term in terms), span=span)
+        if any(later < earlier for earlier, later in zip(log.terms, log.terms[1:], strict=False)):
+            self.error("the terms of a log never decrease", span, "write them in ascending order")
+        return LogLine(selector, log, span=span)

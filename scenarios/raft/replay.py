@@ -1,0 +1,46 @@
+"""Carries out the recorded events of any Raft: timers and the commands of clients."""
+
+from __future__ import annotations
+
+from raftframe.effects import Timer
+from scenarios.language.text import unquoted
+from scenarios.raft.clients import Operation
+from scenarios.raft.cluster import RaftCluster
+from scenarios.raft.words import AGAIN
+from scenarios.runner.cluster.trace_recorder import ReplayableEvent
+from scenarios.runner.errors import ActionError
+from scenarios.runner.replay import Replayer
+
+
+class RaftReplayer(Replayer):
+    """Also fires timers and sends commands."""
+
+    cluster: RaftCluster
+
+    def _at(self, name: str, event: ReplayableEvent) -> bool:
+        cluster = self.cluster
+        match event.verb:
+            case "timeout" if cluster.is_up(name):
+                cluster.fire(name, Timer.ELECTION)
+            case "heartbeat" if cluster.leads(name):
+                cluster.fire(name, Timer.HEARTBEAT)
+            case "client" if cluster.is_up(name):
+                client, words = event.payload
+                try:
+                    operation = self._begin_operation(client, words, event.serial)
+                except (ValueError, ActionError):
+                    return False
+                cluster.ask(operation, name)
+            case _:
+                return super()._at(name, event)
+        return True
+
+    def _begin_operation(self, client: str, words: str, serial: int) -> Operation:
+        clients = self.cluster.clients
+        if words.startswith(AGAIN):
+            return clients.repeat_operation(client, words.removeprefix(AGAIN), None, follow=False)
+        if serial and clients.words_to_repeat(client, serial) is not None:
+            return clients.repeat_operation(client, f"{client}#{serial}", None, follow=False)
+        return clients.begin(
+            client, self.cluster.setup.parse(unquoted(words)), words, None, follow=False, serial=serial
+        )

@@ -1,0 +1,108 @@
+"""How a scenario reads the servers and the messages of any Raft."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping, Sequence
+from typing import ClassVar, Final
+
+from checker.model.system import Message, State
+from checker.traces.trace import FieldChange
+from raftframe import Command, Log
+from raftframe.api import AppAPI
+from scenarios.runner.cluster.setup import Setup
+from scenarios.runner.cluster.values import MISSING, Plain, attribute_of, shown
+
+ASKS_FOR_VOTES: Final = ("RequestVote", "PreVote")
+ANSWERS_WITH_VOTES: Final = ("RequestVoteResponse", "PreVoteResponse")
+
+
+def shown_value(value: Plain) -> str:
+    """Return *value* as a scenario writes it. A log shows the terms of its entries."""
+    if isinstance(value, Command):
+        return f"{value.client} {value.operation}"
+    return shown(value.terms if isinstance(value, Log) else value)
+
+
+class RaftSetup(Setup):
+    """A system whose actors are the servers of Raft.
+
+    `field` must know `role`, `term`, `voted_for`, `commit`, `applied`, `leader`, and `log` as a `raftframe.Log`.
+    `message_type` returns the names of the Raft paper, and `message_field` knows `term`, `entries`, `index` and
+    `commit`.
+    """
+
+    traced_fields: ClassVar[Mapping[str, str]] = {
+        "balance": "app",
+        "state": "app",
+        "last": "log",
+        "last_term": "log",
+        "applied": "commit",
+    }
+    application: AppAPI | None = None
+    """The specification of the answers that clients get. Without one, linearizability is not checked."""
+
+    def parse(self, text: str) -> Hashable:
+        """Return the operation for the command *text*. Raise ValueError if there is none."""
+        return text
+
+    def field(self, name: str, state: State, field: str) -> Plain:
+        """Return *field* of the server *name*. The fields about the ends of the log follow from `log`."""
+        if field not in ("last", "last_term", "first"):
+            return (
+                ()
+                if field == "learners" and attribute_of(state, field) is MISSING
+                else super().field(name, state, field)
+            )
+        log: Log = self.field(name, state, "log")
+        return {"last": log.last_index, "last_term": log.last_term, "first": log.last_index and log.base_index + 1}[
+            field
+        ]
+
+    def answer_of(self, message: Message) -> str | None:
+        """Return `grant` or `reject` if *message* is such a response, and else None."""
+        return None
+
+    def is_of_type(self, message: Message, text: str, wanted: str) -> bool:
+        """Check whether *message* has the type *wanted*. A `Heartbeat` is an AppendEntries without entries."""
+        kind = self.message_type(message)
+        if wanted == "Heartbeat" and kind == "AppendEntries":
+            return not self.message_field(message, "entries")
+        return kind == wanted or (wanted, kind) == ("HeartbeatResponse", "AppendEntriesResponse")
+
+    def has_word(self, message: Message, text: str, word: str) -> bool:
+        if word in ("grant", "reject"):
+            return self.answer_of(message) == word
+        return super().has_word(message, text, word)
+
+    def words_for(self, message: Message, text: str, rivals: Sequence[Message]) -> Sequence[str]:
+        """Return the term, the answer, and those other fields that tell *message* from its rivals."""
+        answer = self.answer_of(message)
+        if answer == "grant" and self.message_type(message) not in ANSWERS_WITH_VOTES:
+            answer = None  # the usual case
+        words = []
+        for name in ("term", "entries", "index", "commit"):
+            value = self.message_field(message, name)
+            same = [rival for rival in rivals if self.message_field(rival, name) == value]
+            if value is not MISSING and (name == "term" or len(same) < len(rivals)):
+                words.append(f"{name}={value}")
+            rivals = [rival for rival in same if answer is None or self.answer_of(rival) == answer]
+        return [*words, *filter(None, [answer])]
+
+    def describe_change(self, change: FieldChange) -> str:
+        """Return *change* in the words of Raft. Return nothing for what follows from a new role or term."""
+        match change.field:
+            case "role":
+                return f"becomes {change.after}"
+            case "voted_for":
+                return f"votes for {change.after}" if change.after != "-" else ""
+            case "leader":
+                return f"follows {change.after}" if change.after not in ("-", change.actor) else ""
+            case "log" if change.after.startswith(change.before.removesuffix("]")):
+                return f"appends [{change.after.removeprefix(change.before.removesuffix(']')).strip()}"
+        return super().describe_change(change)
+
+    def remark(self, before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
+        words = {"role": "{}", "term": "term {}", "voted_for": "votes for {}", "log": "log {}", "commit": "commit {}"}
+        return [
+            word.format(after[key]) for key, word in words.items() if after.get(key, "-") not in (before.get(key), "-")
+        ]

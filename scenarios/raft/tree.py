@@ -1,0 +1,277 @@
+"""The values, conditions and statements that Raft adds to the tree of a scenario."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from attrs import frozen
+
+from scenarios.language.terms import ONE, Condition, Count, FieldRef, Node, Operator, Selector, Selectors, Value
+from scenarios.language.tree import PausePoint, ServersStatement, Statement, VaryItem
+
+
+@frozen
+class LogTerms(Value):
+    """The terms of a log's entries, index 1 first: `[1 1 4]`."""
+
+    terms: tuple[int, ...]
+
+
+@frozen
+class Voters(Value):
+    """A set of voters `[s1 s2]`, or a joint configuration `[s1 s2 | s1]` with the *outgoing* voters last."""
+
+    incoming: tuple[str, ...]
+    outgoing: tuple[str, ...] | None = None
+
+
+@frozen
+class LeaderCount(Condition):
+    """`no leader`, `one leader`, `some leader`: the number of running servers that believe they lead."""
+
+    quantity: Literal["no", "one", "some"]
+
+
+@frozen
+class LogsMatch(Condition):
+    """`logs match [servers]`: their logs are equal. Without servers, this is about all running ones."""
+
+    servers: Selectors = ()
+
+
+@frozen
+class CommittedMatch(Condition):
+    """`committed match [servers]`: of any two committed logs, one is a prefix of the other."""
+
+    servers: Selectors = ()
+
+
+@frozen
+class ProgressIs(Condition):
+    """`progress(s1 -> s2) == probe` or `inflight(s1 -> s2) == 3`: the leader's view of a follower."""
+
+    measure: Literal["progress", "inflight"]
+    source: Selector
+    target: Selector
+    operator: Operator
+    value: Value
+
+
+@frozen
+class OutcomeIs(Condition):
+    """`op1 is [not] ok`."""
+
+    operation: str
+    outcome: str
+    negated: bool = False
+
+
+@frozen
+class Elect(ServersStatement):
+    """Fire the timer and deliver vote traffic only, term after term (at most 10), until the server leads.
+
+    With *refused* it must not win: see `scenarios.raft.elections.is_refused`. Without *servers*, one that can win
+    stands.
+    """
+
+    refused: bool = False
+
+
+@frozen
+class Timeout(ServersStatement):
+    """Fire the election timer."""
+
+
+@frozen
+class Heartbeat(ServersStatement):
+    """Fire the heartbeat timer."""
+
+
+@frozen
+class Expire(ServersStatement):
+    """Fire the lease timer of a follower that knows a leader."""
+
+
+@frozen
+class Tick(Statement):
+    """Let time pass for these servers only: *count* ticks, heartbeat intervals or election timeouts.
+
+    If *count* is a variable, it holds a number, or one more server as in `tick s1 $other`.
+    """
+
+    servers: Selectors
+    count: Count = ONE
+    unit: Literal["ticks", "heartbeats", "elections"] = "ticks"
+
+
+@frozen
+class Wipe(ServersStatement):
+    """Empty the disk of servers that are down."""
+
+
+@frozen
+class Disk(Statement):
+    """Make disks fail, slow down, fill up or work again, or hold and release writes.
+
+    *kind* selects the writes (`append`, `apply`) or their completions (`sync`).
+    """
+
+    servers: Selectors
+    action: Literal["fail", "slow", "full", "ok", "hold", "release"]
+    kind: str | None = None
+    count: Count | None = None
+
+
+@frozen
+class Outcome(Node):
+    """`=> ok 37`: the outcome that the client must get. The texts of *values* together are the answer."""
+
+    word: str
+    values: tuple[Value, ...] = ()
+
+
+@frozen
+class Client(Statement):
+    """Submit a command. With an *outcome*, wait for the command to end and check it.
+
+    The client sends it to *target*, or to a server of its choice. With *via*, it follows redirects from there. The
+    texts of *words* together are the command. If the client *repeats*, they name an earlier operation.
+    """
+
+    client: str
+    words: tuple[Value, ...]
+    repeats: bool = False
+    target: Selector | None = None
+    via: bool = False
+    name: str | None = None
+    outcome: Outcome | None = None
+
+
+@frozen
+class Await(Statement):
+    """Run the fair scheduler until the operation is no longer pending, then check its outcome."""
+
+    operation: str
+    outcome: Outcome | None = None
+
+
+@frozen
+class Change(Node):
+    """One clause of a reconfiguration."""
+
+    action: Literal["add", "remove", "learner"]
+    servers: Selectors
+
+
+@frozen
+class Reconfigure(Statement):
+    """Propose a change of members. *leave* says how a joint configuration ends, and needs *style* `joint`."""
+
+    changes: tuple[Change, ...]
+    style: Literal["direct", "joint"] | None = None
+    leave: Literal["auto", "implicit", "explicit"] | None = None
+    target: Selector | None = None
+    outcome: Outcome | None = None
+
+
+@frozen
+class LeaveJoint(Statement):
+    target: Selector
+
+
+@frozen
+class Transfer(Statement):
+    """Ask the leader *source* to transfer leadership to *target*, or to the voter with the longest log."""
+
+    source: Selector
+    target: Selector | None = None
+
+
+@frozen
+class Snapshot(Statement):
+    """Take a snapshot. With a *target*, also send it there."""
+
+    server: Selector
+    target: Selector | None = None
+
+
+@frozen
+class Compact(Statement):
+    """Take a snapshot, and discard the log up to *index*. Without one, discard everything that the snapshot covers."""
+
+    server: Selector
+    index: Count | None = None
+
+
+@frozen
+class ForgetLeader(Statement):
+    server: Selector
+
+
+@frozen
+class Unreachable(Statement):
+    """Tell *source* that *target* could not be reached."""
+
+    source: Selector
+    target: Selector
+
+
+@frozen
+class LogLine(Node):
+    """`s1: 1 1 4` below `given logs`."""
+
+    server: Selector
+    log: LogTerms
+
+
+@frozen
+class GivenLogs(Statement):
+    """Set the logs on the servers' disks before they start."""
+
+    lines: tuple[LogLine, ...]
+
+
+@frozen
+class GivenField(Statement):
+    """`given all.term = 7`: set a field before the servers start."""
+
+    target: FieldRef
+    value: Value
+
+
+@frozen
+class SetField(Statement):
+    """`set s2.term = 7`: set a field now. The run is marked *injected*."""
+
+    target: FieldRef
+    value: Value
+
+
+@frozen
+class Stop(ServersStatement):
+    """Shut servers down properly."""
+
+
+@frozen
+class Start(Statement):
+    """Start stopped or new servers. With *empty*, their disks are empty."""
+
+    servers: Selectors
+    empty: bool = False
+
+
+@frozen
+class PauseOn(PausePoint):
+    """`on role leader`, `on substate X`, `on timer election`, `on commit 3`, `on apply 3`."""
+
+    kind: Literal["role", "substate", "timer", "commit", "apply"]
+    value: Value
+
+
+@frozen
+class VaryRequest(VaryItem):
+    """`client c1 put 5` below `vary`. *words* and *repeats* are those of `Client`."""
+
+    client: str = "c1"
+    words: tuple[Value, ...] = ()
+    repeats: bool = False

@@ -1,0 +1,207 @@
+"""Raft's rows of the verb table, and Raft's examples for the verbs of every system."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from attrs import evolve
+
+from scenarios.language.verbs import GROUPS, IN_PROCESS, SIM, Verb, by_name
+from scenarios.raft import tree as raft
+
+_OF_ANY_RAFT: Final = {
+    "events, time": (
+        Verb(
+            "elect [n] [=> refused]",
+            raft.Elect,
+            "elect s1",
+            "fire n's election timer and deliver only vote traffic until n or some server leads; with => n must lose",
+        ),
+        Verb("timeout n", raft.Timeout, "timeout s1", "fire n's election timer", rule="servers"),
+        Verb("heartbeat n", raft.Heartbeat, "heartbeat leader", "fire n's heartbeat timer", rule="servers"),
+        Verb(
+            "tick n [k] [heartbeats|elections]",
+            raft.Tick,
+            "tick s2 3 heartbeats",
+            "let time pass for n only: k ticks, heartbeat intervals or election timeouts",
+        ),
+    ),
+    "clients": (
+        Verb(
+            "client c1 COMMAND [to n|via n] [as op1] [=> ok 10]",
+            raft.Client,
+            "client c1 credit 10 to s1 as op1 => ok 10",
+            "submit a command; with => wait for its outcome and check it",
+        ),
+        Verb(
+            "await op1 [=> ok 10]",
+            raft.Await,
+            "client c1 credit 10 as op1\nawait op1 => ok 10",
+            "run until the operation is no longer pending",
+        ),
+    ),
+}
+_OF_BUILT_IN_RAFT: Final = {
+    "events, time": (
+        Verb(
+            "expire n",
+            raft.Expire,
+            "expire s2",
+            "fire n's lease timer: n no longer knows a leader",
+            rule="servers",
+            feature="check_quorum",
+        ),
+    ),
+    "faults": (
+        Verb("stop n", raft.Stop, "stop s2", "shut n down properly", rule="servers"),
+        Verb("start n [empty]", raft.Start, "start s2 empty", "start a stopped or a new server", adds_servers=True),
+        Verb("wipe n", raft.Wipe, "wipe s2", "empty the disk of a server that is down", rule="servers"),
+        Verb(
+            "disk n fail|slow|full|ok|hold|release [append|sync|apply] [k]",
+            raft.Disk,
+            "disk s2 fail append",
+            "make n's disk fail, slow down or fill up; hold and release its writes",
+            modes=SIM,
+        ),
+    ),
+    "members, snapshots": (
+        Verb(
+            "reconfigure add|remove|learner n ... [direct|joint [auto|implicit|explicit]] [to n] [=> refused]",
+            raft.Reconfigure,
+            "reconfigure add s4 joint auto to s1",
+            "ask the leader to change the members",
+            modes=SIM,
+            feature="membership",
+            adds_servers=True,
+        ),
+        Verb(
+            "leave joint to n",
+            raft.LeaveJoint,
+            "leave joint to s1",
+            "leave a joint configuration",
+            modes=SIM,
+            feature="joint",
+        ),
+        Verb(
+            "transfer n [-> m]",
+            raft.Transfer,
+            "transfer s1 -> s4",
+            "transfer leadership from n to m, or to the voter with the longest log",
+            feature="transfer",
+        ),
+        Verb(
+            "snapshot n [-> m]",
+            raft.Snapshot,
+            "snapshot s1 -> s3",
+            "take a snapshot of n, and send it to m",
+            feature="snapshots",
+        ),
+        Verb(
+            "compact n [to k]",
+            raft.Compact,
+            "compact s1 to 10",
+            "take a snapshot of n, and discard its log up to index k",
+            feature="snapshots",
+        ),
+        Verb(
+            "forget leader n",
+            raft.ForgetLeader,
+            "forget leader s2",
+            "make n forget its leader",
+            feature="forget_leader",
+        ),
+        Verb(
+            "unreachable n -> m",
+            raft.Unreachable,
+            "unreachable s1 -> s2",
+            "tell n that m could not be reached",
+            rule="link",
+            modes=IN_PROCESS,
+            feature="progress",
+        ),
+    ),
+    "white box": (
+        Verb(
+            "given logs, given n.field = value",
+            raft.GivenField,
+            "given logs\n  s1: 1 1 4\n  s2: 1 1",
+            "set a field before the servers start, or the logs, one server on each line below",
+            block="rows",
+            table=raft.GivenLogs,
+        ),
+        Verb("set n.field = value", raft.SetField, "set s2.term = 7", "change a field of a server now"),
+    ),
+}
+_EXAMPLES: Final = {
+    "deliver": "deliver RequestVote s1 -> s2",
+    "drop": "drop AppendEntries s1 -> s2 entries>0",
+    "duplicate": "duplicate RequestVoteResponse s2 -> s1 grant",
+    "delay": "delay AppendEntries s1 -> s2 by 3 steps",
+    "reorder": "reorder AppendEntries s1 -> s2 as 2, 1",
+    "hold": "hold AppendEntries to s2 as late",
+    "settle": "settle s1 s2",
+    "flush": "flush s1",
+    "run": "run until one leader within 2s",
+    "pause": "pause s2 before handling AppendEntries",
+    "resume": "resume s2",
+    "crash": "crash leader losing unsynced",
+    "restart": "restart s2",
+    "partition": "partition s1 s2 | s3 s4 s5",
+    "isolate": "isolate leader",
+    "cut": "cut s1 -> s2",
+    "heal": "heal s1 | s2",
+    "show": "show s1 state log",
+    "expect": 'expect s1.commit == 2 because "two of three have it"',
+    "eventually": "eventually one leader",
+    "always": "always committed match until s3 is leader",
+    "never": "never s1 is leader and s2 is leader",
+    "ignore": "ignore invariant log_matching",
+    "note": 'note "s2 has not heard of it"',
+    "let": "let old = leader",
+    "repeat": "repeat 3\n  heartbeat s1",
+    "for": "for x in s1, s2\n  crash $x",
+    "when": "when s1 is leader\n  crash s1",
+    "case": 'case "the leader crashes"\n  crash s1',
+    "section": 'section "the leader dies"',
+    "define": "define elected $who\n  elect $who\n  settle",
+    "call": "define elected $who\n  elect $who\n\ncall elected s1",
+    "explore": "explore the race\n  vary deliver, timeout\n  sometimes s1 is leader",
+    "reach": "reach s1 is leader and s2 is candidate within 100 steps\n  vary deliver, timeout",
+    "vary": "vary deliver, timeout s1 s2, client credit 5 to s1",
+    "limit": "limit timeouts 2, crashes 1, depth 24, time 10s",
+    "sometimes": "sometimes s1 is leader, s2 is leader",
+    "whenever": "whenever no leader eventually one leader",
+    "prune": "prune s3 is leader",
+}
+_ORDER: Final = ("events, time", "messages", "flow", "faults", "clients", "members, snapshots", "white box")
+
+
+def _table(*parts: Mapping[str, tuple[Verb, ...]]) -> dict[str, Verb]:
+    """Return the verbs of *parts* and those of every system, group by group."""
+    groups: dict[str, list[Verb]] = {group: [] for group in (*_ORDER, *GROUPS)}
+    for part in (*parts, GROUPS):
+        for group, verbs in part.items():
+            groups[group] += [evolve(verb, example=_EXAMPLES.get(verb.name, verb.example)) for verb in verbs]
+    table = by_name(groups)
+    points = " | on role|substate|timer|commit|apply X | when C"
+    table["pause"] = evolve(table["pause"], syntax=table["pause"].syntax.replace(" | when C", points))
+    table["event"] = evolve(table["event"], example="event timeout s1")
+    table["disconnect"] = evolve(table["disconnect"], example="disconnect s1 s2")
+    return table
+
+
+def _built_in_table() -> dict[str, Verb]:
+    table = _table(_OF_ANY_RAFT, _OF_BUILT_IN_RAFT)
+    del table["event"], table["disconnect"]  # its events have verbs, and its network has no connections
+    table["crash"] = evolve(table["crash"], syntax="crash n [losing unsynced]", rule="crash")
+    on_empty_disk = f"{table['restart'].help}; with empty, on an empty disk"
+    table["restart"] = evolve(table["restart"], syntax="restart n [empty]", rule="start", help=on_empty_disk)
+    return table
+
+
+RAFT_VERBS: Final[Mapping[str, Verb]] = {
+    name: evolve(verb, example=verb.example.removesuffix(" losing unsynced").replace(", client credit 5 to s1", ""))
+    for name, verb in _table(_OF_ANY_RAFT).items()
+}
+BUILT_IN_VERBS: Final[Mapping[str, Verb]] = _built_in_table()

@@ -1,0 +1,56 @@
+"""The vocabularies of Raft: `ANY_RAFT` works for every implementation, `BUILT_IN_RAFT` for the one of this project."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Final
+
+from attrs import evolve
+
+from raftframe.marks import Mark
+from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
+from scenarios.raft import catalogue, checks, words
+from scenarios.raft.hints import OTHER_LINES, SYNONYMS
+from scenarios.raft.reader import RaftReader
+from scenarios.raft.verb_table import BUILT_IN_VERBS, RAFT_VERBS
+
+ANY_RAFT: Final = Vocabulary(
+    verbs=RAFT_VERBS,
+    grammar=Path(__file__).with_name("raft.lark").read_text(encoding="utf-8"),
+    reader=RaftReader,
+    checks=(checks.check_operations, checks.check_conditions),
+    needs_of=checks.needs_of,
+    name_patterns={"server": r"s[1-9]\d{0,3}", "client": r"c[1-9]\d{0,3}"},
+    role_selectors=words.ROLE_SELECTORS,
+    roles=words.ROLES,
+    budgets={"timeout": "timeouts", "heartbeat": "heartbeats", "client": "commands", **NETWORK_BUDGETS},
+    limits=("terms", "log"),
+    invariants=words.INVARIANTS,
+    facets=("state", "log", "messages", "timers", "clients"),
+    headers=("covers", "network", "eventually", "fairness"),
+    features=words.FEATURES,
+    catalogue=catalogue.entries,
+    synonyms=SYNONYMS,
+    other_lines=OTHER_LINES,
+    conditions=words.CONDITIONS,
+    patterns=words.PATTERNS,
+)
+
+BUILT_IN_RAFT: Final = evolve(
+    ANY_RAFT,
+    verbs=BUILT_IN_VERBS,
+    checks=(*ANY_RAFT.checks, checks.check_words, checks.check_given, checks.check_commands),
+    default_servers=3,
+    fields=words.FIELDS,
+    budgets=words.BUDGETS,
+    message_types=words.MESSAGE_TYPES,
+    message_fields=("term", "entries", "index", "commit", "last", "prev", "round", "part"),
+    message_words=("grant", "reject", "transfer", "done"),
+    marks=frozenset(mark.value for mark in Mark),
+    facets=words.FACETS,
+    headers=("covers", "app", "state_map", "options"),
+    built=frozenset(words.FEATURES),
+    options=words.OPTIONS,
+    option_needs={"reads=lease": "lease_reads"},
+    option_values=words.OPTION_VALUES,
+)

@@ -1,0 +1,110 @@
+"""A dialect: the words that a scenario may use for a system, and their meaning.
+
+`Dialect` itself works for every `System`. Actors have their own names, each local event is a verb, and conditions read
+the fields of states. A subclass adds verbs, roles, conditions, properties and modes; `scenarios/dialects.py` says which
+systems it is for. The members of `Setup` say how it reads states and messages.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, ClassVar, TypeAlias
+
+from attrs import evolve, frozen
+
+from checker.model.properties import Property, as_property
+from checker.model.system import System
+from checker.traces.recording import describe_state
+from scenarios.language import tree
+from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
+from scenarios.runner.cluster.controlled import Cluster, describe_envelope
+from scenarios.runner.cluster.setup import Setup
+from scenarios.runner.conditions import Conditions
+from scenarios.runner.replay import Replayer
+from scenarios.runner.resolving import Resolver
+
+Handlers: TypeAlias = Mapping[type[tree.Statement], Callable[[Any, Any], None]]
+"""The handler of each kind of statement. It gets the `Run`, and the statement of its own kind."""
+
+
+@frozen
+class Overrides:
+    """The options of a run that replace or add to its header. `event_logs` is the folder for real servers' events."""
+
+    seed: int | None = None
+    state_map: str | None = None
+    event_logs: Path | None = None
+
+
+class Dialect(Setup):
+    """One system, and everything that a scenario needs to run on it."""
+
+    handlers: ClassVar[Handlers] = {}
+    """The handlers of the dialect's verbs. They may replace those of `scenarios/runner/verbs`."""
+    resolver_class: ClassVar[type[Resolver]] = Resolver
+    conditions_class: ClassVar[type[Conditions]] = Conditions
+    replayer_class: ClassVar[type[Replayer]] = Replayer
+    changing_classes: ClassVar[tuple[type, ...]] = ()
+    """The classes of the dialect whose objects change during a run, beside those of the runner and their subclasses."""
+    has_strict_counterexamples: ClassVar[bool] = False
+    """Whether the lines of a counterexample go without `try`. With it, mended code passes even if it acts otherwise."""
+
+    @classmethod
+    def vocabulary_of(cls, system: System) -> Vocabulary:
+        """Return the words of scenarios about *system*."""
+        return Vocabulary(
+            actors=tuple(map(str, system.actors)),
+            events=tuple(kind.name for kind in system.local_kinds),
+            budgets={kind.name: kind.budget for kind in system.local_kinds} | NETWORK_BUDGETS,
+        )
+
+    def own_property(self, given: Any, name: str) -> Property:  # Any: the user's object
+        """Return the property *name* that a header names. Raise UsageError if *given* is none."""
+        found = as_property(given)
+        return found if found.name == name else evolve(found, name=name)
+
+    def problem_in(self, mode: str) -> str | None:
+        """Return why the scenario cannot run on this system in *mode*, or None if it can. It is then skipped."""
+        if mode != "sim":
+            return f"a system of your own runs in the mode sim, not in {mode}"
+        wanted = self.header.server_count
+        if wanted is not None and wanted != len(self.actors) and self.header.is_system_replaced:
+            return f"it needs {wanted} servers, and the system has {len(self.actors)}"
+        return None
+
+    def new_cluster(self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None) -> Cluster:
+        """Return servers that have just started. They check *properties*; None means those of the setup."""
+        cluster = Cluster(self, title=title, properties=properties)
+        cluster.check_states()
+        return cluster
+
+    def plan_class(self) -> type[Any] | None:
+        """Return the subclass of `exploration.Plan` for searches, or None.
+
+        A method, since searches are slow to import.
+        """
+        return None
+
+    def finish(self, run: Any) -> None:  # Any: the `Run`, which has this dialect
+        """Add the dialect's last checks to *run*, after its last statement."""
+
+    def show(self, cluster: Cluster, names: Sequence[str], facets: Collection[str]) -> Iterator[str]:
+        """Yield the lines of `show`: one for each facet of a server, always in the same order."""
+        for name in names:
+            for facet in facets:
+                yield from self._facet(cluster, name, facet)
+
+    def _facet(self, cluster: Cluster, name: str, facet: str) -> Iterator[str]:
+        if facet == "state":
+            fields = describe_state(self.system, self.actors[name], cluster.servers[name])
+            paused = " paused" if name in cluster.pauses.paused else ""
+            yield f"{name}{paused} " + " ".join(f"{field}={value}" for field, value in fields.items())
+        for envelope in cluster.messages.live if facet == "messages" else ():
+            if name in (envelope.source, envelope.target):
+                held = f", held by {' '.join(sorted(envelope.held_by))}" if envelope.held_by else ""
+                yield f"{name} message {describe_envelope(envelope)} ({envelope.stage}{held})"
+
+    def client_lines(self, cluster: Cluster) -> Sequence[str] | None:
+        """Return a line about each operation of a client, for the explorer, or None if the dialect has no clients."""
+        return None

@@ -1,0 +1,193 @@
+"""Makes the dialect of an instance from its header. This is where a run imports the user's code.
+
+A scenario without `system:` has the standard dialect. That one has the class methods `of`, `errors_in_header` and
+`parts_from_statements`, since it builds its system from further headers.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final, cast
+
+from attrs import evolve
+
+from checker.errors import UsageError
+from checker.model.step_runner import NOT_USER_CODE
+from checker.model.system import Bounds, SupportsNetworkValidation, System
+from checker.model.temporal import Eventually, TemporalProperty
+from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, dialect_reference, imported
+from scenarios.language.diagnostics import Diagnostic, Severity
+from scenarios.language.header import property_name
+from scenarios.language.loaded import Header, Instance
+from scenarios.language.loader import vocabulary_without_import
+from scenarios.language.terms import Span
+from scenarios.language.vocabulary import Vocabulary
+from scenarios.runner.dialect import Dialect, Overrides
+from scenarios.runner.errors import SetupError
+from scenarios.runner.importing import Folders, folders_of, importing_from
+from scenarios.runner.own_code import check_reference
+from scenarios.runner.user_code import folders_of_files, load_name, load_system, located
+
+NO_OVERRIDES: Final = Overrides()
+
+
+def _system_of(header: Header, path: str) -> str:
+    """Return the reference of the header's system, with the whole path of its file."""
+    assert header.system is not None, "the standard dialect makes its own system"
+    if header.system in NAMED_SYSTEMS:
+        return NAMED_SYSTEMS[header.system][1]
+    return located(header.system, "" if header.is_system_replaced else path)
+
+
+def _references(header: Header, path: str) -> list[tuple[str, str]]:
+    """Return the key and the reference of each object that the header of a file with `system:` names."""
+    properties = [("invariant", each) for each in header.invariants] + [
+        ("eventually", each) for each in header.temporal
+    ]
+    return [("system", _system_of(header, path)), *((key, located(each, path)) for key, each in properties)]
+
+
+def code_folders(instance: Instance, state_map: str | None = None) -> Folders:
+    """Return the folders with the modules of *instance*, for `importing_from`, or () if it names no code."""
+    return _folders(instance.header, instance.path, state_map)
+
+
+def _folders(header: Header, path: str, state_map: str | None = None) -> Folders:
+    if header.system is not None:
+        files = folders_of_files(reference for _key, reference in _references(header, path))
+        return tuple(dict.fromkeys((*files[:-1], *folders_of(path))))
+    named = (header.app, state_map or header.state_map, *header.invariants)
+    return folders_of(path) if any(name is not None and ":" in name for name in named) else ()
+
+
+def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Iterator[SetupError]:
+    """Yield the errors in the options, the members and the references to code. This imports no code of the user."""
+    folders = code_folders(instance, state_map)
+    if instance.header.system is None:
+        yield from imported(STANDARD_DIALECT).errors_in_header(instance, folders, state_map)
+        return
+    if state_map is not None:
+        yield SetupError("system: --mutant and --state-map do not change a system of your own; leave them out")
+    for key, reference in _references(instance.header, instance.path):
+        try:
+            check_reference(key, reference, folders)
+        except SetupError as error:
+            yield error
+
+
+def parts_from_statements(instance: Instance) -> frozenset[str]:
+    """Return the parts of the setup that the statements of *instance* bring in, such as features."""
+    if instance.header.system is not None:
+        return frozenset(instance.needs)
+    return frozenset(imported(STANDARD_DIALECT).parts_from_statements(instance))
+
+
+def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
+    """Return the words of the system that *header* names. Raise UsageError if it cannot be made."""
+    if header.system is None:
+        return vocabulary_without_import(path, header)
+    with importing_from(_folders(header, path)):
+        system = _load_system(header, path)
+        return dialect_class(system).vocabulary_of(system)
+
+
+def dialect_class(system: System) -> type[Dialect]:
+    """Return the dialect for *system*."""
+    reference = dialect_reference(system)
+    return Dialect if reference is None else cast(type[Dialect], imported(reference))
+
+
+def _load_system(header: Header, path: str) -> System:
+    """Return the system of *header*.
+
+    A header may come from a stranger, so it calls no function of an installed package.
+    """
+    reference = _system_of(header, path)
+    if not header.is_system_replaced:
+        try:
+            check_reference("system", reference, _folders(header, path))
+        except SetupError as error:
+            raise UsageError(str(error).removeprefix("system: ")) from error
+    named = load_name(reference, "a system")
+    is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
+    file = str(getattr(inspect.getmodule(named), "__file__", "<"))
+    if (
+        is_maker
+        and not header.is_system_replaced
+        and header.system not in NAMED_SYSTEMS
+        and file.startswith(NOT_USER_CODE)
+    ):
+        raise UsageError(f"{header.system} is installed, and a header calls only your own functions: wrap it in one")
+    takes_servers = not callable(named) or "servers" in inspect.signature(named).parameters
+    system = load_system(reference, header.server_count if takes_servers else None)
+    if len(set(map(str, system.actors))) < len(system.actors):
+        raise UsageError(f"two actors of {header.system} have the same name as a text")
+    if header.server_count not in (None, len(system.actors)) and not takes_servers and not header.is_system_replaced:
+        raise UsageError(f"{header.system} takes no `servers`, and has {len(system.actors)} actors: remove `servers:`")
+    return system
+
+
+def dialect_of(instance: Instance, overrides: Overrides = NO_OVERRIDES) -> Dialect:
+    """Return the dialect of *instance*. Raise SetupError.
+
+    This imports user code inside `importing_from`. The caller must run the scenario inside it, too.
+    """
+    for error in errors_in_header(instance, state_map=overrides.state_map):
+        raise error
+    header = instance.header if overrides.seed is None else evolve(instance.header, seed=overrides.seed)
+    with importing_from(code_folders(instance, overrides.state_map)):
+        if header.system is None:
+            return cast(Dialect, imported(STANDARD_DIALECT).of(instance, overrides))
+        return own_dialect(header, instance.path, instance.needs)
+
+
+def own_dialect(header: Header, path: str, needs: Collection[str] = ()) -> Dialect:
+    """Return the dialect of the system and the properties that *header* names. Raise SetupError."""
+    with _about("system"):
+        system = _load_system(header, path)
+        dialect = dialect_class(system)(system, header, needs)
+    with _about("network" if header.network else "system"):
+        if isinstance(system, SupportsNetworkValidation):
+            system.validate_network(dialect.network, Bounds())
+    for key, reference in _references(header, path)[1:]:
+        with _about(key):
+            given, name = load_name(reference, "a property"), property_name(reference)
+            if key == "eventually":
+                temporal = given if isinstance(given, TemporalProperty) else Eventually(given)
+                dialect.temporal_properties += (evolve(temporal, name=name),)
+            elif isinstance(given, TemporalProperty):
+                raise UsageError(f"{name} is a temporal property; write the header `eventually:`")
+            else:
+                dialect.own_properties += (dialect.own_property(given, name),)
+    dialect.references = _references(header, path)
+    lines = {"servers": header.server_count, "network": header.network, "seed": header.seed}
+    lines_of_search = {"fairness": ", ".join(f"{event}={strength}" for event, strength in header.fairness) or None}
+    dialect.headers |= {key: str(value) for key, value in (lines | lines_of_search).items() if value is not None}
+    return dialect
+
+
+@contextmanager
+def _about(key: str) -> Iterator[None]:
+    """Turn a UsageError into a SetupError about the header line *key*."""
+    try:
+        yield
+    except UsageError as error:
+        raise SetupError(f"{key}: {error}") from error
+
+
+def diagnostic_of(error: SetupError, instance: Instance, severity: Severity = Severity.ERROR) -> Diagnostic:
+    """Return *error* as a diagnostic at its header line, or at the first line of the file."""
+    lines = instance.header.lines
+    line = lines.get(error.key) or (lines.get("requires") if error.key == "options" else None)
+    if line is None:
+        return Diagnostic(severity, str(error), Span(instance.path, 1, 1, 1), binding=instance.binding)
+    binding = instance.binding if "$" in line.code else ()
+    return Diagnostic(severity, str(error), line.span(), line.raw, binding=binding)
+
+
+def title_of(header: Header, path: str) -> str:
+    """Return the title of the scenario, or the name of its file."""
+    return header.title or Path(path).stem

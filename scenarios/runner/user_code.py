@@ -1,0 +1,147 @@
+"""Imports the objects that a command line or a header names: systems, applications, state maps and properties."""
+
+from __future__ import annotations
+
+import importlib
+import inspect
+import os
+import sys
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from checker.errors import UsageError, did_you_mean
+from checker.model.description import show
+from checker.model.state_space import initial_state, validate_system
+from checker.model.step_runner import describe_error
+from checker.model.system import ActorId, System
+from checker.traces.pytest_file import ImportableName
+from scenarios.runner.importing import Folders
+
+
+def load_name(reference: str, expected: str) -> Any:  # a user's object of any kind
+    """Return the object that *reference* names: `FILE.py:NAME` or `package.module:NAME`.
+
+    Errors say that it should be *expected*.
+    """
+    module_path, colon, name = reference.rpartition(":")
+    if not colon or not module_path or not name:
+        raise UsageError(f"{reference!r} does not name {expected}: write FILE.py:NAME or package.module:NAME")
+    module = (
+        _load_file(Path(module_path).resolve()) if module_path.endswith(".py") else _load_module(module_path, expected)
+    )
+    if not hasattr(module, name):
+        names = [key for key in vars(module) if not key.startswith("_")]
+        raise UsageError(f"{module_path} has no {name!r}; {did_you_mean(name, names)}")
+    return getattr(module, name)
+
+
+def folders_of_files(references: Iterable[str]) -> Folders:
+    """Return the folders with the modules of the files in *references*, and with the modules that these import."""
+    files = [
+        Path(place).resolve() for place in (each.rpartition(":")[0] for each in references) if place.endswith(".py")
+    ]
+    beside = [folder for file in files for folder in (file.parent, module_of(file)[1])]
+    return tuple(dict.fromkeys((*beside, Path.cwd())))
+
+
+def module_of(file: Path) -> tuple[str, Path]:
+    """Return the name of the module in *file*, and the folder above its outermost package."""
+    name, folder = file.stem, file.parent
+    while (folder / "__init__.py").is_file():
+        name, folder = f"{folder.name}.{name}", folder.parent
+    return name, folder
+
+
+def _load_file(path: Path) -> Any:  # a module
+    """Import the module in the file at *path*. Its folder is on the module path, see `folders_of_files`."""
+    if not path.is_file():
+        raise UsageError(f"there is no file {path}")
+    name, _ = module_of(path)
+    try:
+        module = importlib.import_module(name)
+    except (Exception, SystemExit) as error:
+        raise UsageError(f"{path} cannot be loaded: {describe_error(error)}") from error
+    loaded_from = getattr(module, "__file__", None)
+    if loaded_from is None or Path(loaded_from).resolve() != path:
+        other = loaded_from or "a module of its own"
+        raise UsageError(f"{path}: Python finds {other} by this name; rename one of them")
+    return module
+
+
+def _load_module(name: str, expected: str) -> Any:  # a module
+    try:
+        return importlib.import_module(name)
+    except ImportError as error:
+        raise UsageError(f"{name} does not lead to {expected}: {error}") from error
+    except (Exception, SystemExit) as error:  # the module's own code
+        raise UsageError(f"{name} cannot be loaded: {describe_error(error)}") from error
+
+
+def load_system(reference: str, servers: int | None) -> System:
+    """Return the system that *reference* names. It is a System, or a function that makes one and may take `servers`."""
+    named = load_name(reference, "a system")
+    try:
+        return _system(reference, named, servers)
+    except UsageError:
+        raise
+    except (Exception, SystemExit) as error:
+        raise UsageError(f"{reference} makes no system: it raised {describe_error(error)}") from error
+
+
+def _system(reference: str, found: Any, servers: int | None) -> System:
+    if inspect.isclass(found) or not isinstance(found, System):
+        if not callable(found):
+            raise UsageError(f"{reference} is neither a system nor a function that makes one: {show(found)}")
+        if servers is not None and "servers" not in inspect.signature(found).parameters:
+            raise UsageError(f"{reference} takes no `servers`: leave --servers out")
+        found = found(**({"servers": servers} if servers is not None else {}))
+    elif servers is not None and hasattr(found, "with_servers"):
+        found = found.with_servers(servers)
+    system: System = found
+    try:
+        validate_system(system)
+    except UsageError as error:
+        raise UsageError(f"{reference}: {error}") from error
+    for actor in system.actors:
+        _check_initial_state(reference, system, actor)
+    return system
+
+
+def _check_initial_state(reference: str, system: System, actor: ActorId) -> None:
+    """Raise UsageError if the initial state of *actor* cannot be compared, which every search needs."""
+    state, again = initial_state(system, actor), initial_state(system, actor)
+    try:
+        bool(state == again)
+    except (Exception, SystemExit) as error:
+        reason = f"the initial state of {actor} cannot be compared: it raised {describe_error(error)}"
+        raise UsageError(f"{reference}: {reason}") from error
+
+
+def located(reference: str, scenario: str | Path) -> str:
+    """Return the *reference* of a header with the whole path of its file, which is beside *scenario* or here."""
+    place, _, name = reference.rpartition(":")
+    if not place.endswith(".py"):
+        return reference
+    beside = Path(scenario).parent / place
+    return f"{(beside if beside.is_file() or not Path(place).is_file() else Path(place)).resolve()}:{name}"
+
+
+def reference_for(scenario: Path, reference: str) -> str:
+    """Return the *reference* of a command line for the header of the file *scenario*: its path is relative to that."""
+    place, _, name = reference.rpartition(":")
+    if not place.endswith(".py"):
+        return reference
+    return f"{Path(os.path.relpath(Path(place).resolve(), scenario.resolve().parent)).as_posix()}:{name}"
+
+
+def importable_name(reference: str, arguments: str | None = None) -> ImportableName:
+    """Return how a test imports the object that *reference* names.
+
+    With *arguments*, the object may be a function that makes a system; then the test calls it with them.
+    """
+    place, _, name = reference.rpartition(":")
+    named = load_name(reference, "a system")
+    module = sys.modules[module_of(Path(place).resolve())[0] if place.endswith(".py") else place]
+    is_system = isinstance(named, System) and not inspect.isclass(named)
+    return ImportableName.of(module, name, None if is_system else arguments)
