@@ -45,7 +45,8 @@ class ScenarioFile(pytest.File):
         from scenarios.runner.setting_up import vocabulary_by_import
 
         with self.path.open("rb") as file:
-            start = file.read(MOST_HEADER_BYTES).decode("utf-8", errors="replace")
+            data = file.read(MOST_HEADER_BYTES)
+        start = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8", errors="replace")
         if not start.strip() or not is_scenario(start):
             pytest.skip("not a scenario of raftframe: it has no line `scenario: TITLE`", allow_module_level=True)
         path = _shown(self.path, self.config.invocation_params.dir)

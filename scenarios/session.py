@@ -26,6 +26,7 @@ from checker.traces.trace import Trace
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic
 from scenarios.language.editing import text_before, text_of_instance, with_headers, without_plain_lines
+from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
 from scenarios.language.text import name_in_line
 from scenarios.runner.cluster.controlled import Cluster
@@ -239,7 +240,7 @@ class ScenarioSession:
     def _begin(self, instance: Instance) -> AnyRun:
         with self.importing():
             setup = dialect_of(instance, self._overrides)
-            sources = Sources({self.path: self._text.splitlines()})
+            sources = Sources({self.path: split_lines(self._text)})
             return begin_run(instance, setup, sources, HANDLERS, self._overrides)
 
     def importing(self) -> AbstractContextManager[None]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -35,6 +35,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         {identity for instance in ran for identity in covers[instance.id]},
         {identity for instance in ran if instance.ok for identity in covers[instance.id]},
     )
+    rows = rows if any(covers.values()) else []  # the lists of other projects concern only files with `covers:`
     marks = mark_hits(results)
     failed = [instance.id for instance in ran if not instance.ok]
     if as_json:
@@ -60,17 +61,16 @@ def mark_hits(results: Iterable[FileResult]) -> dict[str, list[str]]:
     return hits
 
 
-def _print(rows: Iterable[Any], marks: dict[str, list[str]], failed: list[str]) -> None:
+def _print(rows: Sequence[Any], marks: dict[str, list[str]], failed: list[str]) -> None:
     from scenarios.raft.catalogue import exceptions
 
     for row in rows:
         click.echo(str(row))
         for identity in row.unknown:
             click.echo(f"  unknown id {identity}")
-    click.echo("")
-    for identity, reason in exceptions().items():
-        click.echo(f"no scenario can stand for {identity}: {reason}")
-    click.echo("")
+    if rows:
+        reasons = (f"no scenario can stand for {identity}: {reason}" for identity, reason in exceptions().items())
+        click.echo("\n".join(["", *reasons, ""]))
     for mark, files in marks.items():
         hits = (
             f"{len(files):3} scenarios, such as {files[0]}" if files else "  0 scenarios: nothing exercises this rule"

@@ -114,10 +114,11 @@ def _explore_file(
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
+    from scenarios.language.files import read_text
     from scenarios.session import ScenarioSession
 
     instance = one_instance(file, state_map, system)
-    text = Path(instance.path).read_text(encoding="utf-8")
+    text = read_text(Path(instance.path))
     start = ScenarioPosition(ScenarioSession(instance, text, state_map=state_map, seed=seed), instance.header.title)
     tree = RunTree.of(start)
     note = tree.run_file(start)

@@ -31,7 +31,7 @@ def command(paths: tuple[Path, ...], only_check: bool, as_json: bool) -> None:
             continue
         formatted = format_text(before, str(path))
         errors += [render(diagnostic) for diagnostic in formatted.diagnostics]
-        if formatted.text != before:
+        if not formatted.diagnostics and formatted.text.encode() != path.read_bytes():
             changed.append(str(path))
             if not only_check:
                 write_file(path, formatted.text)

@@ -61,7 +61,7 @@ class Diagnostics:
         if len(line.text) > MOST_LINE_CHARACTERS:
             stop(line, chain, f"with its parameters this line has more than {MOST_LINE_CHARACTERS:,} characters")
         if self._characters > MOST_READ_CHARACTERS:
-            most = f"{MOST_READ_CHARACTERS:,} characters"
+            most = f"{MOST_READ_CHARACTERS // SHORTEST_LINE:,} lines, or {MOST_READ_CHARACTERS:,} characters"
             stop(line, chain, f"with all calls and instances this file has more than {most}")
 
     def sorted(self, last: Iterable[Diagnostic] = ()) -> tuple[Diagnostic, ...]:

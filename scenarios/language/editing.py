@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from scenarios.language.layout import Block, SourceLine, read_layout
+from scenarios.language.layout import Block, SourceLine, read_layout, split_lines
 from scenarios.language.loaded import Instance
 
 _DECLARATIONS = ("define", "use")
@@ -20,7 +20,7 @@ def text_of_instance(text: str, instance: Instance) -> str:
 
     No line moves. `known-bug:` is left out, because it is about the end of the whole file.
     """
-    layout, lines = read_layout(instance.path, text), text.splitlines()
+    layout, lines = read_layout(instance.path, text), split_lines(text.removesuffix("\n"))
     values = dict(instance.binding)
     for line in layout.header:
         key, _, rest = line.code.partition(":")
@@ -38,7 +38,7 @@ def text_of_instance(text: str, instance: Instance) -> str:
 
 def text_before(path: str, text: str, line: int) -> str:
     """Return the beginning of *text* without the statement on *line* and those after it, but with all defines."""
-    lines = text.splitlines()
+    lines = split_lines(text.removesuffix("\n"))
     layout = read_layout(path, without_plain_lines(text))  # a long text has few others
     later = [block for block in layout.blocks if block.line.number >= line and _verb(block) in _DECLARATIONS]
     kept = lines[: line - 1]
@@ -58,7 +58,7 @@ def without_plain_lines(text: str) -> str:
 
 def with_headers(path: str, text: str, headers: Mapping[str, str]) -> str:
     """Return *text* with these header lines, instead of those with the same keys."""
-    lines, header = text.splitlines(), read_layout(path, text).header
+    lines, header = split_lines(text.removesuffix("\n")), read_layout(path, text).header
     places = {line.code.partition(":")[0]: line.number - 1 for line in header}
     for key, value in headers.items():
         if key in places:

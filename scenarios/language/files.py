@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import errno
 import stat
 from pathlib import Path
@@ -10,13 +11,15 @@ from scenarios.language.bounds import MOST_FILE_CHARACTERS
 
 
 def read_text(path: Path) -> str:
-    """Return the text of a scenario file.
+    """Return the text of a scenario file, without a byte order mark, and with `\\n` as its line break.
 
     Raise OSError for a file that is too large or binary, and for devices and pipes: some never end.
     """
     if not stat.S_ISREG(path.stat().st_mode):
         raise OSError(errno.EINVAL, "it is not a regular file")
-    with path.open(encoding="utf-8") as file:
+    with path.open("rb") as start:
+        is_wide = start.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)  # as PowerShell writes files
+    with path.open(encoding="utf-16" if is_wide else "utf-8-sig") as file:
         text = file.read(MOST_FILE_CHARACTERS + 1)
     if len(text) > MOST_FILE_CHARACTERS:
         raise OSError(errno.EFBIG, f"it has more than {MOST_FILE_CHARACTERS:,} characters")
@@ -27,5 +30,5 @@ def read_text(path: Path) -> str:
 
 def reading_problem(error: OSError | UnicodeDecodeError) -> str:
     """Return why `read_text` failed, in words."""
-    reason = str(error.strerror) if isinstance(error, OSError) else "it is not UTF-8 text"
+    reason = str(error.strerror) if isinstance(error, OSError) else "it is not UTF-8 text; save it as UTF-8"
     return reason[:1].lower() + reason[1:]

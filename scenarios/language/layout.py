@@ -1,5 +1,8 @@
 """Splits the text of a file into lines, and the lines into a header and blocks. It does not know the verbs.
 
+Files are read as editors save them: a byte order mark and carriage returns are ignored, and outside strings a tab or a
+no-break space is a blank. As in Python, a block is indented by any amount, and all its lines by the same.
+
 An error does not stop it. A line with wrong indentation is reported once, and then placed in the most likely block, so
 that it causes no further errors.
 """
@@ -13,10 +16,12 @@ from attrs import field, frozen
 
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.terms import Span
+from scenarios.language.text import STRING
 
 HEADER_LINE = re.compile(r"(?P<key>[A-Za-z][\w-]*) *: *(?P<text>.*)")
 MOST_LINE_CHARACTERS = 10_000
 _MOST_LEVELS = 20
+_OTHER_BLANK = re.compile(rf"({STRING})|[\t\xa0]")
 _VARIABLE = re.compile(r"(?<!\\)\$([A-Za-z_]\w*)")
 
 
@@ -30,6 +35,7 @@ class SourceLine:
     code: str
     comment: str | None
     raw: str = field(eq=False, repr=False)
+    width: int = 0  # of the indentation on the screen, where a tab reaches the next multiple of four
 
     def span(self, start: int = 0, end: int | None = None) -> Span:
         """Return the span of `code[start:end]`."""
@@ -107,6 +113,14 @@ def variables(text: str) -> Iterable[re.Match[str]]:
     return _VARIABLE.finditer(blanked)
 
 
+def split_lines(text: str) -> list[str]:
+    """Return the lines of a file as their numbers count them.
+
+    The last one is empty if the file ends with a line break.
+    """
+    return re.split(r"\r*\n|\r", text.removeprefix("\ufeff"))
+
+
 def read_layout(path: str, text: str) -> SourceLayout:
     """Split *text*, the content of the file at *path*. Errors are in the diagnostics of the result."""
     return _Splitter(path).split(text)
@@ -123,14 +137,14 @@ class _Splitter:
         lines = self.lines(text)
         code = [line for line in lines if line is not None and line.code]
         in_header = 0
-        while in_header < len(code) and code[in_header].indent == 0 and HEADER_LINE.fullmatch(code[in_header].code):
+        while in_header < len(code) and code[in_header].width == 0 and HEADER_LINE.fullmatch(code[in_header].code):
             in_header += 1
         blocks = self._blocks(code[in_header:])
         return SourceLayout(tuple(code[:in_header]), blocks, tuple(self._found), tuple(line for line in lines if line))
 
     def lines(self, text: str) -> list[SourceLine | None]:
         """Return every line, also blank ones. A line that cannot be read is None."""
-        return [self._line(number, raw.rstrip("\r")) for number, raw in enumerate(text.split("\n"), 1)]
+        return [self._line(number, raw) for number, raw in enumerate(split_lines(text), 1)]
 
     def _line(self, number: int, raw: str) -> SourceLine | None:
         """Return the line, or report an error and return None if it cannot be read."""
@@ -138,12 +152,8 @@ class _Splitter:
             hint = f"the maximum is {MOST_LINE_CHARACTERS:,}"
             self._error(f"a line of {len(raw):,} characters", self._at(number, raw, 0), raw[:60] + " ...", hint)
             return None
-        if number == 1 and raw.startswith("\ufeff"):
-            raw = raw[1:]
-            self._error("byte order mark", self._at(number, raw, 0), raw, "save the file as UTF-8 without it")
-        if "\t" in raw:
-            self._error("tab character", self._at(number, raw, raw.index("\t")), raw, "use spaces: two for each level")
-            raw = raw.replace("\t", "  ")
+        width = len(re.sub(r"\S.*", "", raw).expandtabs(4))
+        raw = _OTHER_BLANK.sub(lambda found: found[1] or " ", raw)
         stripped = raw.lstrip(" ")
         indent = len(raw) - len(stripped)
         end, comment_at, quote_at = _scan(stripped)
@@ -152,9 +162,9 @@ class _Splitter:
             self._error("unterminated string", span, raw, 'add the closing "')
             return None
         comment = None if comment_at is None else stripped[comment_at:].rstrip()
-        line = SourceLine(self._path, number, indent, stripped[:end].rstrip(), comment, raw)
+        line = SourceLine(self._path, number, indent, stripped[:end].rstrip(), comment, raw, width)
         for place, character in enumerate(line.code):
-            if ord(character) < 32 or ord(character) == 127 or character in "\x85\u2028\u2029\xa0\ufeff":
+            if (ord(character) < 32 and character != "\t") or character in "\x7f\x85\u2028\u2029\ufeff":
                 self._error(
                     f"control character U+{ord(character):04X}",
                     line.span(place, place + 1),
@@ -170,27 +180,25 @@ class _Splitter:
         stack: list[tuple[int, list[_Open]]] = [(0, root)]
         for line in lines:
             depth, siblings = stack[-1]
-            if line.indent > depth and line.indent >= depth + 2 and siblings:
-                self._check_indent(line, depth + 2)
+            if line.width >= depth + 2 and siblings:
                 if len(stack) > _MOST_LEVELS:
                     self._error("nested too deeply", line.span(), line.raw, f"the maximum is {_MOST_LEVELS} levels")
                     continue
-                stack.append((line.indent, siblings[-1].children))
-            elif line.indent < depth or line.indent % 2:
-                while len(stack) > 1 and stack[-1][0] > line.indent:
-                    stack.pop()
-                self._check_indent(line, stack[-1][0])
-            elif line.indent > depth:
-                self._check_indent(line, depth)
+                stack.append((line.width, siblings[-1].children))
+            while stack[-1][0] > line.width:
+                stack.pop()
+            self._check_indent(line, stack[-1][0])
             stack[-1][1].append(_Open(line))
         return tuple(entry.closed() for entry in root)
 
     def _check_indent(self, line: SourceLine, expected: int) -> None:
-        if line.indent == expected:
+        if line.width == expected:
             return
         span = Span(self._path, line.number, 1, max(1, line.indent))
-        message = f"indented by {line.indent} spaces, expected {expected}"
-        self._error(message, span, line.raw, "blocks are indented by two spaces")
+        message = f"indented by {line.width} spaces, expected {expected}"
+        self._error(
+            message, span, line.raw, "the lines of a block begin in one column, at least two after its first line"
+        )
 
     def _at(self, number: int, raw: str, place: int) -> Span:
         return Span(self._path, number, place + 1, 1)

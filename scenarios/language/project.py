@@ -11,14 +11,14 @@ from pathlib import Path
 
 SUFFIX = ".scenario"
 MARKERS = ("pyproject.toml", ".git")
-_OWN_HEADER = re.compile(r"^\ufeff?[ \t]*(scenario|servers)[ \t]*:", re.MULTILINE)
+_OWN_HEADER = re.compile(r"^\ufeff?[ \t\xa0]*(scenario|servers)[ \t\xa0]*:", re.MULTILINE)
 
 NO_SCENARIO = "this is not a scenario: the header line `scenario: TITLE` is missing"
 
 
 def is_scenario(text: str) -> bool:
     """Check whether *text* has one of the two header lines without which no scenario can run, or is empty."""
-    return _OWN_HEADER.search(text) is not None or not text.strip()
+    return _OWN_HEADER.search(text.replace("\r", "\n")) is not None or not text.strip()
 
 
 def project_of(path: Path) -> Path:

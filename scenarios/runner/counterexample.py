@@ -19,6 +19,7 @@ from checker.traces.lines import one_line
 from checker.traces.minimise import Attempt, minimise
 from checker.traces.recording import describe_state
 from checker.traces.trace import Trace, Violation
+from scenarios.language.layout import split_lines
 from scenarios.language.loader import load
 from scenarios.language.text import is_plain, quoted
 from scenarios.runner.cluster.controlled import Cluster, ObservedViolation
@@ -204,7 +205,7 @@ def verify(example: CounterexampleFile, name: str, place: Path | None, handlers:
     if loaded.errors:
         raise ValueError(f"no scenario can show how {name} is violated: {loaded.errors[0].message}")
     (instance,) = loaded.instances
-    result, _ = execute_instance(instance, Sources({loaded.path: loaded.text.splitlines()}), handlers)
+    result, _ = execute_instance(instance, Sources({loaded.path: split_lines(loaded.text)}), handlers)
     checks = [failure.check for failure in result.failures]
     if checks == ["setup"]:  # the application is beside another scenario, say
         raise ValueError(f"{result.failures[0].diagnostic.message}: write it where its code is found")

@@ -9,6 +9,8 @@ from typing import Any
 from attrs import evolve
 
 from checker.traces.files import write_file
+from scenarios.language.files import read_text
+from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
 from scenarios.language.loader import load
 from scenarios.language.vocabulary import MODES
@@ -83,7 +85,7 @@ def run_loaded(
     if any(instance.vocabulary.is_open for instance in loaded.instances):
         loaded = load_to_run(loaded.path, text=loaded.text, mode=loaded.instances[0].mode)
     chosen = [instance for instance in loaded.instances if select is None or select(instance)]
-    sources = Sources({loaded.path: loaded.text.splitlines()})
+    sources = Sources({loaded.path: split_lines(loaded.text)})
     results, recordings = [], []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
@@ -111,7 +113,7 @@ def run_instance(
         if failures:
             return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=failures)
         instance = next(each for each in loaded.instances if each.id == instance.id)
-    sources = Sources({} if text is None else {instance.path: text.splitlines()})
+    sources = Sources({} if text is None else {instance.path: split_lines(text)})
     result, _ = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map), to_line=to_line)
     return result
 
@@ -132,7 +134,7 @@ def differs_when_repeated(instance: Instance, **options: object) -> str | None:
 
 def _update(path: str, recordings: Collection[Recording]) -> None:
     """Write the output of each `show` with golden lines into the file, below its line. The first instance decides."""
-    lines = Path(path).read_text(encoding="utf-8").splitlines()
+    lines = split_lines(read_text(Path(path)).removesuffix("\n"))
     by_line: dict[int, Recording] = {}
     for recording in recordings:
         span = recording.statement.span

@@ -12,6 +12,7 @@ from attrs import define, field
 from checker.traces.trace import SentMessage, TraceStep
 from scenarios.language.diagnostics import Diagnostic, Severity, Via
 from scenarios.language.files import read_text
+from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Binding
 from scenarios.language.terms import Span
 from scenarios.runner.cluster.controlled import Cluster
@@ -31,7 +32,7 @@ class Sources:
         """Return the line of *span*, or an empty text if the file cannot be read."""
         if span.path not in self.texts:
             try:
-                self.texts[span.path] = read_text(Path(span.path)).splitlines()
+                self.texts[span.path] = split_lines(read_text(Path(span.path)))
             except (OSError, UnicodeDecodeError):
                 self.texts[span.path] = []
         lines = self.texts[span.path]
