@@ -60,6 +60,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--scenario-mode", choices=("sim", "threads", "udp"), default="sim", help="Run scenarios in this mode."
     )
     group.addoption(
+        "--scenario-system", metavar="FILE.py:NAME", help="Run scenarios on this system, except those with their own."
+    )
+    group.addoption(
         "--scenario-state-map", metavar="NAME", help="Plant this bug in Raft, except in scenarios that plant their own."
     )
     group.addoption(

@@ -54,7 +54,7 @@ class ScenarioFile(pytest.File):
             path,
             mode=self.config.getoption("--scenario-mode"),
             vocabulary_of=vocabulary_by_import,
-            system=self.config.getoption("--scenario-system", None),
+            system=self.config.getoption("--scenario-system"),
         )
         if loaded.errors:
             raise BadScenario(render_all(loaded.errors))

@@ -125,7 +125,7 @@ COUNT = click.IntRange(1)
     "scenario_file",
     type=FILE,
     metavar="FILE",
-    help="Write the counterexample as a scenario, or as a test of your --system.",
+    help="Write the counterexample as FILE.scenario, or for your --system as test_FILE.py.",
 )
 @click.option("--html", "html_file", type=FILE, metavar="FILE", help="Draw the counterexample as a web page.")
 @click.option("--trace", "trace_file", type=FILE, metavar="FILE", help="Write the counterexample as JSON.")

@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from checker.model.system import Bounds, System
     from checker.search.strategy import Strategy
     from checker.spilling import Spill
-    from scenarios.runner.counterexample import CounterexampleFile
     from scenarios.runner.importing import Folders
 
 BUDGETS = ("timeouts", "heartbeats", "commands", "crashes", "restarts", "drops", "duplicates", "disconnects")
@@ -140,9 +139,10 @@ class CheckOptions:
 
         if self.graph_file is not None and self.graph_file.suffix[1:] not in FORMATS:
             raise UsageError(f"--graph {self.graph_file}: the name must end in one of .{', .'.join(FORMATS)}")
-        if self.scenario_file is not None and (self.scenario_file.suffix == ".py") != (self.reference is not None):
-            wanted = "a scenario: NAME.scenario" if self.reference is None else "a test for pytest: test_NAME.py"
-            raise UsageError(f"--write {self.scenario_file}: the counterexample is {wanted}")
+        suffix = ".scenario" if self.scenario_file is None else self.scenario_file.suffix
+        if suffix == ".py" if self.reference is None else suffix not in (".scenario", ".py"):
+            or_test = "" if self.reference is None else ", or a test for pytest: test_NAME.py"
+            raise UsageError(f"--write {self.scenario_file}: the counterexample is a scenario: NAME.scenario{or_test}")
         if self.scenario_file is not None and self.reference is None:
             for reference in self.invariants_in(self.scenario_file):
                 check_reference("invariant", reference, folders_of(self.scenario_file))
@@ -165,7 +165,7 @@ class CheckOptions:
 
     def folders(self) -> Folders:
         """Return the folders in which Python finds the user's modules."""
-        from scenarios.commands.systems import folders_of_files
+        from scenarios.runner.user_code import folders_of_files
 
         return folders_of_files(filter(None, (self.reference, self.goal, *self.invariants, *self.eventually)))
 
@@ -289,7 +289,7 @@ class CheckOptions:
 
     def system(self) -> System:
         """Return the system to explore."""
-        from scenarios.commands.systems import load_system
+        from scenarios.runner.user_code import load_system
 
         if self.reference is not None:
             for flag, value in (
@@ -327,7 +327,7 @@ class CheckOptions:
 
     def goal_predicate(self) -> Callable[..., bool] | None:
         """Return the predicate that `--goal` names."""
-        from scenarios.commands.systems import load_name
+        from scenarios.runner.user_code import load_name
 
         return None if self.goal is None else load_name(self.goal, "a predicate")
 
@@ -393,8 +393,8 @@ class CheckOptions:
         from checker.model.properties import as_property
         from checker.model.temporal import TemporalProperty
         from checker.raft.properties import RAFT_PROPERTIES
-        from scenarios.commands.systems import load_name
-        from scenarios.runner.cluster.setup import own_property
+        from scenarios.raft.builtin.setup import own_property
+        from scenarios.runner.user_code import load_name
 
         standard = RAFT_PROPERTIES if self.reference is None else ()
         names = [one.name for one in standard]
@@ -436,7 +436,7 @@ class CheckOptions:
         failure = report.violations[0]
         trace = evolve(failure.trace, about={**failure.trace.about, FOUND_BY: self.command_line()})
         texts: dict[str, tuple[Path | None, Callable[[], str | None]]] = {
-            "scenario" if self.reference is None else "test": (self.scenario_file, lambda: self.written(failure)),
+            self.written_kind: (self.scenario_file, lambda: self.written(failure)),
             "html": (self.html_file, lambda: render_html(trace)),
             "trace": (self.trace_file, lambda: to_json(trace)),
         }
@@ -452,22 +452,27 @@ class CheckOptions:
 
         return [reference_in(scenario, reference) for reference in self.invariants]
 
+    @property
+    def written_kind(self) -> str:
+        """The kind of the file that `--write` names: `test` for pytest, or `scenario`."""
+        return "test" if self.scenario_file is not None and self.scenario_file.suffix == ".py" else "scenario"
+
     def written(self, failure: Counterexample) -> str | None:
         """Return the counterexample as a scenario, or as a test of the user's own system.
 
-        If neither can show it, print the reason and return None.
+        If the file cannot show it, print the reason and return None.
         """
+        assert self.scenario_file is not None, "there is a file to write"
         try:
-            return str(self._counterexample_file(failure)) if self.reference is None else self._test(failure)
+            return self._test(failure) if self.written_kind == "test" else self._scenario(failure, self.scenario_file)
         except ValueError as error:
-            kind = "scenario" if self.reference is None else "test"
-            click.echo(f"  no {kind} was written: {error}; use --html or --trace", err=True)
+            click.echo(f"  no {self.written_kind} was written: {error}; use --html or --trace", err=True)
             return None
 
     def _test(self, failure: Counterexample) -> str:
         """Return the counterexample as a pytest file."""
         from checker.model.properties import as_property
-        from scenarios.commands.systems import importable_name, load_name
+        from scenarios.runner.user_code import importable_name, load_name
 
         assert self.reference is not None, "Raft has scenarios"
         assert self.scenario_file is not None, "there is a file to write"
@@ -479,40 +484,44 @@ class CheckOptions:
         violated = next(chain(map(importable_name, names), found), None)
         return failure.as_test(self.scenario_file, system, violated, found_by=self.command_line())
 
-    def _counterexample_file(self, failure: Counterexample) -> CounterexampleFile:
-        """Return the counterexample as a scenario. A run that never ends has a block that repeats."""
+    def _scenario(self, failure: Counterexample, place: Path) -> str:
+        """Return the counterexample as a scenario for the file *place*."""
         from checker.raft.system import RaftSystem
-        from scenarios.runner.cluster.setup import find_application, plain_setup
-        from scenarios.runner.counterexample import counterexample_of, replayable_events_of
-        from scenarios.runner.endless_file import recovery_file
-        from scenarios.runner.verbs import HANDLERS
+        from scenarios.commands.counterexamples import scenario_of_raft, scenario_of_system
+        from scenarios.commands.systems import commands_of
+        from scenarios.language.loaded import Header
 
-        if not failure.schedule:
-            raise ValueError(f"{failure.property} does not hold in the initial state")
+        if self.reference is not None:
+            header = Header(
+                system=self.reference,
+                server_count=self.servers,
+                network=None if self.network == "unordered" else self.network,
+                invariants=self.invariants,
+                temporal=self.eventually,
+                fairness=tuple(pairs(self.fairness, "--fairness", "crash=weak").items()),
+            )
+            return scenario_of_system(failure, header, place, self.command_line())
         standard = standard_options(self.eventually) if self.eventually else {}
         system = self.raft_system(standard)
         assert isinstance(system, RaftSystem), "refused before the search"
-        assert self.scenario_file is not None, "there is a file to write"
         options = {**standard, **pairs(self.options, "--option", "noop=off")}
         written = ", ".join(f"{name}={value}" for name, value in options.items())
         values = {"app": self.app, "options": written, "state_map": self.state_map or ""}
-        values["invariant"] = ", ".join(self.invariants_in(self.scenario_file))
-        headers = {name: text for name, text in values.items() if text}
-        setup = plain_setup(len(system.actors), system.states, find_application(self.app)[1], headers)
-        where: dict[str, Any] = {"headers": {"generated": self.command_line()}, "place": self.scenario_file}
-
-        def operation(number: int) -> str:
-            return str(system.command(number).operation)
-
-        if self.eventually:
-            return recovery_file(setup, failure, operation, handlers=HANDLERS, **where)
-        events = replayable_events_of(setup, failure.schedule, operation)
-        properties = self.properties()
-        return counterexample_of(setup, events, failure.property, handlers=HANDLERS, properties=properties, **where)
+        values["invariant"] = ", ".join(self.invariants_in(place))
+        return scenario_of_raft(
+            failure,
+            system,
+            {name: text for name, text in values.items() if text},
+            commands=commands_of(self.app, self.operations),
+            network=self.network,
+            properties=None if self.eventually else self.properties(),
+            place=place,
+            generated=self.command_line(),
+        )
 
     def command_line(self) -> str:
         """Return the command that finds the counterexample again."""
-        from scenarios.runner.own_code import rules_option
+        from scenarios.raft.builtin.setup import rules_option
 
         words = ["raftframe check", *([f"--system {shlex.quote(self.reference)}"] if self.reference else [])]
         words += [f"--bound {bound}" for bound in self.bounds]

@@ -111,8 +111,7 @@ def _print_file_hint(report: Report, options: CheckOptions) -> None:
     """Print which options would write the counterexample to a file, if they were not given."""
     hints = []
     if options.scenario_file is None:
-        file = "FILE.scenario" if options.reference is None else "test_FILE.py"
-        hints.append(f"to keep this run, add --write {file}")
+        hints.append("to keep this run, add --write FILE.scenario")
     if options.html_file is None:
         hints.append("to draw it, add --html FILE.html" if hints else "to draw this run, add --html FILE.html")
     if hints:

@@ -20,6 +20,7 @@ from scenarios.runner.importing import folders_of
 from scenarios.runner.user_code import folders_of_files, importable_name, load_name, load_system, module_of
 
 __all__ = [
+    "commands_of",
     "definition_of",
     "folders_of_files",
     "importable_name",
@@ -55,19 +56,27 @@ def reference_in(scenario: Path, reference: str) -> str:
     return f"{module}:{name}"
 
 
+def commands_of(app: str, given: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the texts of the commands that the client of a search sends in turn."""
+    return given or (("credit 10", "credit 20") if app == "bank" else ("x", "y"))
+
+
 def raft_system(
     *, servers: int, app: str, operations: tuple[str, ...], state_map: str | None, options: dict[str, str]
 ) -> RaftSystem:
     """Return a Raft cluster as the command line describes it. Without *operations*, clients credit 10, then 20."""
     application, parse = _create(f"--app {app}", lambda: find_application(app))
-    commands = operations or (("credit 10", "credit 20") if app == "bank" else ("x", "y"))
     known = {field.name for field in attrs.fields(Options)}
     for name in options:
         if name not in known:
             raise UsageError(f"there is no option {name!r}; {did_you_mean(name, known)}")
     chosen = parse_options(options)
     states = _create(rules_option(state_map or "none"), lambda: find_states(state_map, application, chosen))
-    return RaftSystem(states, servers=servers, operations=[_parsed(parse, text) for text in commands])
+    return RaftSystem(
+        states,
+        servers=servers,
+        operations=[_parsed(parse, text, bool(operations)) for text in commands_of(app, operations)],
+    )
 
 
 def _create(flag: str, make: Callable[[], T]) -> T:
@@ -80,10 +89,13 @@ def _create(flag: str, make: Callable[[], T]) -> T:
         raise UsageError(f"{flag}: creating it raised {describe_error(error)}") from error
 
 
-def _parsed(parse: Callable[[str], Hashable], text: str) -> Hashable:
+def _parsed(parse: Callable[[str], Hashable], text: str, is_given: bool) -> Hashable:
     try:
         return parse(text)
-    except ValueError as error:
-        raise UsageError(f"--command: {error}") from error
     except (Exception, SystemExit) as error:
-        raise UsageError(f"--command: reading {text!r} raised {describe_error(error)}") from error
+        reason = str(error) if isinstance(error, ValueError) else f"reading {text!r} raised {describe_error(error)}"
+        if is_given:
+            raise UsageError(f"--command: {reason}") from error
+        raise UsageError(
+            f"name the commands of your application with --command TEXT: it refuses the default {text!r} ({reason})"
+        ) from error

@@ -99,7 +99,7 @@ def test_many_short_lines() -> None:
         ("folder", "it is not a regular file"),
         ("loop", "too many levels of symbolic links"),
         ("large", "it has more than 1,000,000 characters"),
-        ("binary", "it is not UTF-8 text"),
+        ("binary", "it is not UTF-8 text; save it as UTF-8"),
         ("zeros", "it is not text"),
     ],
 )
@@ -111,7 +111,7 @@ def test_files_that_are_no_scenario(tmp_path: Path, name: str, reason: str) -> N
         "folder": path.mkdir,
         "loop": lambda: path.symlink_to(path),
         "large": lambda: path.write_text("# a line\n" * 120_000),
-        "binary": lambda: path.write_bytes(b"\xff\xfe\n\x80" * 50),
+        "binary": lambda: path.write_bytes(b"\x80\xfe\n\x80" * 50),
         "zeros": lambda: path.write_bytes(bytes(100)),
     }
     make[name]()

@@ -61,11 +61,11 @@ def test_the_corpus_looks_right_already() -> None:
 
 
 def test_what_cannot_be_told_apart_is_left_alone() -> None:
-    """With a tab or a string without an end the text comes back as it was, with the reasons."""
+    """With a string without an end the text comes back as it was, with the reasons."""
     result = format_text('scenario: x\n\n\tnote "\n')
 
     assert result.text == 'scenario: x\n\n\tnote "\n'
-    assert [found.message for found in result.diagnostics] == ["tab character", "unterminated string"]
+    assert [found.message for found in result.diagnostics] == ["unterminated string"]
 
 
 TEXTS = [(file, file.read_text(encoding="utf-8")) for file in CORPUS]
