@@ -35,7 +35,6 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         {identity for instance in ran for identity in covers[instance.id]},
         {identity for instance in ran if instance.ok for identity in covers[instance.id]},
     )
-    rows = rows if any(covers.values()) else []  # the lists of other projects concern only files with `covers:`
     marks = mark_hits(results)
     failed = [instance.id for instance in ran if not instance.ok]
     if as_json:
@@ -44,7 +43,7 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         ]
         print_json({"format": 1, "sources": sources, "marks": marks, "failed": failed})
     else:
-        _print(rows, marks, failed)
+        _print(rows if any(covers.values()) else [], marks, failed)  # other projects' lists concern only `covers:`
     unknown = [identity for row in rows for identity in row.unknown]
     raise click.exceptions.Exit(1 if failed or unknown or not all(marks.values()) else 0)
 

@@ -1,9 +1,9 @@
 """Errors, warnings and failed checks, each with its place and a hint, and the function that prints them.
 
     path:line:col: error: unknown verb `delivr`
-       12 | delivr RequestVote
+       12 | delivr ask
           | ^^^^^^ did you mean `deliver`?
-          = used from examples/05.scenario:9:1: call leader_with s1 3
+          = used from examples/05.scenario:9:1: call served ann 3
           = with N=3, point=after
 
 Failed checks of a run (`Severity.FAILED`) look the same. Their headline names the statement, and the carets underline

@@ -122,23 +122,23 @@ def bindings(factors: Sequence[Factor], assumptions: Sequence[HeaderText], pairw
 _Row = tuple[tuple[tuple[str, ...], ...], Binding]
 
 
-def _pairwise(candidates: list[_Row]) -> list[_Row]:
-    """Return a small subset of *candidates* that covers all pairs of rows that occur in them.
+def _pairwise(combinations: list[_Row]) -> list[_Row]:
+    """Return a small subset of *combinations* that covers all pairs of rows that occur in them.
 
     Each pair of rows is one bit of a number. The search ends when the subset has more than MOST_INSTANCES.
     """
     bits: dict[object, int] = {}
     pairs = []
-    for rows, _binding in candidates:
+    for rows, _binding in combinations:
         covered = (bits.setdefault(pair, 1 << len(bits)) for pair in itertools.combinations(enumerate(rows), 2))
         pairs.append(sum(covered))
     missing = (1 << len(bits)) - 1
     chosen: set[int] = set()
     while missing and len(chosen) <= MOST_INSTANCES:
-        best = max(range(len(candidates)), key=lambda place: ((pairs[place] & missing).bit_count(), -place))
+        best = max(range(len(combinations)), key=lambda place: ((pairs[place] & missing).bit_count(), -place))
         chosen.add(best)
         missing &= ~pairs[best]
-    return [candidates[place] for place in sorted(chosen)]
+    return [combinations[place] for place in sorted(chosen)]
 
 
 def _assumed(assumption: HeaderText, binding: Binding) -> bool:

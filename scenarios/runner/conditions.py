@@ -14,7 +14,7 @@ from attrs import evolve, frozen
 from scenarios.language import terms
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import LIVE
-from scenarios.runner.cluster.values import Plain, compares, contains, shown, starts
+from scenarios.runner.cluster.values import Plain, compares, contains, is_same, shown, starts
 from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.errors import ActionError, Unresolved
 from scenarios.runner.resolving import Resolver, pattern_text
@@ -171,7 +171,7 @@ class Conditions:
         earlier, show = evolve(self.resolver, state=self.context.last_checked()), self.resolver.shown
         for name in self.resolver.servers(atom.left.servers):
             before, now = (each.read(name, atom.left) for each in (earlier, self.resolver))
-            if before != now:
+            if not is_same(before, now):
                 return f"{name}{atom.left.text} was {show(before)} and is {show(now)}"
         return None
 

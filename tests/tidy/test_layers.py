@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator
 
 import networkx as nx
 import pytest
 
-from .repository import PACKAGES, below, imports, modules, shown, tree
+from .repository import PACKAGES, ROOT, below, imports, modules, shown, tree
 
 ARROWS: dict[str, set[str]] = {
     "raftframe": set(),
@@ -62,6 +63,37 @@ def test_what_explores_knows_no_raft() -> None:
     ]
     assert not wrong, "\n".join(wrong)
     assert "checker.engine.kernel" in explores
+
+
+GENERAL = ("scenarios/language", "scenarios/runner")
+WORDS_OF_RAFT = re.compile(
+    r"\b(raft|leaders?|followers?|candidates?|elections?|votes?|RequestVote|AppendEntries|bank|credit|debit|balance)\b",
+    re.IGNORECASE,
+)
+
+
+def test_the_language_and_the_runner_import_no_raft() -> None:
+    """They load a dialect by name, and take only the functions on plain values from raftframe."""
+    forbidden = ("raftframe", "checker.raft", "scenarios.raft", "bank_app")
+
+    wrong = [
+        f"{module} imports {name}: that belongs in scenarios/raft"
+        for module, path in modules().items()
+        if shown(path).startswith(GENERAL)
+        for name in sorted(imports(path))
+        if name.startswith(forbidden) and not name.startswith(NO_RAFT)
+    ]
+    assert not wrong, "\n".join(wrong)
+
+
+def test_the_language_and_the_runner_have_no_word_of_raft_or_the_bank() -> None:
+    """Not in the grammar, and not in a message or a comment either."""
+    files = [path for folder in GENERAL for path in (ROOT / folder).rglob("*") if path.suffix in (".py", ".lark")]
+
+    wrong = [f"{shown(path)}: {word}" for path in files for word in WORDS_OF_RAFT.findall(path.read_text("utf-8"))]
+
+    assert len(files) > 40
+    assert not wrong, "\n".join(wrong)
 
 
 def pure_modules() -> dict[str, object]:

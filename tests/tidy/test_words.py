@@ -87,7 +87,11 @@ def test_words_of_an_identifier() -> None:
     assert "node" not in words_of("anode")
 
 
-GRAMMAR = {"scenarios.language.terms", "scenarios.language.tree"}  # their nodes are named after what they describe
+GRAMMAR = {
+    "scenarios.language.terms",
+    "scenarios.language.tree",
+    "scenarios.raft.tree",
+}  # their nodes are named after what they describe
 
 
 def test_a_class_name_stands_in_one_module() -> None:

@@ -10,12 +10,12 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from typing import Any, Final, cast
 
 from attrs import define, evolve, field, frozen
-from checker.raft.lease_timers import with_current_leases
 
 from checker.engine.watchdog import ProgressCallback, never_stop
 from checker.model.properties import Predicate
 from checker.model.system import ActorId, State
 from checker.raft.client_history import linearizable
+from checker.raft.lease_timers import with_current_leases
 from checker.raft.system import RaftServer, Request, ServerDisk, no_larger_than
 from checker.search.report import Report
 from raftframe import DurableState, Log

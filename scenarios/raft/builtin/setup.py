@@ -120,6 +120,8 @@ def errors_in_parts(instance: Instance, folders: Folders, state_map: str | None)
 def check_application(name: str | None, folders: Sequence[Path]) -> None:
     """Raise SetupError if the application *name* cannot exist."""
     if name is not None and name != "bank":
+        if ":" not in name:
+            raise SetupError(f"app: {name!r} is not a dotted path; write bank, or package.module:Class")
         check_reference("app", name, folders)
 
 
@@ -240,6 +242,8 @@ def find_application(name: str | None, statements: tuple[Statement, ...] = ()) -
     """
     path = {None: BANK if _uses_the_bank(statements) else RECORDING, "bank": BANK}.get(name, name)
     assert path is not None
+    if ":" not in path:
+        check_application(path, ())
     named = load_named(path, "app")
     if isinstance(named, type) and not issubclass(named, AppAPI):
         raise SetupError(f"app: {path} is {show(named):.100}, which lacks initial_state, problem_with or apply")

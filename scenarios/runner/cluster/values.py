@@ -12,7 +12,7 @@ from typing import Any, Final, TypeAlias
 
 from checker.errors import did_you_mean
 from checker.model.description import describe
-from raftframe.values import text_of
+from raftframe.values import key_of, text_of
 from scenarios.language.terms import Operator
 from scenarios.runner.errors import ActionError
 
@@ -75,7 +75,7 @@ def is_equal(actual: Plain, expected: Plain) -> bool:
 
     A list stands for a tuple, a list, or a set in any order. A text stands for every value that is written so.
     """
-    if actual == expected:
+    if actual == expected or (type(actual) is type(expected) and is_same(actual, expected)):
         return True
     if isinstance(expected, str):
         is_word = isinstance(actual, Enum) and expected == actual.name
@@ -87,6 +87,11 @@ def is_equal(actual: Plain, expected: Plain) -> bool:
         is_empty = not isinstance(actual, Mapping) or not actual
         return is_empty and is_listed and all(contains(actual, item) for item in expected)
     return len(actual) == len(expected) and all(map(is_equal, actual, expected))
+
+
+def is_same(one: Plain, other: Plain) -> bool:
+    """Check whether two values have the same content, also if their class compares by identity."""
+    return bool(one == other or key_of(one) == key_of(other))
 
 
 def _is_collection(thing: Plain) -> bool:

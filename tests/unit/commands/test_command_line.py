@@ -263,7 +263,7 @@ def test_the_planted_bug_of_a_file_can_be_taken_out(call: Call) -> None:
         (["check", "--bound", "timeouts=1", "--graph", "x.png"], "must end in"),
         (["help", "delive"], "did you mean 'deliver'"),
         (["run", "unknown_map.scenario"], "did you mean 'votes_for_everybody'"),
-        (["check", "--system", "own.py:x", "--write", "y.scenario"], "a test for pytest: test_NAME.py"),
+        (["check", "--system", "own.py:x", "--write", "y.txt"], "a test for pytest: test_NAME.py"),
     ],
 )
 def test_files_that_cannot_be_used_are_refused_first(call: Call, words: list[str], hint: str) -> None:

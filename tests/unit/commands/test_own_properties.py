@@ -152,7 +152,7 @@ def test_a_property_of_whole_servers(call: Call) -> None:
         ("rules:overdrawn", "rules has no overdrawn; did you mean 'never_overdrawn'?"),
         ("rules:too_many", "rules:too_many takes (states, more); a property takes one parameter called states or"),
         ("bank:amount", "bank:amount takes (text); a property takes one parameter"),
-        ("bank:Bank", "`bank:Bank` is not the path of a property"),
+        ("bank:Bank", "bank:Bank is a class; name a function"),
         ("rules:log_matching", "`log_matching` is the name of a built-in invariant"),
         ("rules:meddles, bank:meddles", "two properties are called `meddles`"),
     ],

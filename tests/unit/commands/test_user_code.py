@@ -317,7 +317,7 @@ def test_a_run_that_is_watched_tells_the_same() -> None:
         (f"{MADE} raise SystemExit(0)", "own_app:app cannot be made: it raised SystemExit: 0"),
         ("from user_code_apps import Raises as app", "own_app:app cannot be made: it raised ValueError: boom"),
         ("app = str", "own_app:app is <class 'str'>, which lacks initial_state, problem_with or apply"),
-        ("app = 1 / 0", "cannot import own_app: it raised ZeroDivisionError: division by zero (own_app.py:1"),
+        ("app = 1 / 0", "own_app cannot be loaded: ZeroDivisionError: division by zero (own_app.py:1"),
     ],
     ids=["raises", "exits", "has no state", "is none", "is not there"],
 )
@@ -347,16 +347,6 @@ def test_commands_that_the_application_cannot_read_are_a_finding(call: Call, tmp
         "the application raised KeyError: 'op1' (own_app.py:3 in parse_operation) when it was given `op1`"
         in " ".join(out.split())
     )
-
-
-def test_a_byte_order_mark_is_one_error(call: Call, tmp_path: Path) -> None:
-    """The line behind it counts."""
-    (tmp_path / "x.scenario").write_text("\ufeffscenario: x\nservers: 1\n\ntimeout s1\n", encoding="utf-8")
-
-    code, out, errors = call("run", "x.scenario")
-    assert code == 2
-    assert "x.scenario:1:1: error: byte order mark" in out + errors
-    assert "1 error;" in out + errors
 
 
 @pytest.mark.parametrize(

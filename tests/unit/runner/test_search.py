@@ -104,9 +104,8 @@ def test_a_counterexample_names_the_clients(tmp_path: Path, monkeypatch: pytest.
     text = written.read_text(encoding="utf-8")
     for asked in ("client c2 credit 7", "client c3 credit 1", "client c2 debit 5"):
         assert asked in text
-    last = text.rpartition("expect")[0] + "expect s1.balance == 3\n"
-    (again,) = run_loaded(load(text=last)).instances
-    assert again.verdict is Verdict.PASS, again.failures
+    (again,) = run_loaded(load(text=text)).instances
+    assert [failure.check for failure in again.failures] == ["never"]
 
 
 def test_nothing_is_written_outside_the_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
