@@ -14,12 +14,14 @@ The walk errs on one side only: if it cannot know what foreign code depends on, 
 from __future__ import annotations
 
 import builtins
+import copyreg
 import dis
 import hashlib
 import importlib
 import importlib.util
 import logging
 import os
+import struct
 import sys
 import sysconfig
 import threading
@@ -142,7 +144,9 @@ class ReachableCode:
         if issubclass(kind, types.ModuleType):
             return "module", thing.__name__, _machine_code_of(thing.__name__)
         if issubclass(kind, types.BuiltinFunctionType | types.MethodWrapperType):
-            return thing.__qualname__, thing.__self__
+            owner = thing.__self__
+            is_standard = isinstance(owner, types.ModuleType) and origin_of(owner.__name__) == "standard"
+            return thing.__qualname__, owner.__name__ if is_standard else owner, _machine_code_of(str(thing.__module__))
         if kind in _NAMED:
             return (thing.__qualname__,)
         if issubclass(kind, _WITHOUT_CONTENT):
@@ -227,10 +231,13 @@ class ReachableCode:
         if isinstance(thing, threading.local | types.SimpleNamespace) or hasattr(thing, "__wrapped__"):
             return None  # the attributes are everything
         try:
-            made = thing.__reduce_ex__(4)
+            reduce = copyreg.dispatch_table.get(type(thing))
+            made = thing.__reduce_ex__(4) if reduce is None else reduce(thing)
         except Exception:
             return self._give_up(f"it holds an object of the class {type(thing).__name__}, which has no description")
-        return made if isinstance(made, str) else (*made[:3], *(tuple(rest or ()) for rest in made[3:5]))
+        if isinstance(made, str):  # a global of its module, such as a function of Cython
+            return made, _machine_code_of(str(getattr(thing, "__module__", None)))
+        return (*made[:3], *(tuple(rest or ()) for rest in made[3:5]))
 
     def _named_attributes(self) -> Iterator[object]:
         """Yield the attributes of modules, and the subclasses, that the names which are known now can stand for."""
@@ -314,9 +321,12 @@ def _may_be_a_patch(thing: object) -> bool:
 
 
 def _is_written_in_c(kind: type) -> bool:
-    is_on_the_heap = kind.__flags__ & 1 << 9
-    is_marker = kind.__basicsize__ == object.__basicsize__  # such as `Generic`
-    return not is_marker and (not is_on_the_heap or isinstance(vars(kind).get("__new__"), types.BuiltinFunctionType))
+    """Check whether *kind* adds memory to its objects that is neither a slot nor a dictionary."""
+    own, base = vars(kind), kind.__base__ or object
+    slots = sum(isinstance(one, types.MemberDescriptorType) for one in own.values()) if "__slots__" in own else 0
+    is_immutable = kind.__flags__ & 1 << 8  # no class statement makes such a type
+    pointers = 0 if is_immutable else slots + ("__dict__" in own) + ("__weakref__" in own)
+    return kind.__basicsize__ > base.__basicsize__ + struct.calcsize("P") * pointers
 
 
 def _attributes(thing: object) -> tuple[tuple[str, object], ...]:

@@ -30,6 +30,7 @@ from checker.traces.replay import Execution
 FAULT_EVENTS = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
 WALKS = 64  # in one batch, after which the witnesses are counted
 MOST_BATCHES = 16
+LEAST_STEPS = 1_000  # that the walks may run, however small the proof was
 
 
 @frozen
@@ -141,7 +142,7 @@ def with_witnesses(
             runs = proof.runs_towards(name)
             while name not in found.names and (run := next(runs, None)) is not None:
                 found |= Evidence.of_run(run, problem.space)
-        found = _with_walks(found, wanted, problem, most_steps=proof.work / 4 / WORK_OF_A_STEP)
+        found = _with_walks(found, wanted, problem, most_steps=max(proof.work / 4 / WORK_OF_A_STEP, LEAST_STEPS))
     fields = found.as_fields(problem.space) | {"never_enabled": report.never_enabled}
     return evolve(report, **fields, unconfirmed=tuple(sorted(wanted - found.names)))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+import traceback
 import warnings
 from collections.abc import Iterator
 
@@ -63,6 +64,8 @@ def warn_in_tests(report: Report) -> None:
     """
     if report.verdict != "pass" or "PYTEST_CURRENT_TEST" not in os.environ or "pytest" not in sys.modules:
         return
-    if origin_of(sys._getframe(2).f_globals.get("__name__")) == "foreign":
+    modules = (str(frame.f_globals.get("__name__")) for frame, _line in traceback.walk_stack(sys._getframe()))
+    level, caller = next(pair for pair in enumerate(modules, 1) if not pair[1].startswith(("checker.", "raftframe.")))
+    if origin_of(caller) != "shipped":  # a scenario shows the warnings of its searches itself
         for text in report.warnings:
-            warnings.warn(f"raftframe: this pass says little: {text}", EmptyPassWarning, stacklevel=3)
+            warnings.warn(f"raftframe: this pass says little: {text}", EmptyPassWarning, stacklevel=level)
