@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import importlib
 import os
+import re
 import secrets
 import shutil
 import socket
+import sys
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
 from typing import Any, Final
 
 from checker.distributed.exchange import Shape, SuperstepOrder, SuperstepResult, Update, home_of
@@ -19,8 +23,11 @@ from checker.distributed.owner_pool import Superstep, first_mail
 from checker.engine.interface import WorkerStats
 from checker.engine.layout import Int32s
 from checker.errors import CheckerError, UsageError
+from checker.machine import memory_bytes
 
 INSTALL: Final = "pip install 'raftframe[ray]'"
+FIRST_WITH_TOKENS: Final = (2, 52)
+LONGEST_FOLDER: Final = 12  # bytes; Ray's sockets lie 90 deeper, and macOS allows 103
 STORE_PART: Final = 8  # a local cluster gets this fraction of the memory for mail: one eighth
 LARGEST_STORE: Final = 4 << 30
 FREE_WITHIN_S: Final = 10.0  # Ray needs a moment to free the workers of a search that has just ended
@@ -56,16 +63,19 @@ class RayCluster:
         if address is not None:
             self._connect(address, quiet)
             return
-        self._folder = tempfile.mkdtemp(prefix="raftframe-")
-        self.ray.init(
-            address="local",
-            num_cpus=workers,
-            include_dashboard=False,
-            object_store_memory=store_bytes or _store_bytes(),
-            _node_ip_address="127.0.0.1",
-            _temp_dir=self._folder,
-            **quiet,
-        )
+        _require_tokens(self.ray)
+        is_short = len(os.fsencode(tempfile.gettempdir())) <= LONGEST_FOLDER or not Path("/tmp").is_dir()
+        self._folder = tempfile.mkdtemp(prefix="raftframe-", dir=None if is_short else "/tmp")
+        with _on_loopback():
+            self.ray.init(
+                address="local",
+                num_cpus=workers,
+                include_dashboard=False,
+                object_store_memory=store_bytes or min(LARGEST_STORE, memory_bytes() // STORE_PART),
+                _node_ip_address="127.0.0.1",
+                _temp_dir=self._folder,
+                **quiet,
+            )
 
     def _connect(self, address: str, how: Mapping[str, bool]) -> None:
         try:
@@ -101,9 +111,26 @@ def _knock(address: str) -> None:
         socket.create_connection((host, int(port)), ANSWER_WITHIN_S).close()
 
 
-def _store_bytes() -> int:
-    memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-    return min(LARGEST_STORE, memory // STORE_PART)
+def _require_tokens(ray: Any) -> None:
+    """Raise UsageError if *ray* would let every user of this machine run code in the cluster."""
+    version = getattr(ray, "__version__", None)
+    if version is not None and tuple(map(int, re.findall(r"\d+", version)[:2])) < FIRST_WITH_TOKENS:
+        raise UsageError(f"Ray {version} has no tokens, which protect a local cluster; update it: {INSTALL}")
+
+
+@contextmanager
+def _on_loopback() -> Iterator[None]:
+    """Keep a cluster that starts in this context from listening on the machine's reachable address.
+
+    Ray replaces 127.0.0.1 by that address unless it is told that there are no other machines. Its own processes read
+    this from the environment. This process has read it already, when it imported Ray.
+    """
+    from unittest.mock import patch
+
+    with patch.dict(os.environ, RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0"), ExitStack() as stack:
+        if constants := sys.modules.get("ray._private.ray_constants"):
+            stack.enter_context(patch.object(constants, "ENABLE_RAY_CLUSTER", False))
+        yield
 
 
 def _keep_to_itself() -> None:
@@ -113,6 +140,9 @@ def _keep_to_itself() -> None:
     if "RAY_AUTH_MODE" not in os.environ:
         os.environ["RAY_AUTH_MODE"] = "token"
         os.environ.setdefault("RAY_AUTH_TOKEN", secrets.token_hex(32))  # else Ray writes one to the home folder
+        if core := sys.modules.get("ray._raylet"):  # it has read the environment when it was imported
+            core.Config.initialize("")
+            core.AuthenticationTokenLoader.instance().reset_cache()
 
 
 class RayPool:

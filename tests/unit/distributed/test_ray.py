@@ -7,6 +7,8 @@ import signal
 import socket
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -152,3 +154,31 @@ def test_raft_by_the_command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Cap
     assert ended.value.code == 0
     assert f"{local.states:,} states, {local.transitions:,} transitions, depth {local.depth}" in out
     assert "2 workers on 1 machine" in out
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists sockets in /proc")
+@pytest.mark.usefixtures("cluster")
+def test_a_local_cluster_listens_on_loopback_only() -> None:
+    on_ray(2, bounds=TWO_TIMEOUTS)
+    family, sockets = [str(os.getpid())], set()
+    for process in family:
+        with suppress(OSError):  # it has ended
+            family += [
+                one for file in Path(f"/proc/{process}/task").glob("*/children") for one in file.read_text().split()
+            ]
+            sockets |= {str(link.readlink()) for link in Path(f"/proc/{process}/fd").iterdir() if link.exists()}
+
+    rows = [row.split() for table in Path("/proc/net").glob("tcp*") for row in table.read_text().splitlines()[1:]]
+    hosts = {row[1].partition(":")[0] for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in sockets}
+
+    assert hosts
+    assert hosts <= {"0100007F", "0000000000000000FFFF00000100007F", "00000000000000000000000001000000"}
+
+
+def test_a_ray_without_tokens_starts_no_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv("RAY_ADDRESS", raising=False)
+    monkeypatch.setattr(ray_pool, "load_ray", lambda: SimpleNamespace(__version__="2.51.1", is_initialized=bool))
+
+    with pytest.raises(UsageError, match=r"Ray 2\.51\.1 has no tokens"):
+        RayCluster(None, 1)
