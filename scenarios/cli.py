@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import importlib
 import io
+import os
 import sys
 import traceback
 from typing import Any, TextIO
 
 import click
 
+from scenarios.commands.output import guarded, printable
 from scenarios.deprecated.command_line import with_current_flags
 
 COMMANDS: dict[str, str] = {
@@ -75,7 +77,7 @@ def main() -> None:
     from checker.errors import CheckerError
 
     if sys.__stdout__ is not None and sys.stdout is sys.__stdout__:  # a test replaces it
-        sys.stdout = _ignoring_closed_pipe(sys.__stdout__)
+        _guard_output(sys.__stdout__)
     try:
         with relaxed_gc():  # importing the modules of a command creates many objects
             done = raftframe.main(standalone_mode=False)
@@ -83,7 +85,7 @@ def main() -> None:
         error.show()
         sys.exit(2)
     except CheckerError as error:
-        click.echo(f"error: {error}", err=True)
+        click.echo("\n".join(map(printable, f"error: {error}".split("\n"))), err=True)
         sys.exit(2)
     except (click.Abort, KeyboardInterrupt):
         click.echo("interrupted", err=True)
@@ -96,6 +98,15 @@ def main() -> None:
         click.echo(f"\nthis is a fault of raftframe: please report it, with the command `{words}`", err=True)
         sys.exit(70)
     sys.exit(done if isinstance(done, int) else 0)
+
+
+def _guard_output(stdout: TextIO) -> None:
+    """Let both streams take any text, and keep it from giving orders to a terminal or to GitHub's runner."""
+    is_terminal, is_on_github = stdout.isatty(), os.environ.get("GITHUB_ACTIONS") == "true"
+    stream = stdout if is_terminal else _ignoring_closed_pipe(stdout)
+    sys.stdout = guarded(stream, escapes_controls=is_terminal, escapes_commands=is_on_github)
+    if is_on_github:
+        sys.stderr = guarded(sys.stderr, escapes_commands=True)
 
 
 class _Pipe(io.FileIO):
@@ -114,8 +125,7 @@ def _ignoring_closed_pipe(stdout: TextIO) -> TextIO:
     After `| head` has ended, the command still writes its files, and returns the exit code of its verdict.
     """
     raw = _Pipe(stdout.fileno(), "wb", closefd=False)
-    encoding, errors, is_terminal = stdout.encoding, stdout.errors, stdout.isatty()
-    return io.TextIOWrapper(io.BufferedWriter(raw), encoding, errors, line_buffering=is_terminal)
+    return io.TextIOWrapper(io.BufferedWriter(raw), stdout.encoding, stdout.errors)
 
 
 def _is_raised_by_click(error: SystemExit) -> bool:

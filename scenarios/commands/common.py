@@ -8,13 +8,14 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, redirect_stdout
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from checker.errors import UsageError
+from scenarios.commands.output import guarded
 from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
@@ -85,6 +86,10 @@ def format_option(command: Callable[..., None]) -> Callable[..., None]:
         form = "json" if as_json else form or "text"
         if form in ("json", "sarif"):
             _reserve_stdout()
+        if form == "github":
+            context = click.get_current_context()
+            context.with_resource(redirect_stdout(guarded(sys.stdout, escapes_commands=True)))
+            context.with_resource(redirect_stderr(guarded(sys.stderr, escapes_commands=True)))
         command(form=form, **options)
 
     return with_format

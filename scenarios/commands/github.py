@@ -16,13 +16,14 @@ from urllib.parse import quote
 import click
 
 from scenarios.commands.annotations import Annotation
+from scenarios.commands.output import print_command, printable
 from scenarios.language.terms import Span
 
 LONGEST_MESSAGE: Final = 4_096  # characters: GitHub cuts what is longer
 LARGEST_SUMMARY_BYTES: Final = 1 << 20  # of all commands of a step: GitHub discards a larger one
 LARGEST_DIAGRAM: Final = 10_000  # characters: GitHub draws up to 50,000, and few people read that far
 MOST_ROWS: Final = 100
-_MARKUP = re.compile(r"([\\`*_\[\]<>&|~])")
+_MARKUP = re.compile(r"([\\`*_\[\]<>&|~$])")
 
 
 def show_on_github(verdict: str, headline: str, annotations: Collection[Annotation]) -> None:
@@ -31,7 +32,7 @@ def show_on_github(verdict: str, headline: str, annotations: Collection[Annotati
     *headline* describes the result in one line. Print no summary where there is no file for it, as outside of GitHub.
     """
     for annotation in annotations:
-        click.echo(workflow_command(annotation))
+        print_command(workflow_command(annotation))
     summary = os.environ.get("GITHUB_STEP_SUMMARY")
     if summary:
         _append(Path(summary), verdict, headline, annotations)
@@ -57,7 +58,7 @@ def path_in_repository(place: Span) -> str:
 
 def _escaped(text: str, separators: str = "") -> str:
     """Return *text* with the characters escaped that end a workflow command, and those in *separators*."""
-    return "".join(f"%{ord(char):02X}" if char in f"%\r\n{separators}" else char for char in text)
+    return "".join(f"%{ord(char):02X}" if char in f"%\r\n{separators}" else printable(char) for char in text)
 
 
 # --- the summary of the job ------------------------------------------------------------------------------------------
@@ -114,11 +115,17 @@ def _diagram(annotation: Annotation) -> str:
     from checker.views import render_mermaid
 
     assert annotation.trace is not None, "the caller has checked it"
-    title = escape(f"{annotation.rule}: {annotation.subject}")
+    title = escape(printable(f"{annotation.rule}: {annotation.subject}"))
     departure = "".join(f"{line}\n" for line in annotation.departure)
-    text = f"```text\n{departure}```\n\n" if departure else ""
+    text = _fenced("text", departure) if departure else ""
     drawing = render_mermaid(annotation.trace, most_characters=LARGEST_DIAGRAM)
-    return f"<details open><summary>{title}</summary>\n\n{text}```mermaid\n{drawing}```\n\n</details>\n\n"
+    return f"<details open><summary>{title}</summary>\n\n{text}{_fenced('mermaid', drawing)}</details>\n\n"
+
+
+def _fenced(language: str, text: str) -> str:
+    """Return a block of code whose fence is longer than any in *text*."""
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
+    return f"{fence}{language}\n{text}{fence}\n\n"
 
 
 def _as_text(text: str) -> str:

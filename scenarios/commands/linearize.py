@@ -15,6 +15,7 @@ from attrs import evolve
 from checker.errors import UsageError, did_you_mean
 from checker.traces.files import write_file
 from scenarios.commands.common import EXIT_CODES, counted, json_option, pairs, print_json
+from scenarios.commands.output import printable
 
 if TYPE_CHECKING:
     from checker.linearizability.calls import ClientCall, RecordedHistory
@@ -86,14 +87,13 @@ def command(
     if page is not None:
         from checker.views.history_page import render_history
 
-        write_file(page, render_history(history, contradiction, judgement.verdict))
+        write_file(page, render_history(history, contradiction, judgement.verdict).encode(errors="backslashreplace"))
         click.echo(f"wrote {page}", err=True)
     if as_json:
         print_json(_as_json(history, specification, judgement, contradiction))
     else:
-        click.echo(
-            "\n".join([*_lines(history, judgement, contradiction), *_remarks(history, specification, contradiction)])
-        )
+        lines = [*_lines(history, judgement, contradiction), *_remarks(history, specification, contradiction)]
+        click.echo("\n".join(map(printable, lines)))
     raise click.exceptions.Exit(EXIT_CODES[judgement.verdict])
 
 
@@ -170,7 +170,7 @@ def _lines(history: RecordedHistory, judgement: Judgement, contradiction: Unexpl
     rows = [("client", "called", "returned", "call")]
     for call in contradiction.smallest[-MOST_SHOWN:]:
         called, returned = (describe_time(moment, history) for moment in (call.called, call.returned))
-        rows.append((call.client, called, returned, describe_call(call)))
+        rows.append((printable(call.client), called, returned, describe_call(call)))
     widths = [max(len(row[column]) for row in rows) for column in range(3)]
     for client, called, returned, text in rows:
         yield f"  {client:{widths[0]}}  {called:>{widths[1]}}  {returned:>{widths[2]}}  {text}"

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import importlib.metadata
+import os
+import re
 from collections.abc import Collection
+from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote
 
@@ -42,8 +45,19 @@ def _result(annotation: Annotation, rule_index: int) -> _Json:
         "ruleIndex": rule_index,
         "level": "error" if annotation.is_error else "warning",
         "message": {"text": annotation.message},
-        "locations": [] if annotation.place is None else [_location(annotation.place)],
+        "locations": [_location(annotation.place or _place_of_command())],
     }
+
+
+def _place_of_command() -> Span:
+    """Return a place for a result that concerns no code of the user. GitHub refuses a whole file if one has none.
+
+    It is the workflow that runs the command, or else the project's settings, or the project's folder.
+    """
+    workflow = re.search(r"\.github/workflows/[^@]+", os.environ.get("GITHUB_WORKFLOW_REF", ""))
+    root = Path(os.environ.get("GITHUB_WORKSPACE") or ".")
+    files = [root / name for name in (*([workflow[0]] if workflow else ()), "pyproject.toml", "README.md")]
+    return Span(str(next(filter(Path.is_file, files), root)), 1, 1, 0)
 
 
 def _location(place: Span) -> _Json:

@@ -13,6 +13,7 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands.common import rules_options
+from scenarios.commands.output import print_document
 
 if TYPE_CHECKING:
     from checker.traces.trace import Trace
@@ -50,7 +51,7 @@ def command(
         return
     text = _rendered(trace, form)
     if output is None:
-        sys.stdout.write(text)
+        print_document(text)
     else:
         write_file(output, text)
         click.echo(f"wrote {output}", err=True)
@@ -59,19 +60,13 @@ def command(
 def trace_of(source: str, *, state_map: str | None = None, seed: int | None = None, system: str | None = None) -> Trace:
     """Return the trace in *source*, or the trace of a scenario's first instance. Raise UsageError without one."""
     if not source.partition("[")[0].endswith(".scenario"):
-        from checker.traces.json_format import TraceFileError, from_json
+        from checker.traces.json_format import read_trace
 
         if system is not None:
             raise UsageError(
                 "--system runs a scenario, and a trace is only drawn; `raftframe replay` runs a trace again"
             )
-        path = Path(source)
-        if not path.is_file():
-            raise UsageError(f"there is no file {source}")
-        try:
-            return from_json(path.read_text(encoding="utf-8"))
-        except (TraceFileError, UnicodeDecodeError) as error:
-            raise UsageError(f"{source}: {error}") from error
+        return read_trace(Path(source))
     from scenarios.commands.loading import one_instance
     from scenarios.runner.files import run_instance
 

@@ -10,6 +10,7 @@ import click
 
 from checker.errors import UsageError
 from scenarios.commands.common import EXIT_CODES, counted, json_option, print_json
+from scenarios.commands.output import printable
 
 if TYPE_CHECKING:
     from checker.raft.validation.results import Deviation, Validation
@@ -36,7 +37,7 @@ def command(paths: tuple[Path, ...], as_json: bool) -> None:
     if as_json:
         print_json(_as_json(validation))
     else:
-        click.echo("\n".join(_lines(validation)))
+        click.echo("\n".join(map(printable, _lines(validation))))
     raise click.exceptions.Exit(EXIT_CODES[validation.verdict])
 
 
