@@ -2,6 +2,7 @@
 
 PYTHON ?= python3
 VENV := .venv
+VERSIONS := requirements.txt
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/.installed
 WITH_RAY := $(VENV)/.with_ray
@@ -9,7 +10,7 @@ PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures test quick compile test-slow test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures test quick compile test-python test-lowest test-slow test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -18,11 +19,19 @@ test: $(INSTALLED) ## style, types and the quick tests
 	@$(MAKE) --no-print-directory --jobs 2 lint types quick
 
 quick: compile ## the quick tests alone
-	$(PYTEST) -m "not slow"
+	$(PYTEST) -m "not slow" $(TESTS)
 
 compile: $(INSTALLED) ## compile the loops of the searches, which takes a minute after a change
 	@$(BIN)/raftframe doctor >/dev/null & \
 	  RAFTFRAME_KERNELS=native $(BIN)/raftframe check --bound timeouts=2 --bound commands=1 >/dev/null && wait $$!
+
+test-python: ## the quick tests with another interpreter: make test-python PYTHON=python3.14 [TESTS=tests/unit/objects]
+	@$(MAKE) --no-print-directory quick VENV=$(VENV)/other/$$($(PYTHON) -c 'import sys; print(sys.implementation.cache_tag)')
+
+test-lowest: ## the quick tests with the lowest version of each dependency that pyproject.toml allows
+	@mkdir -p $(VENV)/other
+	@sed -nE '/^dependencies/,/^dev/p' pyproject.toml | grep -oE '[A-Za-z0-9_-]+>=[0-9.]+' | sed 's/>=/==/' > $(VENV)/other/lowest.txt
+	@$(MAKE) --no-print-directory quick VENV=$(VENV)/other/lowest VERSIONS=$(VENV)/other/lowest.txt
 
 test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random tests
 	ALL_EXAMPLES=1 $(PYTEST) -m "slow or hypothesis"
@@ -69,7 +78,7 @@ clean: ## remove everything that was made here
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # PIP_CONSTRAINT also binds the versions that build the package; pip 25.3 and later read PIP_BUILD_CONSTRAINT for that.
-INSTALL := PIP_CONSTRAINT=requirements.txt PIP_BUILD_CONSTRAINT=requirements.txt \
+INSTALL := PIP_CONSTRAINT=$(VERSIONS) PIP_BUILD_CONSTRAINT=requirements.txt \
   $(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --no-compile --editable
 
 $(INSTALLED): pyproject.toml requirements.txt

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import resource
 import socket
 from collections import deque
 from collections.abc import Sequence
@@ -41,8 +40,8 @@ from checker.engine.property_checks import view_keys
 from checker.engine.store.stores import LINK, Links
 from checker.engine.store.visited import Fingerprints
 from checker.errors import LimitError
+from checker.machine import peak_resident_bytes
 
-KIB = 1024
 _ALL_SHARDS = np.arange(SHARDS, dtype=np.uint8)
 
 
@@ -316,7 +315,7 @@ class Owner:
             states=self._visited.count,
             visited_bytes=self._visited.bytes,
             peak_bytes=self._peak,
-            resident_bytes=resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * KIB,
+            resident_bytes=peak_resident_bytes(),
             link_bytes=self._total * LINK.itemsize,
             sent_bytes=self._sent,
         )

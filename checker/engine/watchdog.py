@@ -11,6 +11,7 @@ from typing import Final, TypeAlias, TypeVar
 from attrs import Factory, define, field, frozen
 
 from checker.engine.native.compiled import warm_clock
+from checker.machine import is_container_full
 
 PROGRESS_EVERY_S: Final = 0.5
 CHECK_EVERY_S: Final = 0.1  # while the system's code runs, which may take long
@@ -114,7 +115,7 @@ class Watchdog:
             return over
         if self.limits.memory_bytes is not None and memory_bytes() > self.limits.memory_bytes:
             return "max_memory_bytes"
-        return None
+        return "memory" if is_container_full() else None
 
     def _show_progress(self) -> None:
         meter, now = self.meter, time.perf_counter()

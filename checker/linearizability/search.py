@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from array import array
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from functools import cached_property
 from typing import Any, Final
 
@@ -12,7 +12,6 @@ import numpy as np
 from attrs import frozen
 
 from checker.engine.layout import Int64s
-from checker.engine.native.compiled import NativeCall
 from checker.engine.native.compiled import call as prepare
 from checker.errors import CheckerError
 from checker.linearizability import kernel
@@ -204,7 +203,7 @@ class OrderSearch:
             ):
                 return None
 
-    def _prepared(self) -> NativeCall:
+    def _prepared(self) -> Callable[[], None]:
         registers = np.frombuffer(self._registers, np.int64)
         return prepare(kernel.search, self._history, self._order, self._table.arrays, self._visited, registers)
 

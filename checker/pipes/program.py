@@ -12,6 +12,8 @@ import weakref
 from collections.abc import Iterable, Sequence
 from typing import IO, Final
 
+from checker.machine import require_unix
+
 START_S: Final = 60.0  # the program may have to be compiled first
 MAX_LOG_BYTES: Final = 1_000_000
 MAX_SHOWN: Final = 200
@@ -29,6 +31,7 @@ class Program:
     """
 
     def __init__(self, command: Sequence[str], timeout_s: float) -> None:
+        require_unix("a system of programs")
         self.owner, self._timeout_s = os.getpid(), timeout_s
         log = tempfile.TemporaryFile("ab+")  # noqa: SIM115  # `_end` closes it
         try:

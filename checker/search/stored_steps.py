@@ -27,8 +27,9 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.layout import IMPOSSIBLE
 
 # The rules for the folder are those of machine code. They stay there, because a change there compiles all kernels anew.
-from checker.engine.native.compiled import _folders, _read_code, _replace_file, _writable_by_others
+from checker.engine.native.compiled import _folders, _read_code, _replace_file
 from checker.engine.tables.tables import Tables
+from checker.machine import writable_by_others
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.source_digest import digest_of_question
 from checker.model.step_runner import Outcomes, StepObservers, observe_steps, run_step
@@ -186,7 +187,7 @@ def _write(name: str, packed: bytes) -> None:
     for folder in _folders():
         with suppress(OSError):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if _writable_by_others(folder) is None:
+            if writable_by_others(folder) is None:
                 _replace_file(folder / name, hashlib.sha256(packed).digest() + packed)
                 _delete_oldest(folder)
                 return

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import io
 import os
+import shutil
 import tempfile
+import threading
 from pathlib import Path
 from typing import Any, Final
 
@@ -18,13 +20,14 @@ from numpy.typing import NDArray
 
 from checker.engine.layout import UInt64s
 from checker.errors import DiskError, UsageError
+from checker.machine import memory_bytes
 
 SPARE_BYTES: Final = 1 << 30
 
 
 def half_of_memory() -> int:
-    """Return half the bytes of this machine's memory."""
-    return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
+    """Return half the bytes of this machine's memory, or of its container's."""
+    return memory_bytes() // 2
 
 
 @frozen(kw_only=True)
@@ -60,8 +63,7 @@ class SpillDisk:
 
     def reserve(self, count: int) -> None:
         """Count *count* bytes that will be written. Raises DiskError if too little of the disk would stay free."""
-        free = os.statvfs(self._folder)
-        if free.f_bavail * free.f_frsize < count + self._spare_bytes:
+        if shutil.disk_usage(self._folder).free < count + self._spare_bytes:
             raise DiskError(f"{self._folder}: the disk is full but for {self._spare_bytes:,} bytes, which stay free")
         self.bytes += count
         self.most_bytes = max(self.most_bytes, self.bytes)
@@ -81,6 +83,7 @@ class DiskFile(io.FileIO):
     def __init__(self, disk: SpillDisk, descriptor: int) -> None:
         super().__init__(descriptor, "w+b")
         self._disk = disk
+        self._moving = threading.Lock()  # where the system cannot read or write at an offset
         self.size = 0
 
     def write(self, data: Any, /) -> int:
@@ -93,7 +96,7 @@ class DiskFile(io.FileIO):
         self._disk.reserve(count)
         try:
             while len(view):
-                written = os.pwrite(self.fileno(), view, self.size)
+                written = self._write_at(view, self.size)
                 self.size += written
                 view = view[written:]
         except OSError as error:
@@ -113,13 +116,27 @@ class DiskFile(io.FileIO):
         view = array.data.cast("B")
         try:
             while len(view):
-                read = os.preadv(self.fileno(), [view], offset)
+                read = self._read_at(view, offset)
                 if not read:
                     raise OSError(0, "a file is shorter than it was")
                 offset, view = offset + read, view[read:]
         except OSError as error:
             raise self._disk.disk_error(error) from error
         return array
+
+    def _write_at(self, view: memoryview, offset: int) -> int:
+        if hasattr(os, "pwrite"):
+            return os.pwrite(self.fileno(), view, offset)
+        with self._moving:
+            self.seek(offset)
+            return super().write(view)
+
+    def _read_at(self, view: memoryview, offset: int) -> int:
+        if hasattr(os, "preadv"):
+            return os.preadv(self.fileno(), [view], offset)
+        with self._moving:
+            self.seek(offset)
+            return self.readinto(view) or 0
 
     def close(self) -> None:
         """Release the disk space."""

@@ -34,7 +34,7 @@ def _replace(file: Path, data: bytes) -> None:
     descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666)
     try:
         with os.fdopen(descriptor, "wb") as new:
-            if old is not None:
+            if old is not None and hasattr(os, "fchown"):  # Windows has neither owners nor modes
                 with suppress(PermissionError):  # only root may give a file to somebody else
                     os.fchown(descriptor, old.st_uid, old.st_gid)
                 os.fchmod(descriptor, old.st_mode & 0o7777)

@@ -63,6 +63,8 @@ class Remote:
         on_news: Callable[[Any], None],
         method: StartMethod = "spawn",
     ) -> None:
+        if not hasattr(signal, "SIGSTOP"):
+            raise ServerError("a cluster of processes needs Unix: use Linux, macOS, or WSL on Windows")
         self.spec = spec
         self.frozen = False  # stopped by SIGSTOP
         self.ended = threading.Event()

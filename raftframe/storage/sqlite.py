@@ -34,6 +34,7 @@ transaction that was never finished.
 
 from __future__ import annotations
 
+import os
 import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -85,6 +86,8 @@ class SqliteLogStore:
     def __init__(
         self, path: Path | str, *, cluster: str, identity: ServerId, codec: Codec | None = None, create: bool = False
     ) -> None:
+        if not hasattr(os, "pwrite"):  # nor can Windows sync a folder
+            raise StorageError("a log on disk needs Unix: use Linux, macOS, or WSL on Windows")
         self.path = Path(path)
         self._owner = StoreIdentity(cluster, identity)
         self.codec = codec or Codec()

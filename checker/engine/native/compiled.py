@@ -26,11 +26,8 @@ well.
 from __future__ import annotations
 
 import contextlib
-import grp
 import hashlib
 import os
-import pwd
-import stat
 import sys
 import tempfile
 import threading
@@ -63,6 +60,7 @@ from checker.engine.native.abi import (
 
 if TYPE_CHECKING:
     from checker.engine.native.background import BackgroundCompiler
+from checker.machine import is_private, writable_by_others
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 Tuple = TypeVar("Tuple", bound=tuple[Any, ...])
@@ -229,6 +227,8 @@ def _background() -> BackgroundCompiler | None:
     """Return the process that compiles for this one, or None if none can be started."""
     from checker.engine.native.background import BackgroundCompiler
 
+    if sys.platform == "win32":  # its pipes cannot be polled
+        return None
     if _Cold.compiler is None or _Cold.compiler.owner != os.getpid():
         try:
             _Cold.compiler = BackgroundCompiler()
@@ -372,46 +372,13 @@ def _folders() -> Iterator[Path]:
     yield Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) / "raftframe"  # noqa: PTH111  # raises never
 
 
-def _writable_by_others(folder: Path) -> Path | None:
-    """Return the folder, *folder* or one above it, in which other users could replace machine code. Return None if
-    there is none.
-
-    This process runs the machine code that it finds. A user who can replace it can run code as this user. In a folder
-    with the sticky bit, such as /tmp, other users cannot replace the files of this user.
-    """
-    place = folder.resolve()
-    if not _is_private(place.stat()):
-        return place
-    return next((path for path in place.parents if not _is_private(path.stat(), sticky=True)), None)
-
-
-def _is_private(about: os.stat_result, *, sticky: bool = False) -> bool:
-    """Return True if only the user and root can change the file or folder with this status. With *sticky*, a folder is
-    also private if others cannot replace the user's files in it.
-    """
-    if about.st_uid not in (0, os.getuid()):
-        return False
-    if sticky and about.st_mode & stat.S_ISVTX:
-        return True
-    return not about.st_mode & stat.S_IWOTH and (not about.st_mode & stat.S_IWGRP or _is_own_group(about.st_gid))
-
-
-def _is_own_group(number: int) -> bool:
-    """Return True if the group is root's, or the user's own: the one with the user's name and no other member."""
-    try:
-        group, user = grp.getgrgid(number), pwd.getpwuid(os.getuid()).pw_name
-    except KeyError:
-        return False
-    return number == 0 or (group.gr_name == user and set(group.gr_mem) <= {user})
-
-
 def _read_code(path: Path) -> bytes | None:
     """Return the machine code at *path*. Return None if it is missing or damaged, or if other users could have written
-    it.
+    it: they could then run code as this user.
     """
     try:
         with path.open("rb") as file:
-            if not _is_private(os.fstat(file.fileno())) or _writable_by_others(path.parent):
+            if not is_private(os.fstat(file.fileno())) or writable_by_others(path.parent):
                 return None
             content = file.read()
     except OSError:
@@ -425,7 +392,7 @@ def _write_code(name: str, made: bytes) -> None:
     for folder in _folders():
         with contextlib.suppress(OSError):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            shared = _writable_by_others(folder)
+            shared = writable_by_others(folder)
             if shared is None:
                 _replace_file(folder / name, hashlib.sha256(made).digest() + made)
                 return
@@ -441,16 +408,16 @@ def _replace_file(path: Path, content: bytes) -> None:
     """Write *content* to *path* in one step, since other processes may read the file at any time. Leave nothing behind
     after an error.
     """
-    with tempfile.NamedTemporaryFile(dir=path.parent, delete=False) as file:
-        draft = Path(file.name)
-        try:
+    descriptor, name = tempfile.mkstemp(dir=path.parent)
+    draft = Path(name)
+    try:
+        with os.fdopen(descriptor, "wb") as file:  # Windows renames no open file
             file.write(content)
-            file.flush()
-            draft.chmod(0o644)
-            draft.replace(path)
-        except BaseException:
-            draft.unlink(missing_ok=True)
-            raise
+        draft.chmod(0o644)
+        draft.replace(path)
+    except BaseException:
+        draft.unlink(missing_ok=True)
+        raise
 
 
 def _symbol(name: str) -> str:

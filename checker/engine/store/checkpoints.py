@@ -18,7 +18,6 @@ States and messages are pickled. Unpickling can run any code, so resume only fro
 
 from __future__ import annotations
 
-import fcntl
 import json
 import logging
 import pickle
@@ -33,6 +32,7 @@ from attrs import evolve, field, frozen
 
 from checker.engine.store.stores import HashStore, Links
 from checker.errors import StaleCheckpointError, UsageError
+from checker.machine import lock_file
 from checker.model.step_runner import describe_error
 from checker.traces.files import write_file
 
@@ -100,7 +100,7 @@ class CheckpointWriter:
         """
         file = (self._place.folder / LINKS).open("a+b")
         try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(file)
         except OSError as error:
             file.close()
             raise UsageError(

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import contextlib
 import mmap
-import os
 import sys
 from collections.abc import Iterator
 from typing import Any
@@ -27,6 +26,7 @@ from checker.engine.native.compiled import call
 from checker.engine.rounds import gather_regions, place_regions, touch_pages
 from checker.engine.workers import ONE_WORKER, Workers
 from checker.errors import LimitError
+from checker.machine import memory_bytes
 
 MAX_LOAD = 0.75
 GROWTH = 1.4
@@ -142,9 +142,9 @@ def address_space(sharers: int = 1) -> mmap.mmap | None:
 
     All bytes read 0. Only pages that are written to take memory.
     """
-    if sys.platform != "linux":
+    if sys.platform != "linux" or not hasattr(mmap, "MADV_HUGEPAGE"):
         return None
-    size = os.sysconf("SC_PHYS_PAGES") // sharers * os.sysconf("SC_PAGE_SIZE")
+    size = memory_bytes() // sharers // mmap.PAGESIZE * mmap.PAGESIZE
     try:
         space = mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | MAP_NORESERVE)
     except (OSError, ValueError):  # a limit on address space

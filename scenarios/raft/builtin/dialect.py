@@ -7,6 +7,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, S
 from typing import Any, ClassVar, cast
 
 from checker.errors import UsageError
+from checker.machine import require_unix
 from checker.model.properties import Property
 from checker.model.system import Message, State
 from checker.raft.properties import RAFT_PROPERTIES
@@ -69,6 +70,7 @@ class BuiltInRaft(RaftDialect):
 
             return ThreadCluster(self, self.parts, title=title, properties=properties)
         if mode == "udp":
+            require_unix("the mode udp")
             from scenarios.raft.builtin.processes import UdpCluster  # other modes need none of it
 
             return UdpCluster(self, self.parts, title=title, properties=properties)

@@ -16,7 +16,8 @@ import pytest
 
 from checker.engine.layout import Int32s, Int64s, Number, UInt64s, Word
 from checker.engine.native import compiled as native
-from checker.engine.native.compiled import FOLDER, KERNELS, Compiled, _is_private, compiled, inlined, packed
+from checker.engine.native.compiled import FOLDER, KERNELS, Compiled, compiled, inlined, packed
+from checker.machine import is_private
 
 STEP = 3
 
@@ -279,7 +280,7 @@ def test_what_only_the_user_can_change(mode: int, owner: int, group: int, *, sti
     """Root can change all there is."""
     about = os.stat_result((mode, 0, 0, 1, owner, group, 0, 0, 0, 0))
 
-    assert _is_private(about, sticky=sticky) is private
+    assert is_private(about, sticky=sticky) is private
 
 
 def test_a_full_disk_leaves_no_file_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
