@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -41,8 +42,8 @@ async def in_generator():
 
 WAITS = {
     "sleep(0)": lambda: asyncio.sleep(0),
-    "to_thread": lambda: asyncio.to_thread(int),
-    "executor": lambda: asyncio.get_running_loop().run_in_executor(None, int),
+    "to_thread": lambda: asyncio.to_thread(time.sleep, 0.02),
+    "executor": lambda: asyncio.get_running_loop().run_in_executor(None, time.sleep, 0.02),
     "gather": lambda: asyncio.gather(nothing(), nothing()),
     "task": lambda: asyncio.create_task(nothing()),
     "shield": lambda: asyncio.shield(nothing()),
