@@ -1,4 +1,4 @@
-"""`raftframe help`: the verbs, conditions and message patterns of the scenario language."""
+"""`raftframe help`: the scenario language, and the rules, mutants and options of the built-in Raft."""
 
 from __future__ import annotations
 
@@ -8,12 +8,20 @@ from attrs import evolve
 from checker.errors import UsageError, did_you_mean
 from scenarios.commands.common import json_option, print_json
 
+RAFT_TOPICS = ("rules", "mutants", "options")
+
 
 @click.command("help")
-@click.argument("word", metavar="[VERB|conditions|patterns]", required=False)
+@click.argument("word", metavar="[VERB|conditions|patterns|rules|mutants|options]", required=False)
 @json_option
 def command(word: str | None, as_json: bool) -> None:
-    """Explain one VERB of the scenario language, its conditions or its message patterns. List all verbs by default."""
+    """Explain one VERB of the scenario language, its conditions or its message patterns. List all verbs by default.
+
+    `rules`, `mutants` and `options` list those of the built-in Raft.
+    """
+    if word in RAFT_TOPICS:
+        _print_table(word, as_json)
+        return
     from scenarios.dialects import standard_vocabulary
     from scenarios.language.help_text import help_text, topics_of
     from scenarios.language.vocabulary import Vocabulary
@@ -27,7 +35,7 @@ def command(word: str | None, as_json: bool) -> None:
     vocabulary = evolve(standard, verbs=dict(sorted(every.items(), key=lambda row: groups.index(row[1].group))))
     words = (*vocabulary.verbs, *topics_of(vocabulary))
     if word is not None and word not in words:
-        raise UsageError(f"there is no verb {word!r}; {did_you_mean(word, words)}")
+        raise UsageError(f"there is no verb {word!r}; {did_you_mean(word, (*words, *RAFT_TOPICS))}")
     if as_json:
         verbs = [
             {
@@ -49,3 +57,13 @@ def command(word: str | None, as_json: bool) -> None:
         print_json({"format": 1, "verbs": verbs, **topics})
     else:
         click.echo(help_text(vocabulary, word), nl=False)
+
+
+def _print_table(topic: str, as_json: bool) -> None:
+    from checker.raft.reference import TABLES
+
+    rows, lines = TABLES[topic]
+    if as_json:
+        print_json({"format": 1, topic: rows()})
+    else:
+        click.echo("\n".join(lines()))

@@ -7,23 +7,13 @@
 
 from __future__ import annotations
 
-import inspect
-import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from itertools import groupby
 from pathlib import Path
 
-from checker.raft.mutants import MUTANTS
 from raftframe.marks import Mark
-from raftframe.states import rules as RULES
-from raftframe.states.base_state import BaseState
-from raftframe.states.candidate import CandidateState
-from raftframe.states.follower import FollowerState
-from raftframe.states.leader import LeaderState
-from raftframe.states.pre_candidate import PreCandidateState
-from raftframe.states.rules.base import Rules
-from raftframe.states.state_map import TRANSITIONS, StandardStateMap
+from raftframe.states.state_map import TRANSITIONS
 from scenarios.language.header import KEYS
 from scenarios.language.help_text import topics_of
 from scenarios.language.loaded import LoadedFile
@@ -33,9 +23,6 @@ from scenarios.language.vocabulary import MODES, SEARCH_LIMITS, STAGES
 from scenarios.raft import words as features
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.repository import ROOT
-
-SECTION = re.compile(r"§[\d.]+|figure \d+(?:, rules? \d+(?: and \d+)?)?")
-
 
 # --- docs/language.md -------------------------------------------------------------------------------------------------
 
@@ -120,83 +107,6 @@ def transitions() -> Iterator[str]:
     yield ""
 
 
-def topics(roles: Iterable[type]) -> set[type]:
-    """The classes of `raftframe.states.rules` that *roles* are made of, but for the root of them all."""
-    return {owner for role in roles for owner in role.__mro__ if owner.__module__.startswith(RULES.__name__)} - {Rules}
-
-
-STATE_CLASSES = (FollowerState, PreCandidateState, CandidateState, LeaderState)
-OWNERS: Mapping[str, type] = {
-    "Every role": BaseState,
-    "Follower": FollowerState,
-    "Pre-candidate": PreCandidateState,
-    "Candidate": CandidateState,
-    "Leader": LeaderState,
-    **dict(sorted((topic.__name__, topic) for topic in topics(STATE_CLASSES))),
-    "Changes of role": StandardStateMap,
-}
-"""Who has rules: the state classes, the topics that they are made of, and the map."""
-
-
-def rules() -> Iterator[str]:
-    """A table a class, with the planted bugs that break each rule."""
-    for title, owner in OWNERS.items():
-        yield f"**{title}** ([{Path(inspect.getfile(owner)).name}](../{source_of(owner)}))"
-        yield ""
-        rows = (_rule_row(owner, name) for name in rule_names(owner))
-        yield from table(("method", "what it decides or does", "source", "planted bug that breaks it"), rows)
-
-
-def source_of(owner: type) -> str:
-    """The file of a class, from the root of the repository."""
-    return Path(inspect.getfile(owner)).relative_to(ROOT).as_posix()
-
-
-def rule_names(owner: type) -> list[str]:
-    """The public methods that *owner* itself defines, in the order of the file."""
-    return [
-        name for name, value in vars(owner).items() if callable(getattr(owner, name)) and name[0] != "_" and _is(value)
-    ]
-
-
-def _is(value: object) -> bool:
-    return inspect.isfunction(value) or isinstance(value, staticmethod)
-
-
-def killers(owner: type, name: str) -> list[str]:
-    """The mutants that replace method *name* of *owner*, or of the class that *owner* has it from."""
-    return [mutant.name for mutant in MUTANTS if _replaces(mutant.rules, owner, name)]
-
-
-def _replaces(mixin: type, owner: type, name: str) -> bool:
-    """Check whether *mixin* precedes the method that *owner* defines. A mixin that extends no role applies to all."""
-    if name not in vars(mixin):
-        return False
-    meant = [role for role in STATE_CLASSES if issubclass(mixin, role)] or STATE_CLASSES
-    return any(_definer(role, name) is owner for role in meant)
-
-
-def _definer(role: type, name: str) -> type | None:
-    return next((owner for owner in role.__mro__ if name in vars(owner)), None)
-
-
-def _rule_row(owner: type, name: str) -> tuple[str, ...]:
-    text = " ".join((inspect.getdoc(getattr(owner, name)) or "").split())
-    sections = ", ".join(dict.fromkeys(match.rstrip(".") for match in SECTION.findall(text)))
-    bugs = " ".join(f"`{bug}`" for bug in killers(owner, name))
-    return f"`{name}`", re.sub(r" \([^()]*(?:§|figure|dissertation)[^()]*\)", "", text), sections, bugs
-
-
-def mutants() -> Iterator[str]:
-    """Every planted bug."""
-    rows = ((f"`{m.name}`", m.summary, f"`{m.breaks}`", _rule_names_of(m.rules)) for m in MUTANTS)
-    return table(("state map", "what goes wrong", "what breaks first", "rules replaced"), rows)
-
-
-def _rule_names_of(mixin: type) -> str:
-    return " ".join(f"`{name}`" for name, value in vars(mixin).items() if inspect.isfunction(value))
-
-
 # --- writing ----------------------------------------------------------------------------------------------------------
 
 
@@ -221,7 +131,7 @@ PARTS: Mapping[str, Mapping[str, Callable[[], Iterator[str]]]] = {
         "headers": headers,
         "lists": lists,
     },
-    "docs/raft.md": {"transitions": transitions, "rules": rules, "mutants": mutants},
+    "docs/raft.md": {"transitions": transitions},
 }
 
 

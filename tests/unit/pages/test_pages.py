@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from checker.raft.mutants import MUTANTS
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.documents import blocks
 from tests.tidy.repository import ROOT, shown
@@ -31,17 +30,6 @@ def test_the_example_of_a_verb_is_right(verb: str) -> None:
 
     assert verb in [line.split()[0] for line in BUILT_IN_RAFT.verbs[verb].example.splitlines() if line]
     assert not loaded.errors, "\n".join(map(str, loaded.errors))
-
-
-def test_every_rule_and_every_mutant_is_on_the_page() -> None:
-    """Each public method of a state class has a row, and each planted bug stands in a row of a rule it replaces."""
-    rows = "\n".join(drawing.rules())
-
-    for owner in drawing.OWNERS.values():
-        for name in drawing.rule_names(owner):
-            assert f"| `{name}` |" in rows, f"{owner.__name__}.{name} is not on the page"
-    for mutant in MUTANTS:
-        assert f"`{mutant.name}`" in rows, f"no rule is replaced by {mutant.name}"
 
 
 @pytest.mark.parametrize("page", DOCS, ids=shown)
