@@ -20,6 +20,7 @@ from checker.linearizability.models import as_plain
 
 _KINDS: Final = ("call", "return", "no_effect", "fault")
 _KEYS: Final = (*_KINDS, "client", "time", "server", "object")
+_SIZES: Final = (1 << 9, 1 << 13, 1 << 17, 1 << 21)  # characters
 _BLANK: Final = re.compile(r"\s*+")
 
 
@@ -56,26 +57,20 @@ def _skip_blanks(window: TextWindow) -> str:
 
 def _next_value(window: TextWindow) -> tuple[int, Any]:
     line = window.advance(window.place)
-    text, place = window.text, window.place
-    try:
-        value, end = json_at(text, place)
-    except json.JSONDecodeError as error:
-        is_cut = not window.is_last and error.msg.startswith("Unterminated")
-        value, end = None, len(text) if is_cut else error.pos
-        if end - place <= window.longest and not _is_endless_line(window):
-            raise UsageError(f"line {line} is not JSON: {error.msg.removesuffix(' at')}") from None
-        end = len(text)
-    except ValueError as error:
-        raise window.error(place, str(error)) from None
-    if end - place > window.longest:
-        raise window.error(place, too_long("the event", window.longest))
-    window.advance(end)
-    return line, value
-
-
-def _is_endless_line(window: TextWindow) -> bool:
-    """Check whether no other line and no other object begins within the limit. The size is then the first problem."""
-    return not window.is_last and all(window.text.find(sign, window.place + 1) < 0 for sign in "\n{")
+    for size in (*_SIZES, window.longest):  # the decoder has no limit of its own, so it gets a piece
+        text = window.text[window.place : window.place + min(size, window.longest)]
+        try:
+            value, end = json_at(text)
+        except json.JSONDecodeError as error:
+            mistake, is_cut = error.msg, error.msg.startswith("Unterminated") or error.pos > len(text) - 10
+            continue
+        except ValueError as error:
+            raise window.error(window.place, str(error)) from None
+        window.advance(window.place + end)
+        return line, value
+    if len(window.text) - window.place > window.longest and (is_cut or ("\n" not in text and "}" not in text)):
+        raise window.error(window.place, too_long("the event", window.longest))
+    raise UsageError(f"line {line} is not JSON: {mistake.removesuffix(' at')}")
 
 
 class _EventHead(NamedTuple):
