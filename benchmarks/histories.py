@@ -3,18 +3,27 @@
     python -m benchmarks.histories [FOLDER]
 
 FOLDER has Porcupine's test data: `etcd/*.log` and `kv/*.txt`. Times are processor time, without the time to read the
-file, as the median of several runs. Porcupine judges the same calls, if Go is installed. The target is at most twice
-its time. Without a folder, only generated histories are judged.
+file, as the median of several runs. Porcupine judges the same calls, if Go is installed.
+Without a folder, only generated histories are judged.
+
+    python -m benchmarks.histories --files [CALLS]
+
+writes a history of a million calls as JSON lines and as EDN, and measures `raftframe linearize` on each file.
 """
 
 from __future__ import annotations
 
+import json
+import os
 import random
 import resource
 import statistics
+import subprocess
 import sys
+import tempfile
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from operator import itemgetter
 from pathlib import Path
 from typing import Final
 
@@ -23,7 +32,7 @@ from benchmarks.spaces import ToolUnavailable
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.formats import read_history
 from checker.linearizability.judge import judge
-from checker.linearizability.models import MODELS
+from checker.linearizability.models import MODELS, as_tuple
 
 REPETITIONS: Final = 15
 ROUNDS: Final = 5
@@ -98,8 +107,40 @@ def measure_folder(folder: Path) -> None:
     print("together {:.3f} s, Porcupine {:.3f} s".format(*map(sum, zip(*times, strict=True))))
 
 
+def events_of(calls: Sequence[ClientCall], form: str) -> Iterator[str]:
+    """Yield the lines of a file with *calls*."""
+    ends = ((call.returned or 0.0, True, call) for call in calls)
+    for moment, is_return, call in sorted([*((one.called, False, one) for one in calls), *ends], key=itemgetter(0)):
+        name, *arguments = as_tuple(call.operation)
+        if form == "jsonl":
+            content = {"return": call.answer} if is_return else {"call": call.operation}
+            yield json.dumps({"time": moment, "client": call.client, **content}) + "\n"
+        else:
+            value = arguments[0] if arguments else call.answer if is_return else None
+            fields = f":time {int(moment * 1e6)}, :type :{'ok' if is_return else 'invoke'}, :process {call.client[1:]}"
+            yield f"{{{fields}, :f :{name}, :value {'nil' if value is None else value}}}\n"
+
+
+def measure_files(length: int) -> None:
+    """Print the processor time and the memory of the whole command."""
+    program = "import atexit, raftframe_entry; atexit.register(lambda: print(open('/proc/self/status').read()))"
+    with tempfile.TemporaryDirectory() as folder:
+        for form in ("jsonl", "edn"):
+            file = Path(folder, f"history.{form}")
+            with file.open("w", encoding="utf-8") as stream:
+                stream.writelines(events_of(register_history(length), form))
+            command = [sys.executable, "-c", f"{program}; raftframe_entry.main()", "linearize", str(file)]
+            before_s = sum(os.times()[2:4])
+            output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+            seconds, peak = sum(os.times()[2:4]) - before_s, int(output.partition("VmHWM:")[2].split()[0]) >> 10
+            print(f"{form:6}{file.stat().st_size >> 20:4} MiB  {seconds:5.1f} s  {peak} MiB  {output.splitlines()[0]}")
+
+
 def main() -> None:
     """Judge the histories in the folder that the command line names, and long generated ones."""
+    if sys.argv[1:2] == ["--files"]:
+        measure_files(int(sys.argv[2]) if sys.argv[2:] else 1_000_000)
+        return
     measure(register_history(1_000), "register", repetitions=1)  # loads the kernel
     for folder in sys.argv[1:]:
         measure_folder(Path(folder))
