@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from raftframe.exports import lazy_getattr
 
 if TYPE_CHECKING:  # imported when they are first used
+    from scenarios.fixtures import pausing_cluster, simulated_cluster
     from scenarios.session import LineError, ScenarioSession
 else:
     __getattr__ = lazy_getattr(__name__)
@@ -17,6 +18,8 @@ __path__ = extend_path(__path__, __name__)
 __all__ = [
     "LineError",
     "ScenarioSession",
+    "pausing_cluster",
+    "simulated_cluster",
 ]
 
 import_module("scenarios.deprecated")  # last, because it extends `__getattr__`

@@ -49,7 +49,7 @@ from raftframe.clusters.gates import GatedServer, Gates
 from raftframe.clusters.pause_points import Pause, PausePoint, PauseTrigger, Scope
 from raftframe.comms.memory import InterceptorAPI, MemoryNetwork
 from raftframe.effects import Outcome, Timer
-from raftframe.event_log import open_event_log, remove_event_logs
+from raftframe.event_log import EventLog, open_event_log, remove_event_logs
 from raftframe.ids import ClientId, ServerId
 from raftframe.membership import Change
 from raftframe.messages import Message
@@ -239,10 +239,13 @@ class PausingCluster(ServerCluster):
             monitors=place.monitors,
             timing=self._timing,
             rng=place.rng,
-            event_log=open_event_log(self._event_logs, name, self.states.options),
+            event_log=self._open_event_log(name),
         )
         self.gates.add(place.server, paused=paused)
         place.server.start()
+
+    def _open_event_log(self, name: ServerId) -> EventLog | None:
+        return open_event_log(self._event_logs, name, self.states.options)
 
     def _crash(self, name: ServerId, *, losing_unsynced: bool) -> None:
         self._up(name, "crash").crash(END_TIMEOUT_S)

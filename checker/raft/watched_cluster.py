@@ -1,0 +1,180 @@
+"""A `PausingCluster` that checks Raft's properties after each step, and can draw its run.
+
+Each server reports its steps after it has synced them and before their messages leave. So the order of the reports is
+one in which the steps can have happened: no server reports a reaction before its cause. A monitor would not do, because
+it is called after the messages have left.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import Any, cast
+
+from attrs import evolve, frozen
+
+from checker.model.properties import Property
+from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
+from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
+from checker.raft.properties import RAFT_PROPERTIES
+from checker.raft.system import RaftServer, RaftSystem, ServerDisk
+from checker.traces.property_monitor import PropertyMonitor
+from checker.traces.recording import empty_trace, with_change
+from checker.traces.trace import SentMessage, StepKind, Trace, TraceStep, Violation
+from raftframe import DurableState, ServerState, StandardStateMap
+from raftframe.api.storage import StorageError
+from raftframe.batches import CompletedStep
+from raftframe.clusters.pausing import PausingCluster
+from raftframe.effects import Reply, SendMessage
+from raftframe.event_log import EventLog
+from raftframe.events import MessageReceived
+from raftframe.ids import ServerId
+from raftframe.messages import Message
+from raftframe.storage.memory import MemoryLogStore
+
+
+@frozen
+class _ObservedStep:
+    kind: StepKind
+    name: str
+    actor: ServerId
+    before: State
+    event: Event
+    step: Step
+
+
+class WatchedCluster(PausingCluster):
+    """A `PausingCluster` whose `violations` are those of *properties*, and exceptions that have ended a server."""
+
+    # Any: the arguments are those of PausingCluster.
+    def __init__(
+        self,
+        servers: int | Sequence[ServerId],
+        states: StandardStateMap,
+        *,
+        properties: Iterable[Property] = RAFT_PROPERTIES,
+        **others: Any,
+    ) -> None:
+        super().__init__(servers, states, **others)
+        self._watch, self._watching = PropertyMonitor(properties), threading.Lock()
+        self._view: dict[ActorId, State] = {name: RaftServer(None, ServerDisk()) for name in self.names}
+        self._first_view = dict(self._view)
+        self._observed: list[_ObservedStep] = []
+        self._violations: dict[str, Violation] = {}
+
+    @property
+    def violations(self) -> tuple[Violation, ...]:
+        """The first violation of each property so far."""
+        with self._watching:
+            return tuple(self._violations.values())
+
+    def trace(self) -> Trace:
+        """Return the steps so far, with the violations."""
+        with self._watching:
+            observed = tuple(self._observed)
+        system = RaftSystem(self.states)
+        beginning = evolve(empty_trace(system, self._first_view, "a cluster on threads"), actors=self.names)
+        first, *others = self.violations or (None,)
+        steps = tuple(_trace_steps(system, observed))
+        return evolve(beginning, steps=steps, violation=first, others=cast(tuple[Violation, ...], tuple(others)))
+
+    def wipe(self, name: ServerId) -> None:
+        super().wipe(name)
+        self._replace(name, "wipe", RaftServer(None, ServerDisk()))
+
+    def _open_event_log(self, name: ServerId) -> EventLog:
+        return cast(EventLog, _Reporter(self, name, super()._open_event_log(name)))
+
+    def _disk_of(self, name: ServerId, durable: DurableState) -> ServerDisk:
+        store = self._slots[name].store
+        synced = store.synced if isinstance(store, MemoryLogStore) else durable
+        return ServerDisk(durable, synced)
+
+    def _record(self, kind: StepKind, label: str, name: ServerId, event: Event, step: Step) -> None:
+        with self._watching:
+            before, self._view[name] = self._view[name], step.state
+            self._observed.append(_ObservedStep(kind, label, name, before, event, step))
+            self._note(self._watch.after(name, before, event, step, self._view))
+
+    def _replace(self, name: ServerId, label: str, server: RaftServer) -> None:
+        """Change the view of *name* without a step of the protocol."""
+        with self._watching:
+            before, self._view[name] = self._view[name], server
+            self._observed.append(_ObservedStep(StepKind.NOTE, label, name, before, Local(label), Step(server)))
+            self._note(self._watch.begin(self._view))
+
+    def _record_end(self, name: ServerId) -> None:
+        server = self.server(name)
+        stored = cast(RaftServer, self._view[name]).disk.synced
+        self._record(StepKind.CRASH, "down", name, Local("crash"), Step(RaftServer(None, ServerDisk(stored, stored))))
+        if server.error is not None and not isinstance(server.error, StorageError):  # a test may break a disk
+            with self._watching:
+                self._note([StepViolation(NO_HANDLER_ERROR, f"{name} raised {describe_error(server.error)}")])
+
+    def _note(self, violations: Iterable[StepViolation]) -> None:
+        for one in violations:
+            self._violations.setdefault(one.property, Violation(one.property, one.reason, len(self._observed)))
+
+
+@frozen
+class _Reporter:
+    """Takes the place of a server's `EventLog`, and passes each call on to the *log* that the test has asked for."""
+
+    cluster: WatchedCluster
+    name: ServerId
+    log: EventLog | None
+
+    def start(self, state: ServerState) -> None:
+        self.cluster._record(StepKind.RESTART, "start", self.name, Local("restart"), Step(self._server(state)))
+        if self.log is not None:
+            self.log.start(state)
+
+    def replace(self, state: ServerState) -> None:
+        self.cluster._replace(self.name, "set_state", self._server(state))
+        if self.log is not None:
+            self.log.replace(state)
+
+    def write(self, steps: Sequence[CompletedStep]) -> None:
+        disk = self.cluster._disk_of(self.name, steps[-1].step.state.durable)
+        for taken in steps:
+            event, effects = taken.event, taken.step.effects
+            sends = tuple(Send(one.message.target, one.message) for one in effects if isinstance(one, SendMessage))
+            replies = tuple(one for one in effects if isinstance(one, Reply))
+            step = Step(RaftServer(taken.step.state, disk), sends, taken.step.marks, replies)
+            if isinstance(event, MessageReceived):
+                delivery = Deliver(event.message.source, event.message)
+                self.cluster._record(StepKind.DELIVER, "deliver", self.name, delivery, step)
+            else:
+                self.cluster._record(StepKind.LOCAL, type(event).__name__, self.name, Local(type(event).__name__), step)
+        if self.log is not None:
+            self.log.write(steps)
+
+    def close(self) -> None:
+        self.cluster._record_end(self.name)
+        if self.log is not None:
+            self.log.close()
+
+    def _server(self, state: ServerState) -> RaftServer:
+        return RaftServer(state, self.cluster._disk_of(self.name, state.durable))
+
+
+def _trace_steps(system: RaftSystem, observed: Iterable[_ObservedStep]) -> Iterable[TraceStep]:
+    """Yield the steps as a trace has them. A delivery belongs to the oldest equal message that has not arrived."""
+    in_flight: defaultdict[Message, list[int]] = defaultdict(list)
+    count = 0
+    for one in observed:
+        kind, name, number, sent = one.kind, one.name, None, []
+        if isinstance(one.event, Deliver):
+            waiting = in_flight[cast(Message, one.event.message)]
+            if waiting:
+                number = waiting.pop(0)
+            else:  # a copy, or several messages that the sender has merged
+                kind, name = StepKind.LOCAL, f"{system.describe_message(one.event.message)} from {one.event.source}"
+        for send in one.step.sends:
+            count += 1
+            in_flight[cast(Message, send.message)].append(count)
+            sent.append(SentMessage(count, one.actor, str(send.target), system.describe_message(send.message)))
+        step = TraceStep(kind, name, one.actor, number, tuple(sent), tuple(map(str, one.step.marks)))
+        is_same = one.before == one.step.state
+        yield step if is_same else with_change(system, step, one.actor, one.before, one.step.state)
