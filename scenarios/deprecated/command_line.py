@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import re
+import sys
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
@@ -25,12 +28,14 @@ KEYS: Final = {
     "never_happened": "never_enabled",
     "stands_for": "states_represented",
 }
+_OURS: Final = re.compile(r".* is deprecated; (use|leave it out)|.* overrides no rule, ")
 _WANTS_PROOF: Final = "raftframe.--local"
 
 
 def with_current_flags(context: click.Context, command: click.Command, words: Sequence[str]) -> list[str]:
     """Return the arguments *words* of *command* in today's spelling. Print one line for each that is not."""
     name = command.name or ""
+    _show_deprecations(context)
     options = [one for one in command.params if isinstance(one, click.Option)]
     valued = {flag for option in options if not option.is_flag and not option.count for flag in option.opts}
     valued |= {old for old, new in FLAGS.get(name, {}).items() if new in valued} | {"--order"}
@@ -51,6 +56,24 @@ def with_current_flags(context: click.Context, command: click.Command, words: Se
         else:
             current += typed
     return current
+
+
+def _show_deprecations(context: click.Context) -> None:
+    """Print one line for each old name in the user's code and scenarios. Python would hide these warnings."""
+    context.with_resource(warnings.catch_warnings())
+    if not sys.warnoptions:
+        warnings.filterwarnings("default", _OURS.pattern, DeprecationWarning)
+    show, shown = warnings.showwarning, set()
+
+    def show_line(message: Warning | str, category: type[Warning], filename: str, lineno: int, *more: Any) -> None:
+        line = f"{filename}:{lineno}: warning: {message}"
+        if not _OURS.match(str(message)):
+            show(message, category, filename, lineno, *more)
+        elif line not in shown:
+            shown.add(line)
+            click.echo(line, err=True)
+
+    warnings.showwarning = show_line  # type: ignore[assignment]
 
 
 def _flags_and_values(words: Sequence[str], valued: set[str]) -> Iterator[tuple[str, str | None, list[str]]]:

@@ -66,7 +66,8 @@ def accepts(program, name, *flag):
     if " ".join(flag) in flags:
         return True
     value = {"--order": ["depth"], "--seed": ["1", "--walks", "1"]}.get(flag[0], []) if len(flag) == 1 else []
-    current = with_current_flags(click.Context(command), command, [*flag, *value])
+    with click.Context(command) as context:
+        current = with_current_flags(context, command, [*flag, *value])
     return program == "raftframe" and (not current or current[0] in flags - {flag[0]})
 
 

@@ -27,6 +27,7 @@ from raftframe.states.misspelled_rules import MisspelledRuleWarning
 from scenarios.deprecated.command_line import with_current_flags
 
 from .interface import PACKAGES, commands_of, parameters_of
+from .support import BIN
 
 TABLES = [import_module(f"{package}.deprecated").TABLE for package in PACKAGES]
 
@@ -190,10 +191,27 @@ def test_an_old_flag_is_replaced_with_one_line(old, new, capsys):
     name, *words = old.split()
     command = commands_of("raftframe")[name]
 
-    current = with_current_flags(click.Context(command), command, words)
+    with click.Context(command) as context:
+        current = with_current_flags(context, command, words)
 
     assert [name, *current] == new.split()
     assert len(capsys.readouterr().err.splitlines()) == 1
+
+
+def test_old_words_of_a_scenario_work_with_one_line_each(tmp_path):
+    (tmp_path / "old.scenario").write_text(
+        "scenario: stayed_loyal\nservers: 3\nstate_map: boasts_of_its_log\nparam: N = 1, 2\n\n"
+        "expect not mark stayed_loyal at s1  # stayed_loyal\n"
+        "explore\n  vary timeout s1\n  limit memory 9, timeouts $N\n  limit messages 3\n  symmetry s2 s3\n"
+        "  strategy bfs\n  fair deliver\n  sometimes s1.term == $N\n"
+    )
+
+    done = subprocess.run([BIN / "raftframe", "run", "old.scenario"], cwd=tmp_path, capture_output=True, text=True)
+
+    assert "2 passed" in done.stdout, done.stdout + done.stderr
+    places = [line.partition(": warning: ")[0] for line in done.stderr.splitlines() if "the mutant" not in line]
+    assert places == [f"old.scenario:{line}" for line in (6, 9, 10, 11, 12, 13)]
+    assert done.stderr.count("use claims_a_newer_log") == 1
 
 
 def test_every_old_rule_overrides_its_successor():
