@@ -139,7 +139,12 @@ def _in_effect(then: ServerState | None, now: ServerState, event: Event, index: 
     """Return the configuration whose majority has committed *index* in this step.
 
     A message commits entries that were in the log before, and is followed by appends. All other events append first.
+    A leader that leaves a joint configuration counts the entries behind it by the new voters alone.
     """
+    if then is not None and then.configuration.is_joint and then.configuration_index < index:
+        has_left = now.role is Role.LEADER and not now.configuration.is_joint
+        if has_left:
+            return now.configuration
     was_there = isinstance(event, Deliver) and then is not None and index <= then.log.last_index
     return then.configuration if was_there and then is not None else now.configuration
 

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from typing import Any
 
 from attrs import evolve
 
-from checker.model.properties import Invariant, StepRule
+from checker.model.properties import Invariant, Monitor, MonitorMove, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.raft.mutants.base import S1_LEADS, S2_LEADS, Mutant, change_order
 from checker.raft.mutants.liveness import s1_gives_up, s2_takes_over, somebody_leads
 from checker.raft.properties import RAFT_PROPERTIES, server_of
-from raftframe import Configuration, Log, Options, ServerState, quorum
+from raftframe import Configuration, Log, Options, Role, ServerState, quorum
 from raftframe.events import Reconfigure
 from raftframe.ids import Index, ServerId
 from raftframe.membership import (
@@ -63,8 +64,24 @@ def _not_deposed_by_a_stranger(actor: ActorId, before: State, event: Event, step
     )
 
 
-def _keeps_leadership(actor: ActorId, before: State, event: Event, step: Step) -> str | None:
-    return f"{actor} stepped down before the new servers could respond" if "lost_quorum" in step.marks else None
+def _added_and_heard(actor: ActorId, before: State, event: Event, step: Step) -> tuple[object, ...] | None:
+    """Return the configuration of a leader, its newcomers in this step, and whether it has checked its quorum."""
+    then, now = server_of(before).state, server_of(step.state).state
+    if then is None or then.role is not Role.LEADER:
+        return None
+    is_over = now is None or now.role is not Role.LEADER or "kept_quorum" in step.marks
+    added = () if now is None else tuple(one for one in now.configuration.members if one not in then.configuration)
+    return (actor, then.configuration, added, is_over, "lost_quorum" in step.marks) if added or is_over else None
+
+
+def _remember_newcomers(known: frozenset[tuple[ActorId, str]], seen: tuple[Any, ...]) -> MonitorMove:
+    """A server that was added since the last check of the quorum counts as one that has responded."""
+    actor, configuration, added, is_over, has_lost = seen
+    own = {server for leader, server in known if leader == actor}
+    if has_lost and quorum.is_joint_quorum({actor, *own}, configuration.electorates):
+        return MonitorMove(known, f"{actor} stepped down before the new servers could respond")
+    others = frozenset(pair for pair in known if pair[0] != actor)
+    return MonitorMove(others if is_over else known | {(actor, server) for server in added})
 
 
 def _campaigns_as_a_voter(actor: ActorId, before: State, event: Event, step: Step) -> str | None:
@@ -90,7 +107,7 @@ def _newcomer_has_its_addition(actor: ActorId, before: State, event: Event, step
 newcomers_begin_empty = StepRule("newcomers_begin_empty", _newcomer_has_its_addition)
 configuration_is_of_the_log = Invariant("configuration_is_of_the_log", _is_of_the_log, _configuration)
 removed_depose_nobody = StepRule("removed_depose_nobody", _not_deposed_by_a_stranger)
-newcomers_depose_nobody = StepRule("newcomers_depose_nobody", _keeps_leadership)
+newcomers_depose_nobody = Monitor("newcomers_depose_nobody", frozenset(), _added_and_heard, _remember_newcomers)
 only_voters_campaign = StepRule("only_voters_campaign", _campaigns_as_a_voter)
 
 
