@@ -150,6 +150,11 @@ class ScenarioSession:
         return tuple((span.line, self._run.reporter.sources.text(span)) for span in spans)
 
     @property
+    def run(self) -> AnyRun:
+        """The run so far, from which a search can begin. Do not change it."""
+        return self._run
+
+    @property
     def cluster(self) -> Cluster:
         """The cluster in this state. Only read it: the session may share it with its copies."""
         return self._run.cluster

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from attrs import evolve, field, frozen
 
@@ -49,9 +49,6 @@ from raftframe.protocol import StepResult as ProtocolStep
 from raftframe.server_state import FollowerData, LeaderData
 from raftframe.states import CandidateState, FollowerState, LeaderState, PreCandidateState
 from raftframe.values import text_of
-
-if TYPE_CHECKING:
-    from checker.search.phases.guide import Guide
 
 _NOT_STORED: Final = frozenset({fx.SendMessage, fx.StartTimer, fx.StopTimer, fx.Apply})
 
@@ -121,7 +118,8 @@ class Request:
     @property
     def kind(self) -> str:
         """The name of the local event."""
-        return f"client {self.client} {self.text}"
+        role = {"reads": "reading ", "retries": "retrying "}.get(self.budget, "")
+        return f"{role}client {self.client} {self.text}"
 
 
 @frozen
@@ -241,6 +239,8 @@ class RaftSystem:
     everything that any of them does. With *lost_disks*, a server can lose its disk, which spends `wipes`.
     """
 
+    GUIDE = "checker.raft.unbounded.builtin:BuiltinGuide"  # of the search without bounds
+
     def __init__(
         self,
         states: StandardStateMap,
@@ -282,12 +282,6 @@ class RaftSystem:
             EventKind("restart", budget="restarts"),
             *((EventKind(WIPE, budget="wipes"),) if lost_disks else ()),
         )
-
-    def guide(self) -> Guide:
-        """Return what steers the search without bounds."""
-        from checker.raft.unbounded.builtin import BuiltinGuide  # which imports this module
-
-        return BuiltinGuide(self)
 
     def states_of(self, server: str) -> StandardStateMap:
         """Return the rules of *server*."""

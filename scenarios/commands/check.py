@@ -18,6 +18,7 @@ from scenarios.commands.check_report import (
     print_report,
     report_as_json,
 )
+from scenarios.commands.check_unbounded import AnySearchOptions
 from scenarios.commands.common import (
     EXIT_CODES,
     GroupedCommand,
@@ -48,6 +49,12 @@ COUNT = click.IntRange(1)
 
 
 @click.command("check", cls=GroupedCommand, headings=HEADINGS)
+@click.argument(
+    "start_file",
+    required=False,
+    metavar="[FILE.scenario]",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+)
 @click.option("--servers", type=COUNT, metavar="N", help="Number of servers (default 3).")
 @click.option("--app", default="bank", metavar="FILE.py:CLASS", help="Your application (default: the example bank).")
 @click.option(
@@ -77,17 +84,24 @@ COUNT = click.IntRange(1)
     "bounds",
     multiple=True,
     metavar="NAME=N",
-    help="Allow at most N events of one kind in a run (default 0): timeouts, heartbeats, commands, crashes, restarts,"
-    " drops, duplicates, disconnects, or those of your --system. With options of Raft: leases, snapshots, transfers,"
-    " forgets, stores, receipts, applies, tears. For Raft also: terms or log, the largest allowed.",
+    help="Search completely, with at most N events of one kind in a run (default 0): timeouts, heartbeats,"
+    " commands, crashes, restarts, drops, duplicates, disconnects, or those of your --system."
+    " With options of Raft: leases, snapshots, transfers,"
+    " forgets, changes, reports, reads, retries, stores, receipts, applies, tears, failed_writes, wipes."
+    " For Raft also: terms or log, the largest allowed.",
 )
 @click.option(
     "--limit",
     "limits",
     multiple=True,
     metavar="NAME=N",
-    help="Stop early: time (seconds), memory (MiB), states or depth.",
+    help="Stop early: time (seconds; without --bound 30), memory (MiB), states or depth.",
 )
+@click.option(
+    "--without", multiple=True, metavar="NAME", help="Without --bound: no events of this bound, such as drops."
+)
+@click.option("--lost-disks", is_flag=True, help="Without --bound: let a follower of a calm cluster lose its disk.")
+@click.option("--seed", type=click.IntRange(0), metavar="N", help="Without --bound: seed of the runs (default 0).")
 @click.option("--deepen", is_flag=True, help="Repeat the search with larger bounds until --limit time=N.")
 @network_option
 @click.option("--reduce", metavar="NAMES", help="Use these reductions: all (default), none, or a list.")
@@ -98,7 +112,7 @@ COUNT = click.IntRange(1)
 @click.option("--walk-length", type=COUNT, metavar="N", help="Largest number of events in a walk (default 100).")
 @click.option("--walk-seed", type=click.IntRange(0), metavar="N", help="Seed of the walks (default 0).")
 @click.option("--swarm", is_flag=True, help="Let each walk prefer different kinds of events.")
-@click.option("--workers", type=COUNT, default=1, metavar="N", help="Number of threads or Ray processes (default 1).")
+@click.option("--workers", type=COUNT, default=1, metavar="N", help="Number of threads or processes (default 1).")
 @click.option(
     "--engine",
     type=click.Choice(["local", "ray"]),
@@ -134,10 +148,14 @@ COUNT = click.IntRange(1)
 @click.option("-v", "--verbose", is_flag=True, help="Also print how the engine has searched: reductions and samples.")
 @format_option
 def command(form: str, coverage: bool, verbose: bool, **values: Any) -> None:
-    """Search every order of messages, timeouts, crashes and losses, and print the shortest run that violates a
-    property. Ctrl-C ends the search and prints its results so far.
+    """Search the orders of messages, timeouts, crashes and losses, and print a run that violates a property.
+
+    Without --bound, the search takes 30 seconds, and everything may happen that the options allow. With --bound, it
+    covers every run within the bounds. With a scenario, it begins at its end. Ctrl-C ends the search and prints its
+    results so far.
 
     \b
+    raftframe check --option prevote=on --limit time=60
     raftframe check --bound timeouts=2 --bound commands=1
     raftframe check --bound timeouts=3 --mutant counts_stale_votes --write found.scenario
     raftframe check --bound timeouts=2 --bound commands=2 --app counter.py:Counter
@@ -189,7 +207,7 @@ def _print_annotations(form: str, report: Report, options: CheckOptions) -> None
 
 def _options(*, coverage: bool, reduce: str | None, **values: Any) -> CheckOptions:
     standard = "none" if coverage else "all"
-    return CheckOptions(reduce=standard if reduce is None else reduce, **values)
+    return AnySearchOptions(reduce=standard if reduce is None else reduce, **values)
 
 
 def read_command_line(line: str) -> CheckOptions:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -114,6 +114,10 @@ class CheckOptions:
     trace_file: Path | None
     test_every_step: bool
     reuse_steps: bool
+    start_file: Path | None = None
+    seed: int | None = None
+    without: tuple[str, ...] = ()
+    lost_disks: bool = False
 
     def validate_dependent_options(self) -> None:
         """Raise UsageError for an option without the one that it depends on: `--resume` needs `--checkpoint`."""
@@ -388,7 +392,9 @@ class CheckOptions:
             raise UsageError(f"--reduce {self.reduce}: {alone.pop()} stands alone; leave the rest out")
         return names
 
-    def properties(self) -> tuple[Property, ...]:
+    def properties(
+        self, defaults: Sequence[Property] | None = None, also_known: Sequence[str] = ()
+    ) -> tuple[Property, ...]:
         """Return the properties: for Raft the defaults, and those that `--invariant` names."""
         from checker.model.properties import as_property
         from checker.model.temporal import TemporalProperty
@@ -397,7 +403,8 @@ class CheckOptions:
         from scenarios.runner.user_code import load_name
 
         standard = RAFT_PROPERTIES if self.reference is None else ()
-        names = [one.name for one in standard]
+        standard = standard if defaults is None else tuple(defaults)
+        names = [*(one.name for one in standard), *also_known]
         for name in self.ignore:
             if name not in names:
                 raise UsageError(f"--ignore {name}: no default invariant has this name; {did_you_mean(name, names)}")
@@ -418,7 +425,9 @@ class CheckOptions:
         from checker.raft.client_history import linearizable
         from checker.raft.system import RaftSystem
 
-        if not isinstance(system, RaftSystem) or not system.states.options.linearizable_reads:
+        if not isinstance(system, RaftSystem) or not (
+            system.states.options.linearizable_reads or any(one.serial for one in system.requests.values())
+        ):
             return ()
         return (linearizable(system),)
 
@@ -487,6 +496,7 @@ class CheckOptions:
     def _scenario(self, failure: Counterexample, place: Path) -> str:
         """Return the counterexample as a scenario for the file *place*."""
         from checker.raft.system import RaftSystem
+        from checker.raft.unbounded.cluster import reference_of
         from scenarios.commands.counterexamples import scenario_of_raft, scenario_of_system
         from scenarios.commands.systems import commands_of
         from scenarios.language.loaded import Header
@@ -507,23 +517,33 @@ class CheckOptions:
         options = {**standard, **pairs(self.options, "--option", "noop=off")}
         written = ", ".join(f"{name}={value}" for name, value in options.items())
         values = {"app": self.app, "options": written, "state_map": self.state_map or ""}
-        values["invariant"] = ", ".join(self.invariants_in(place))
+        own = self.invariants_in(place)
+        is_own = failure.property in (reference.rpartition(":")[2] for reference in own)
+        values["invariant"] = ", ".join(filter(None, (*own, None if is_own else reference_of(failure.property))))
         return scenario_of_raft(
             failure,
             system,
             {name: text for name, text in values.items() if text},
             commands=commands_of(self.app, self.operations),
             network=self.network,
-            properties=None if self.eventually else self.properties(),
+            properties=None if self.eventually else self.scenario_properties(failure.space.system),
             place=place,
             generated=self.command_line(),
         )
+
+    def scenario_properties(self, system: System) -> Sequence[Property]:
+        """Return the properties that the search has checked on *system*, and that a scenario checks step by step."""
+        return self.properties()
 
     def command_line(self) -> str:
         """Return the command that finds the counterexample again."""
         from scenarios.raft.builtin.setup import rules_option
 
         words = ["raftframe check", *([f"--system {shlex.quote(self.reference)}"] if self.reference else [])]
+        words += [shlex.quote(str(self.start_file))] if self.start_file else []
+        words += [f"--seed {self.seed}"] if self.seed is not None else []
+        words += [f"--without {name}" for name in self.without]
+        words += ["--lost-disks"] if self.lost_disks else []
         words += [f"--bound {bound}" for bound in self.bounds]
         words += [f"--limit {limit}" for limit in self.limits]
         words += [f"--servers {self.servers}"] if self.servers else []

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
     """Return the report as docs/json.md describes it."""
+    from checker.search.phases.report import SampledReport
+
     return {
         "format": 1,
         "verdict": report.verdict,
@@ -71,6 +73,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
             }
             for failure in report.violations
         ],
+        "sampling": asdict(report.sampling) if isinstance(report, SampledReport) else None,
         "files": dict(files),
     }
 
@@ -86,8 +89,10 @@ def print_report(report: Report, options: CheckOptions, *, verbose: bool = False
     pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
     if report.search_reused:
         pace = f"{report.seconds:.2f} s; in an earlier run,"
+    if options.seed is not None:
+        pace = f"{report.seconds:.2f} s;"
     click.echo(f"  {pace} the implementation ran {counted(report.distinct_steps, 'distinct step')}")
-    if report.reduced_by:
+    if report.reduced_by and options.seed is None:
         click.echo(f"  reduced by {', '.join(report.reduced_by)}: the counts are those of the reduced space")
     if not report.shortest and (report.violations or report.reached is not None):
         click.echo("  a shorter run may exist")
@@ -103,8 +108,19 @@ def print_report(report: Report, options: CheckOptions, *, verbose: bool = False
         click.echo(f"  {line}")
     if report.verdict != "fail" and not options.eventually:
         _print_mutant_hint(options.state_map)
+    if report.violations and options.seed is not None:
+        _print_repetition(report, options)
     if report.verdict == "fail":
         _print_file_hint(report, options)
+
+
+def _print_repetition(report: Report, options: CheckOptions) -> None:
+    """Print the command that repeats a search without bounds, and how to rule out the faults that its run has."""
+    click.echo(f"  repeat it: {options.command_line()}")
+    spent = report.violations[0].space.bounds
+    for budget in ("duplicates", "drops", "disconnects") if options.reference is not None else ():
+        if spent.of(budget):
+            click.echo(f"  this run has {budget}; if your network has none, add --without {budget}")
 
 
 def _print_file_hint(report: Report, options: CheckOptions) -> None:

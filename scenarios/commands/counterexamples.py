@@ -12,12 +12,16 @@ from checker.model.properties import Property, as_property
 from checker.model.state_space import Disconnect
 from checker.model.temporal import Eventually
 from checker.raft.system import RaftSystem
+from checker.raft.unbounded.cluster import retried_serial
+from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Header
 from scenarios.raft.builtin.dialect import BuiltInRaft
 from scenarios.raft.builtin.recovery_file import recovery_file
 from scenarios.raft.builtin.setup import find_application, plain_parts
+from scenarios.raft.recovery_scenario import recovery_scenario
+from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.counterexample import counterexample_of, replayable_events_of
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.endless_file import searching_counterexample
@@ -37,7 +41,34 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, gen
     name = _name_in_header(setup, failure.property)
     if failure.trace.loop is not None or name in (one.name for one in setup.temporal_properties):
         return str(searching_counterexample(setup, failure, name, **where))
-    return str(counterexample_of(setup, replayable_events_of(setup, failure.schedule), name, **where))
+    return scenario_of_run(setup, failure, name, place, generated)
+
+
+def scenario_of_run(
+    setup: Dialect,
+    failure: Counterexample,
+    name: str,
+    place: Path,
+    generated: str,
+    *,
+    given: Iterable[ReplayableEvent] = (),
+    properties: Iterable[Property] | None = None,
+) -> str:
+    """Return the scenario of the events *given* and then those of *failure*, which violate the property *name*."""
+    where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
+    if name == RECOVERS:
+        return str(recovery_scenario(setup, failure, given=given, **where))
+    events = replayable_events_of(setup, failure.schedule, given=given)
+    return str(counterexample_of(setup, events, name, properties=properties, is_minimal=_obeys_rules(failure), **where))
+
+
+def _obeys_rules(failure: Counterexample) -> bool:
+    """Check whether the search has excluded runs that a scenario allows, and in which correct rules fail too."""
+    system = failure.space.system
+    if not isinstance(system, RaftSystem):
+        return False
+    options = system.states.options
+    return system.lost_disks or options.lease_reads or retried_serial(options) > 1
 
 
 def _name_in_header(setup: Dialect, violated: str) -> str:
@@ -76,9 +107,10 @@ def scenario_of_raft(
     if network == "tcp" and any(isinstance(action, Disconnect) for action in failure.schedule):
         raise ValueError("the built-in Raft has no connections in a scenario")
     parts = plain_parts(len(system.actors), system.states, find_application(headers["app"])[1], headers)
+    spares = tuple(str(actor) for actor in failure.space.system.actors if actor not in parts.servers)
+    parts = evolve(parts, joining=spares, are_spares_running=True)
     setup = BuiltInRaft(evolve(parts, commands=tuple(commands), delivers_twice=network == "ever-sent"))
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
     if properties is None:
         return str(recovery_file(setup, failure, **where))
-    events = replayable_events_of(setup, failure.schedule)
-    return str(counterexample_of(setup, events, failure.property, properties=properties, **where))
+    return scenario_of_run(setup, failure, failure.property, place, generated, properties=properties)

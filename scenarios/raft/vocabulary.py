@@ -43,6 +43,7 @@ BUILT_IN_RAFT: Final = evolve(
     default_servers=3,
     fields=words.FIELDS,
     budgets=words.BUDGETS,
+    limits=(*ANY_RAFT.limits, "reads", "retries"),
     message_types=words.MESSAGE_TYPES,
     message_fields=("term", "entries", "index", "commit", "last", "prev", "round", "part"),
     message_words=("grant", "reject", "transfer", "done"),

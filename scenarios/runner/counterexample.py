@@ -157,16 +157,19 @@ def counterexample_of(
     headers: Mapping[str, str] | None = None,
     place: Path | None = None,
     watch: str | None = None,
+    is_minimal: bool = False,
 ) -> CounterexampleFile:
     """Minimise *events* to a scenario file that violates the property. *place* is the file that it is for.
 
     *watch* is the line that checks the property, if it is an `always` or `never` of a search.
+    A run that *is_minimal* keeps all its events: the search knows better which ones a real cluster needs.
     The file is run once, with *handlers*, which are `scenarios.runner.verbs.HANDLERS`.
     Raise ValueError if the events, or the file, do not violate the property on a new cluster.
     """
     checked_properties = setup.properties if properties is None else tuple(properties)
     attempt = replay_attempt(setup, property_name, checked_properties)
-    minimised = minimise([evolve(event, serial=0) for event in events], attempt)  # a file's clients number their own
+    numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
+    minimised = minimise(numbered, attempt, lambda: is_minimal)
     shortest = _with_plain_crashes(minimised.events, attempt)
     repeated = replay(setup, shortest, looking_for=property_name, properties=checked_properties)
     assert repeated.violation is not None
@@ -175,7 +178,11 @@ def counterexample_of(
         events=repeated.events,
         violation=Violation(property_name, repeated.violation.reason, repeated.violation.step),
         properties=checked_properties,
-        headers={**(headers or {}), **headers_of(setup, place), "minimised": str(minimised)},
+        headers={
+            **(headers or {}),
+            **headers_of(setup, place),
+            "minimised": "by the search" if is_minimal else str(minimised),
+        },
         watch=watch,
     )
     if watch is not None:

@@ -164,7 +164,7 @@ def _verdict(run: AnyRun, partial: bool) -> tuple[Verdict, str, tuple[Failure, .
         return _known_bug(run, known_bug, failures)
     if failures:
         return Verdict.FAIL, "", failures
-    cut_searches = [search for search in run.explorations if not search.complete]
+    cut_searches = [search for search in run.explorations if not search.complete and search.sampled_runs is None]
     if cut_searches:
         reasons = ", ".join(
             f"`{search.name}` (line {search.line}) was cut by {search.cut_by}" for search in cut_searches

@@ -97,6 +97,7 @@ class Exploration:
     cut_by: str | None
     sometimes: Mapping[str, bool]
     notes: tuple[str, ...] = ()
+    sampled_runs: int | None = None  # of a search without bounds, which passes without being complete
 
     def as_json(self) -> _Json:
         """Return plain values for JSON."""

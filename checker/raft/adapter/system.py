@@ -36,7 +36,6 @@ from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.trial import run_trial
 from checker.raft.adapter.views import AdaptedServer, AdapterError, MessageView, Reader, ReadFields
 from checker.raft.logs import describe_terms
-from checker.search.phases.guide import Guide
 from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
 
 _MOST_COMMAND_CHARACTERS: Final = 40
@@ -68,6 +67,7 @@ class RaftAdapter:
 
     IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot of an object leaves it as it is
     HOLDS_SEARCH = True
+    GUIDE = "checker.raft.unbounded.adapted:AdapterGuide"  # of the search without bounds
 
     def __init__(
         self,
@@ -216,12 +216,6 @@ class RaftAdapter:
         self.validate()
         if isinstance(self.system, SupportsNetworkValidation):
             self.system.validate_network(network, bounds)
-
-    def guide(self) -> Guide:
-        """Return what steers the search without bounds."""
-        from checker.raft.unbounded.adapted import AdapterGuide  # which imports this package
-
-        return AdapterGuide(self)
 
     def not_explored(self) -> str | None:
         """Return what the user's system has left out."""

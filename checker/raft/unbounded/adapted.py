@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 from checker.model.system import ActorId, EventKind, State
 from checker.raft.adapter.properties import server_of
-from checker.raft.adapter.views import Answer
-from checker.raft.unbounded.guide import RaftGuide, ServerShape
+from checker.raft.adapter.views import Confirmation
+from checker.raft.unbounded.guide import RaftGuide
+from checker.raft.unbounded.hints import ServerShape
 
 if TYPE_CHECKING:
     from checker.raft.adapter.system import RaftAdapter
-    from checker.search.phases.run import Run
 
 
 class AdapterGuide(RaftGuide):
@@ -38,12 +38,14 @@ class AdapterGuide(RaftGuide):
 
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Look for the confirmation of the command. An adapter does not tell refusals."""
-        return any(isinstance(one, Answer) and (one.kind, one.number) == (demand, number) for one in outputs) or None
+        return (
+            any(isinstance(one, Confirmation) and (one.kind, one.number) == (demand, number) for one in outputs) or None
+        )
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
         """Let the voters forget their leader before a timeout."""
         return ((self.expire, False),) if kind.name == self.timeout else ()
 
-    def can_do_without(self, run: Run, gone: Collection[int]) -> bool:
+    def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the others are a majority. A view does not show the members that a log has yet to bring."""
-        return not self._has_members and super().can_do_without(run, gone)
+        return not self._has_members and super().can_do_without(states, gone)

@@ -8,15 +8,16 @@ from typing import TYPE_CHECKING
 from checker.model.system import ActorId, EventKind, State
 from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
-from checker.raft.system import TORN, RaftSystem
-from checker.raft.unbounded.guide import DOWN, LEADER, RaftGuide, ServerShape
+from checker.raft.system import STORE, TORN, RaftSystem
+from checker.raft.unbounded.guide import RaftGuide
+from checker.raft.unbounded.hints import DOWN, LEADER, ServerShape
 from raftframe import Configuration
 from raftframe import effects as fx
 from raftframe.marks import Mark
 from raftframe.server_state import FollowerData, LeaderData, ServerState
 
 if TYPE_CHECKING:
-    from checker.search.phases.run import Run
+    pass
 
 
 class BuiltinGuide(RaftGuide):
@@ -41,7 +42,8 @@ class BuiltinGuide(RaftGuide):
         running, log, term = server.state, server.durable.log, server.durable.term
         if running is None:
             return ServerShape(DOWN, term, log.terms, 0, log.base_index, log.base_term)
-        waiting = len(running.reads) + bool(server.stores or server.receipts)
+        is_receiving = isinstance(running.data, FollowerData) and running.data.incoming_snapshot is not None
+        waiting = len(running.reads) + bool(server.stores or server.receipts) + is_receiving
         members = running.configuration.members
         commit = running.commit_index
         return ServerShape(
@@ -94,23 +96,27 @@ class BuiltinGuide(RaftGuide):
         """Return the restart for every kind of crash."""
         return "restart" if kind.name in ("crash", "wipe", *TORN) else None
 
-    def permits(self, run: Run, kind: EventKind, actor: int) -> bool:
+    def plainer(self, name: str) -> Sequence[Sequence[str]]:
+        """Prefer a crash before or after a deferred write to one in its middle, which no scenario can say."""
+        return (("crash",), (STORE, "crash")) if name in TORN else ()
+
+    def permits(self, states: Sequence[State], kind: EventKind, actor: int) -> bool:
         """Let a follower lose its disk only when all servers have the same term and the same committed log.
 
         Raft relies on disks. At any other moment, correct rules may lose a vote or an entry with one.
         """
-        shapes = [self.shape(name, run.table.states[at]) for name, at in zip(run.table.actors, run.states, strict=True)]
+        shapes = list(map(self.shape, self._system.actors, states))
         leader = next((shape for shape in shapes if shape.role == LEADER), None)
-        if leader is None or shapes[actor] is leader or not leader.commit or not self.can_do_without(run, [actor]):
+        if leader is None or shapes[actor] is leader or not leader.commit or not self.can_do_without(states, [actor]):
             return False
         at_rest = leader.term, leader.last_index, leader.last_index, 0
         return all((shape.term, shape.last_index, shape.commit, shape.waiting) == at_rest for shape in shapes)
 
-    def can_do_without(self, run: Run, gone: Collection[int]) -> bool:
+    def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the others are a majority of every configuration that a server uses or may come to use."""
-        names = {run.table.actors[server] for server in gone}
+        names = {self._system.actors[server] for server in gone}
         configurations = {self._system.configuration}
-        for server in (server_of(run.table.states[state]) for state in run.states):
+        for server in map(server_of, states):
             for durable in (server.durable, server.disk.written, server.disk.synced):
                 configurations |= {one.command for one in durable.log if isinstance(one.command, Configuration)}
                 configurations |= set() if durable.snapshot is None else {durable.snapshot.configuration}

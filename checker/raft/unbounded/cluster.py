@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from functools import partial
+from importlib import import_module
 
 from checker.model.properties import Property, Reason, StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
@@ -11,7 +12,12 @@ from checker.raft import properties as standard
 from checker.raft.client_history import linearizable
 from checker.raft.mutants.elections import leads_by_a_majority
 from checker.raft.mutants.liveness import leader_gives_no_pre_vote, transfer_is_quiet
-from checker.raft.mutants.membership import configuration_is_of_the_log, only_voters_campaign, removed_depose_nobody
+from checker.raft.mutants.membership import (
+    configuration_is_of_the_log,
+    newcomers_depose_nobody,
+    only_voters_campaign,
+    removed_depose_nobody,
+)
 from checker.raft.mutants.snapshots import members_are_of_the_snapshot
 from checker.raft.system import WIPE, OperatorEvent, RaftSystem, Request
 from checker.raft.timers import votes_restart_the_timer
@@ -20,6 +26,7 @@ from raftframe import events as ev
 from raftframe.membership import Change
 
 SPARES = 2
+ENOUGH_SESSIONS = 100  # for all clients of a search, and of a scenario before it
 _LEADER = frozenset({Role.LEADER})
 
 
@@ -37,32 +44,38 @@ def open_cluster(
         states,
         servers=servers,
         operations=tuple(operations.values()),
-        requests=tuple(_requests(states, operations)),
-        orders=tuple(_orders(states.options, members, spares)),
+        requests=tuple(open_requests(states, operations)),
+        orders=tuple(open_orders(states.options, members, spares)),
         joining=spares,
         lost_disks=lost_disks,
     )
 
 
-def _requests(states: StandardStateMap, operations: Mapping[str, Hashable]) -> Iterator[Request]:
-    """Yield the requests: c1 sends any operation, c2 only reads, and c3 sends one command again and again."""
-    reads = [text for text, one in operations.items() if _is_read(states, one)]
+def open_requests(
+    states: StandardStateMap, operations: Mapping[str, Hashable], retrying: str = "c3"
+) -> Iterator[Request]:
+    """Yield the requests: c1 sends any operation, c2 only reads, and *retrying* sends one command again and again."""
+    reads = [text for text, one in operations.items() if is_read(states, one)]
     writes = [text for text in operations if text not in reads]
     yield from (Request("c1", operations[text], text) for text in (*writes, *reads))
     yield from (Request("c2", operations[text], text, budget="reads") for text in reads)
     if states.options.sessions and writes:
-        # Serial 1 opens a session again after it was closed, so a client may repeat it only if none ever is.
-        serial = 1 if states.options.most_sessions >= 3 else 2
-        yield Request("c3", operations[writes[0]], writes[0], serial, budget="retries")
+        yield Request(retrying, operations[writes[0]], writes[0], retried_serial(states.options), budget="retries")
 
 
-def _is_read(states: StandardStateMap, operation: Hashable) -> bool:
+def retried_serial(options: Options) -> int:
+    """Return the serial that a client repeats. Serial 1 would open a session again after it was closed."""
+    return 1 if options.most_sessions >= ENOUGH_SESSIONS else 2
+
+
+def is_read(states: StandardStateMap, operation: Hashable) -> bool:
+    """Check whether *operation* is answered without an entry."""
     return states.options.linearizable_reads and isinstance(
         states.event_for(Command("c1", 1, operation)), ev.ClientRead
     )
 
 
-def _orders(options: Options, members: Sequence[str], spares: Sequence[str]) -> Iterator[OperatorEvent]:
+def open_orders(options: Options, members: Sequence[str], spares: Sequence[str]) -> Iterator[OperatorEvent]:
     """Yield the orders beside those that every search has."""
     for server in (*members, *spares) if options.snapshots else ():
         text = f"snapshot {{actor}} -> {server}"
@@ -79,10 +92,11 @@ def _changes(members: Sequence[str], spares: Sequence[str]) -> Iterator[Change]:
     """Yield every change of one server, and joint changes that add, replace or remove several."""
     for server in (*members, *spares):
         yield from (Change(voters=(server,)), Change(learners=(server,)), Change(removed=(server,)))
-    yield Change(voters=tuple(spares))
-    for place, server in enumerate(members):
+    if len(spares) > 1:
+        yield Change(voters=tuple(spares))
+    for place, server in enumerate(members if spares else ()):
         yield Change(voters=(spares[0],), removed=(server,))
-        if len(members) > 2:
+        if len(members) > 2 and len(spares) > 1:
             yield Change(voters=tuple(spares), removed=(server, members[place - 1]))
 
 
@@ -99,12 +113,28 @@ def promised_properties(system: RaftSystem) -> tuple[Property, ...]:
         (options.membership, configuration_is_of_the_log),
         (options.membership, only_voters_campaign),
         (options.membership, removed_depose_nobody),
+        (options.membership and options.check_quorum, newcomers_depose_nobody),
         (options.membership and options.snapshots, members_are_of_the_snapshot),
         (options.async_storage, standard.stable_is_true),
         (options.async_storage, standard.applied_is_stored),
     ]
     every = (*standard.RAFT_PROPERTIES, *(one for is_on, one in further if is_on))
     return tuple(_despite_lost_disks(every)) if system.lost_disks else every
+
+
+def reference_of(name: str) -> str | None:
+    """Return how the header `invariant:` names the promised property *name*. Return None for a default property."""
+    modules = (
+        "properties",
+        "timers",
+        "mutants.elections",
+        "mutants.liveness",
+        "mutants.membership",
+        "mutants.snapshots",
+    )
+    found = (module for module in modules if hasattr(import_module(f"checker.raft.{module}"), name))
+    is_default = name in (one.name for one in standard.RAFT_PROPERTIES)
+    return None if is_default else next((f"checker.raft.{module}:{name}" for module in found), None)
 
 
 def _despite_lost_disks(properties: Sequence[Property]) -> Iterator[Property]:

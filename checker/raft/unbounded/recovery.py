@@ -15,8 +15,8 @@ from checker.search.phases.guide import Inconclusive
 from checker.search.phases.phase import deliver_in_turn
 
 if TYPE_CHECKING:
-    from checker.raft.unbounded.guide import RaftGuide
-    from checker.search.phases.run import Run
+    from checker.raft.unbounded.hints import RaftHints
+    from checker.search.phases.run import SampledRun
 
 MOST_ROUNDS: Final = 200
 MOST_MOVES: Final = 5_000
@@ -25,7 +25,7 @@ MOST_MOVES: Final = 5_000
 class Calm:
     """The end of *run* without faults. The servers at the places *gone* take no part in it."""
 
-    def __init__(self, guide: RaftGuide, run: Run, gone: Collection[int]) -> None:
+    def __init__(self, guide: RaftHints, run: SampledRun, gone: Collection[int]) -> None:
         self._guide, self._run, self._gone = guide, run, gone
         self._servers = [server for server in range(len(run.states)) if server not in gone]
         self._heard: set[int] = set()

@@ -15,9 +15,9 @@ from checker.search.phases.expansion import probe
 from checker.search.phases.phase import MOST_WAVES, TRIES, Style, prepare
 
 if TYPE_CHECKING:
-    from checker.raft.unbounded.guide import RaftGuide
-    from checker.search.phases.run import Run
-    from checker.search.phases.steps import StepTable
+    from checker.raft.unbounded.hints import RaftHints
+    from checker.search.phases.run import SampledRun
+    from checker.search.phases.steps import StepMemo
 
 REIGN_LENGTHS: Final = (0, 1, 1, 2, 2, 3, 4, 6)  # in phases
 ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
@@ -26,7 +26,7 @@ ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
 class Reigns(Style):
     """The habits of a run of reigns."""
 
-    def __init__(self, guide: RaftGuide, table: StepTable, random: Random, focus: int) -> None:
+    def __init__(self, guide: RaftHints, table: StepMemo, random: Random, focus: int) -> None:
         super().__init__(table, random, focus)
         self._guide, self._servers = guide, range(len(table.actors))
         self._noise = random.choice((0.0, 0.15, 0.4))  # the share of blind phases
@@ -36,7 +36,7 @@ class Reigns(Style):
         self._reached: list[int] = []  # by its last phase
         self._members: list[int] = [*self._servers]
 
-    def phase(self, run: Run) -> bool:
+    def phase(self, run: SampledRun) -> bool:
         """Continue *run* by an event at its newest leader, or by the next election."""
         shapes: list[Any] = [self.table.shape(state) for state in run.states]
         leaders = sorted((one for one in self._servers if shapes[one].role == "leader"), key=lambda at: shapes[at].term)
@@ -58,7 +58,7 @@ class Reigns(Style):
             probe(run, self.random.choice(self._servers), self.random)
         return self._elect(run, shapes, leaders[-1:])
 
-    def _rule(self, run: Run, leader: int) -> bool:
+    def _rule(self, run: SampledRun, leader: int) -> bool:
         """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
         random = self.random
         for name in random.choices(self.names, cum_weights=self.weights, k=TRIES):
@@ -70,7 +70,7 @@ class Reigns(Style):
                     return True
         return False
 
-    def _elect(self, run: Run, shapes: list[Any], leaders: list[int]) -> bool:
+    def _elect(self, run: SampledRun, shapes: list[Any], leaders: list[int]) -> bool:
         random, guide = self.random, self._guide
         order = random.sample(self._members, len(self._members))
         if random.random() < 0.6:  # those that know least of the last reign
@@ -84,17 +84,30 @@ class Reigns(Style):
         for server in voters:
             if shapes[server].role == "down":
                 run.happen(server, guide.restart)
+        is_handed_over = bool(leaders) and random.random() < 0.4 and self._hand_over(run, leaders[0], candidate)
         for _ in range(ATTEMPTS):
-            prepare(run, candidate, self.table.kinds[run.rules.places[guide.timeout]], voters)
-            if not run.happen(candidate, guide.timeout, self.choice()):
-                return False
+            if not is_handed_over:
+                prepare(run, candidate, self.table.kinds[run.rules.places[guide.timeout]], voters)
+                if not run.happen(candidate, guide.timeout, self.choice()):
+                    return False
             if self._wins(run, candidate, voters):
                 probe(run, candidate, random, is_short=True)
                 self.spread(run, candidate)
                 break
+            is_handed_over = False
         return True
 
-    def _wins(self, run: Run, candidate: int, voters: Collection[int]) -> bool:
+    def _hand_over(self, run: SampledRun, leader: int, successor: int) -> bool:
+        """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""
+        if not run.happen(leader, f"transfer to {self.table.actors[successor]}"):
+            return False
+        for _ in range(MOST_WAVES):
+            shape: Any = self.table.shape(run.states[successor])
+            if shape.role != "follower" or not self.wave(run, (leader, successor)):
+                return bool(shape.role != "follower")
+        return False
+
+    def _wins(self, run: SampledRun, candidate: int, voters: Collection[int]) -> bool:
         """Deliver the messages of an election until *candidate* leads."""
         self.work(run, (candidate,))
         for _ in range(MOST_WAVES):

@@ -8,7 +8,7 @@ from random import Random
 from typing import Final, TypeVar
 
 from checker.search.phases.phase import MOST_CHOICES, MOST_WAVES, deliver_in_turn, has_effect, prepare, work_off
-from checker.search.phases.run import Run
+from checker.search.phases.run import SampledRun
 
 MOST_KINDS: Final = 3  # of one budget
 MOST_GROUPS: Final = 2  # that leave a minority out
@@ -21,7 +21,7 @@ def _some(items: Sequence[T], most: int, random: Random) -> Sequence[T]:
     return items if len(items) <= most else random.sample(items, most)
 
 
-def _with_local_events(start: Run, actors: Collection[int], random: Random) -> Iterator[tuple[Run, int]]:
+def _with_local_events(start: SampledRun, actors: Collection[int], random: Random) -> Iterator[tuple[SampledRun, int]]:
     """Yield *start* after each local event that has an effect at one of *actors*, with that actor."""
     table = start.table
     for places in table.places_by_budget.values():
@@ -38,7 +38,7 @@ def _with_local_events(start: Run, actors: Collection[int], random: Random) -> I
                     yield run, actor
 
 
-def _with_messages(start: Run, messages: Sequence[int], random: Random) -> Iterator[tuple[Run, int]]:
+def _with_messages(start: SampledRun, messages: Sequence[int], random: Random) -> Iterator[tuple[SampledRun, int]]:
     """Yield *start* after each of *messages* that has an effect, with its receiver."""
     for message in messages:
         if start.can_arrive(message) and has_effect(start, message):
@@ -47,7 +47,7 @@ def _with_messages(start: Run, messages: Sequence[int], random: Random) -> Itera
                 yield run, start.table.stimuli[message].target
 
 
-def probe(start: Run, actor: int, random: Random, *, is_short: bool = False) -> None:
+def probe(start: SampledRun, actor: int, random: Random, *, is_short: bool = False) -> None:
     """Try each late message at *actor*; unless *is_short*, also before and after each local event."""
     stimuli = start.table.stimuli
     messages = _some(
@@ -63,7 +63,7 @@ def probe(start: Run, actor: int, random: Random, *, is_short: bool = False) -> 
                     pass
 
 
-def next_phases(start: Run, random: Random) -> Iterator[Run]:
+def next_phases(start: SampledRun, random: Random) -> Iterator[SampledRun]:
     """Yield the runs that continue *start* by one phase, after each wave. A run changes after it was yielded."""
     table, actors = start.table, range(len(start.states))
     late = _some([*dict.fromkeys((*start.flight, *start.arrived))], MOST_LATE, random)
@@ -72,14 +72,14 @@ def next_phases(start: Run, random: Random) -> Iterator[Run]:
         work_off(run, (actor,), table.background)
         addressed = sorted({table.stimuli[one].target for one in run.sent} - {actor})
         if len(addressed) == 1:  # it may address others in turn, and these need not include the first actor
-            minorities = [(actor,)]
+            minorities: list[tuple[int, ...]] = [(actor,)]
         else:
             minorities = [*_some([*combinations(addressed, len(addressed) // 2)], MOST_GROUPS, random)]
         for unreached in ((), *minorities) if addressed else ():
             yield from _waves(run, [one for one in actors if one not in unreached])
 
 
-def _waves(start: Run, group: Collection[int]) -> Iterator[Run]:
+def _waves(start: SampledRun, group: Collection[int]) -> Iterator[SampledRun]:
     run, wave, table = start.fork(), start.sent, start.table
     for _ in range(MOST_WAVES):
         wave = [one for one in wave if table.stimuli[one].target in group]

@@ -17,19 +17,20 @@ from typing import Final
 from attrs import define
 
 from checker.search.phases.expansion import next_phases, probe
-from checker.search.phases.run import Run
-from checker.search.phases.steps import StepTable
+from checker.search.phases.guide import Guide
+from checker.search.phases.run import SampledRun
+from checker.search.phases.steps import StepMemo
 
 RUN_LENGTHS: Final = (8, 16, 32)  # in phases
 BRANCH_LENGTH: Final = 3  # in phases
 EXAMPLES: Final = 4  # runs that are kept for each situation
 
 
-def random_runs(table: StepTable, random: Random) -> Iterator[Run]:
+def random_runs(guide: Guide, table: StepMemo, random: Random) -> Iterator[SampledRun]:
     """Yield runs of random phases from the initial state."""
-    start = Run(table)
+    start = SampledRun(table)
     while True:
-        run, style = start.fork(), table.guide.style(table, random, 0)
+        run, style = start.fork(), guide.style(table, random, 0)
         for _ in range(random.choice(RUN_LENGTHS)):
             style.phase(run)
         yield run
@@ -39,7 +40,7 @@ def random_runs(table: StepTable, random: Random) -> Iterator[Run]:
 class _Example:
     """A run of so many `phases`, which has brought `actor` into a situation."""
 
-    run: Run
+    run: SampledRun
     actor: int
     phases: int
 
@@ -51,9 +52,9 @@ class _Situations:
     Otherwise all would drift to long histories, whose steps are slow and all new.
     """
 
-    def __init__(self, table: StepTable, random: Random) -> None:
+    def __init__(self, table: StepMemo, random: Random) -> None:
         self._table, self._random = table, random
-        self._examples: list[list[_Example]] = [[_Example(Run(table), 0, 0)]]
+        self._examples: list[list[_Example]] = [[_Example(SampledRun(table), 0, 0)]]
         self._numbers: dict[Hashable, int] = {}
         self._by_shapes: dict[tuple[Hashable, ...], list[tuple[int, int]]] = {}
         self._queue = [(0.0, 0, 1.0)]  # the time of its next turn, its number, and its weight
@@ -66,7 +67,7 @@ class _Situations:
         heapq.heapreplace(self._queue, (self._now + 1 / weight, number, weight))
         return self._random.choice(self._examples[number])
 
-    def add(self, run: Run, phases: int) -> None:
+    def add(self, run: SampledRun, phases: int) -> None:
         """Consider *run* as an example of each situation at its end."""
         random, kept = self._random, None
         for number, actor in self._met(tuple([self._table.shape(state) for state in run.states])):
@@ -90,13 +91,13 @@ class _Situations:
         return self._numbers[situation]
 
 
-def rare_situations(table: StepTable, random: Random) -> Iterator[Run]:
+def rare_situations(guide: Guide, table: StepMemo, random: Random) -> Iterator[SampledRun]:
     """Give each known situation its turn. Probe a run to it now and then, and continue it by random phases."""
     situations = _Situations(table, random)
     while True:
         example = situations.take()
         run = example.run.fork()
-        style = table.guide.style(table, random, example.actor)
+        style = guide.style(table, random, example.actor)
         if random.random() < 0.2:
             probe(run, example.actor, random)
         for phases in range(example.phases + 1, example.phases + 1 + BRANCH_LENGTH):
@@ -105,15 +106,15 @@ def rare_situations(table: StepTable, random: Random) -> Iterator[Run]:
         yield run
 
 
-def small_kinds(table: StepTable, random: Random) -> Iterator[Run]:
+def small_kinds(guide: Guide, table: StepMemo, random: Random) -> Iterator[SampledRun]:
     """Continue the smallest new kind of state by every phase. Begin again if none is left."""
     while True:
         seen: set[Hashable] = set()
-        queue = [(0.0, 0.0, 0, 0, Run(table))]
+        queue = [(0.0, 0.0, 0, 0, SampledRun(table))]
         while queue:
             *_, phases, start = heapq.heappop(queue)
             for run in next_phases(start, random):
-                kind, size = table.guide.classify([table.shape(state) for state in run.states])
+                kind, size = guide.classify([table.shape(state) for state in run.states])
                 if kind not in seen:
                     seen.add(kind)
                     heapq.heappush(queue, (size + phases / 4, random.random(), len(seen), phases + 1, run.fork()))

@@ -15,8 +15,8 @@ from typing import Final
 
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
-from checker.search.phases.run import Run
-from checker.search.phases.steps import Outcome, StepTable
+from checker.search.phases.run import SampledRun
+from checker.search.phases.steps import Outcome, StepMemo
 
 MOST_WAVES: Final = 12
 MOST_CHOICES: Final = 1 << 16  # a move takes its choice modulo the number of outcomes
@@ -31,7 +31,7 @@ class Style:
     has weights of its own (Groce and others, "Swarm Testing", 2012).
     """
 
-    def __init__(self, table: StepTable, random: Random, focus: int = 0) -> None:
+    def __init__(self, table: StepMemo, random: Random, focus: int = 0) -> None:
         self.random, self.table = random, table
         guide = table.guide
         self.budgets = {**table.places_by_budget}
@@ -58,13 +58,13 @@ class Style:
         actors = random.choices(range(count), k=random.choice((0, 1, 1, 2))) if self.background else ()
         return {(actor, name) for actor in actors for name in self.background if random.random() < 0.7}
 
-    def begin_phase(self, run: Run) -> None:
+    def begin_phase(self, run: SampledRun) -> None:
         """Leave all messages of earlier phases in flight."""
         run.sent.clear()
         if self.background and self.random.random() < 0.15:
             self.slow = self._draw_slow()
 
-    def phase(self, run: Run) -> bool:
+    def phase(self, run: SampledRun) -> bool:
         """Continue *run* by one phase. Return False if nothing was found that can happen."""
         self.begin_phase(run)
         if self.random.random() < self.late:
@@ -75,7 +75,7 @@ class Style:
         """Return a number that picks one of the outcomes of a step."""
         return int(self.random.random() * MOST_CHOICES)
 
-    def _local_event(self, run: Run) -> bool:
+    def _local_event(self, run: SampledRun) -> bool:
         random, count = self.random, len(run.states)
         for name in random.choices(self.names, cum_weights=self.weights, k=TRIES) if self.names else ():
             if not self.budgets[name]:
@@ -88,7 +88,7 @@ class Style:
                     return True
         return False
 
-    def begin_at(self, run: Run, actor: int, place: int) -> bool:
+    def begin_at(self, run: SampledRun, actor: int, place: int) -> bool:
         """Take the phase that begins with the local event at *place*, if it has an effect at *actor*."""
         stimulus, kind = run.local_stimulus(actor, place), self.table.kinds[place]
         if stimulus is None or not has_effect(run, stimulus, sends_count=True):
@@ -102,7 +102,7 @@ class Style:
         self.spread(run, actor)
         return True
 
-    def _late_message(self, run: Run) -> bool:
+    def _late_message(self, run: SampledRun) -> bool:
         """Deliver an old message. Most have no effect, so try some, and prefer those to the actor that acted last."""
         random, stimuli = self.random, self.table.stimuli
         messages = [*run.flight, *run.arrived] if run.may_spend(DUPLICATES) else [*run.flight]
@@ -114,16 +114,16 @@ class Style:
                 return self._begin_with(run, message)
         return False
 
-    def _any_message(self, run: Run) -> bool:
+    def _any_message(self, run: SampledRun) -> bool:
         return any(self._begin_with(run, message) for message in self.random.sample(run.flight, len(run.flight)))
 
-    def _begin_with(self, run: Run, message: int) -> bool:
+    def _begin_with(self, run: SampledRun, message: int) -> bool:
         if not run.deliver(message, self.choice()):
             return False
         self.spread(run, self.table.stimuli[message].target)
         return True
 
-    def spread(self, run: Run, actor: int) -> None:
+    def spread(self, run: SampledRun, actor: int) -> None:
         """Deliver what follows from the event at *actor*, wave by wave."""
         random, stimuli = self.random, self.table.stimuli
         self.latest = actor
@@ -135,7 +135,7 @@ class Style:
             if not self.wave(run, group):
                 return
 
-    def wave(self, run: Run, group: Collection[int]) -> bool:
+    def wave(self, run: SampledRun, group: Collection[int]) -> bool:
         """Deliver the latest messages to the actors in *group*. Return False if there are none."""
         wave = [one for one in run.sent if self.table.stimuli[one].target in group]
         run.sent.clear()
@@ -145,7 +145,7 @@ class Style:
         self.work(run, group)
         return bool(wave)
 
-    def work(self, run: Run, actors: Collection[int]) -> None:
+    def work(self, run: SampledRun, actors: Collection[int]) -> None:
         """Let the background events of *actors* happen, except for the slow ones."""
         work_off(run, actors, self.background, self.slow)
 
@@ -169,7 +169,7 @@ class Style:
         return self.apart if actor not in self.apart else {*range(len(self.table.actors))} - self.apart
 
 
-def prepare(run: Run, actor: int, kind: EventKind, group: Collection[int]) -> None:
+def prepare(run: SampledRun, actor: int, kind: EventKind, group: Collection[int]) -> None:
     """Clear the way for an event of *kind* at *actor*, in a phase of *group*. What that sends stays in flight."""
     for name, is_everywhere in run.table.guide.preparations(kind):
         for other in range(len(run.states)):
@@ -178,7 +178,7 @@ def prepare(run: Run, actor: int, kind: EventKind, group: Collection[int]) -> No
     run.sent.clear()
 
 
-def has_effect(run: Run, stimulus: int, *, sends_count: bool = False) -> bool:
+def has_effect(run: SampledRun, stimulus: int, *, sends_count: bool = False) -> bool:
     """Check whether *stimulus* would change its actor, violate a property, or give an answer that a monitor sees."""
     state = run.states[run.table.stimuli[stimulus].target]
     for one in run.outcomes(stimulus):
@@ -187,13 +187,15 @@ def has_effect(run: Run, stimulus: int, *, sends_count: bool = False) -> bool:
     return False
 
 
-def _tells_client(run: Run, outcome: Outcome) -> bool:
+def _tells_client(run: SampledRun, outcome: Outcome) -> bool:
     """Check whether *outcome* has an answer that changes a monitor. A request that is refused at once changes none."""
     moves = ((run.monitors[at], run.table.advance(at, run.monitors[at], seen)) for at, seen in outcome.seen)
     return bool(outcome.step.outputs) and any(move != (before, None) for before, move in moves)
 
 
-def work_off(run: Run, actors: Collection[int], names: Collection[str], slow: Collection[tuple[int, str]] = ()) -> None:
+def work_off(
+    run: SampledRun, actors: Collection[int], names: Collection[str], slow: Collection[tuple[int, str]] = ()
+) -> None:
     """Let the background events *names* happen at *actors*, except for the *slow* pairs of actor and name."""
     for actor in actors if names else ():
         for _ in range(BACKLOG):
@@ -201,7 +203,7 @@ def work_off(run: Run, actors: Collection[int], names: Collection[str], slow: Co
                 break
 
 
-def deliver_in_turn(run: Run, message: int, choice: int = 0) -> bool:
+def deliver_in_turn(run: SampledRun, message: int, choice: int = 0) -> bool:
     """Deliver *message* if it is in flight. If those ahead of it in its queue cannot be lost, deliver them first."""
     if message in run.flight and run.rules.is_ordered and not run.can_arrive(message):
         for other in run.ahead_of(message):

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from attrs import frozen
 
-from checker.search.phases.guide import RECOVERS
+from checker.search.phases import RECOVERS
 from checker.search.report import Report
 
 
@@ -19,7 +19,6 @@ class Sampling:
     runs, events, longest: the runs that were only sampled, their events in all, and the events of the longest.
     recoveries, inconclusive: the runs after which the faults ended, with and without a result.
     never_marked: the marks of rules that no step has made, if the system knows its marks.
-    calm_from: if the first counterexample does not recover, the number of its events before the faults end.
     """
 
     seed: int
@@ -32,7 +31,6 @@ class Sampling:
     never_marked: tuple[str, ...]
     workers: int
     machines: int
-    calm_from: int | None = None
 
 
 @frozen(kw_only=True)
@@ -63,6 +61,13 @@ class SampledReport(Report):
     def next_step(self) -> str | None:
         """Return what to try if the verdict is `unknown`."""
         return "give it more time, with --limit time=SECONDS" if self.verdict == "unknown" else None
+
+    def coverage_lines(self) -> list[str]:
+        """Return what was searched completely, what was sampled, and what never occurred."""
+        scope = {
+            title: names for title, names in self._scope().items() if title not in ("checked", "options that are off")
+        }
+        return [f"{title}: {', '.join(names)}" for title, names in scope.items() if names]
 
     def _scope(self) -> dict[str, list[str]]:
         sampling = self.sampling

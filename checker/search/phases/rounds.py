@@ -56,7 +56,7 @@ class Rounds:
                     *background * 2,
                     *([follower] if follower not in (None, kind.budget) else ()),
                 ]
-        return companions  # type: ignore[return-value]  # None was left out
+        return companions
 
     def _raisable(self) -> list[str]:
         return [name for name in self._open if self.bounds.get(name, 0) < self._problem.space.bounds.of(name)]

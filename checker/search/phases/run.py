@@ -1,4 +1,4 @@
-"""One run without bounds, by the numbers of a `StepTable`.
+"""One run without bounds, by the numbers of a `StepMemo`.
 
 It follows the rules of `checker/model/state_space.py`, which replays every run that is reported. Losses and
 duplications are implied, so that they need not be chosen in advance:
@@ -26,8 +26,8 @@ from checker.model.state_space import (
     LocalEvent,
 )
 from checker.model.step_runner import StepViolation
-from checker.model.system import Deliver, Disconnected, Local
-from checker.search.phases.steps import CROWDED, HOLDS, REFUSED, Outcome, StepTable
+from checker.model.system import Deliver, Disconnected, Local, State
+from checker.search.phases.steps import CROWDED, HOLDS, REFUSED, Outcome, StepMemo
 
 LOCAL, ARRIVAL, REPEAT, LOSS, CUT = range(5)
 NO_BOUND: Final = 1_000_000
@@ -45,7 +45,7 @@ class Move(NamedTuple):
 class Found(Exception):
     """The last move of `run` violates a property, or reaches the goal."""
 
-    def __init__(self, run: Run, finding: StepViolation) -> None:
+    def __init__(self, run: SampledRun, finding: StepViolation) -> None:
         super().__init__(finding.property)
         self.run, self.name, self.reason = run, finding.property, finding.reason
 
@@ -61,7 +61,7 @@ class _Rules:
     places: dict[str, int]  # of the kinds of local events
 
     @classmethod
-    def of(cls, table: StepTable) -> _Rules:
+    def of(cls, table: StepMemo) -> _Rules:
         space, actors = table.space, range(len(table.actors))
         start, is_free = space.initial(), space.network == "ever-sent"
         allowed: dict[str | None, int] = {name: space.bounds.of(name) + start.used_of(name) for name in space.budgets}
@@ -79,7 +79,7 @@ class _Rules:
         )
 
 
-class Run:
+class SampledRun:
     """The moves from the initial state, and the state after them. A move that violates a property raises `Found`.
 
     flight: the messages in flight, oldest first.
@@ -89,7 +89,7 @@ class Run:
     is_patient: calls may pile up. Otherwise a call is impossible while `MOST_OPEN_CALLS` wait.
     """
 
-    def __init__(self, table: StepTable) -> None:
+    def __init__(self, table: StepMemo) -> None:
         start, places = table.space.initial(), {actor: place for place, actor in enumerate(table.actors)}
         self.table, self.rules = table, _Rules.of(table)
         self.states = [table.state_number(actor, state) for actor, state in enumerate(start.states)]
@@ -106,14 +106,18 @@ class Run:
         self.outputs: list[object] = []
         self.is_pruned = self.is_patient = False
 
-    def fork(self) -> Run:
+    def fork(self) -> SampledRun:
         """Return a copy that can go another way."""
-        other = Run.__new__(Run)
+        other = SampledRun.__new__(SampledRun)
         vars(other).update(vars(self))
         other.states, other.monitors, other.used = [*self.states], [*self.monitors], {**self.used}
         other.flight, other.arrived, other.moves = [*self.flight], [*self.arrived], [*self.moves]
         other.sent, other.outputs = [], []
         return other
+
+    def values(self) -> list[State]:
+        """Return the state of each actor."""
+        return [self.table.states[state] for state in self.states]
 
     def may_spend(self, budget: str | None) -> bool:
         """Check whether *budget* has something left."""
@@ -134,7 +138,7 @@ class Run:
         kind = table.kinds[place]
         if not self.may_spend(kind.budget) or not table.space.allow.allows(kind.name, table.actors[actor]):
             return None
-        if kind.budget in table.guide.sampled_only and not table.guide.permits(self, kind, actor):
+        if kind.budget in table.guide.sampled_only and not table.guide.permits(self.values(), kind, actor):
             return None
         return table.local(actor, place, self.used.get(kind.budget, 0) if kind.numbered else 0)
 
@@ -317,7 +321,7 @@ class Run:
         return list(self._actions())
 
     def _actions(self) -> Iterator[Action]:
-        table, states = self.table, Run(self.table).states
+        table, states = self.table, SampledRun(self.table).states
         for at, move in enumerate(self.moves):
             if move.verb == CUT:
                 yield Disconnect(*(table.actors[one] for one in divmod(move.subject, len(states))))

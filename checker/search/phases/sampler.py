@@ -14,11 +14,12 @@ from checker.engine.watchdog import never_stop
 from checker.model.sample import Sample
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import EventFilter, StateSpace
-from checker.search.phases.guide import RECOVERS, Inconclusive, guide_of
+from checker.search.phases import RECOVERS
+from checker.search.phases.guide import Inconclusive, guide_of
 from checker.search.phases.methods import random_runs, rare_situations, small_kinds
-from checker.search.phases.run import NO_BOUND, Found, Run
+from checker.search.phases.run import NO_BOUND, Found, SampledRun
 from checker.search.phases.shrink import Finding, shrunk
-from checker.search.phases.steps import StepTable
+from checker.search.phases.steps import StepMemo
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 
@@ -91,9 +92,11 @@ class Sampler:
 
     def _begin(self) -> None:
         task = self._task
-        self._table = StepTable(task.space, task.properties, task.predicates, self._guide, self._sample)
+        self._table = StepMemo(task.space, task.properties, task.predicates, self._guide, self._sample)
         self._table.muted |= {finding.name for finding in self._own.findings}
-        self._methods: list[Iterator[Run]] = [method(self._table, self._random) for method in METHODS]
+        self._methods: list[Iterator[SampledRun]] = [
+            method(self._guide, self._table, self._random) for method in METHODS
+        ]
         self._spent = [0.0] * len(METHODS)
         self._spent_on_recovery = 0
 
@@ -138,8 +141,8 @@ class Sampler:
             try:
                 self._take_run(is_interrupted)
             except Found as found:
-                self._keep(shrunk(found.run, found.name, found.reason, None, is_interrupted))
-                self._methods = [method(self._table, self._random) for method in METHODS]
+                self._keep(shrunk(self._guide, found.run, found.name, found.reason, None, is_interrupted))
+                self._methods = [method(self._guide, self._table, self._random) for method in METHODS]
             if max(len(self._table.steps), self._table.moves // 100) > self._task.most_steps:
                 self._own = self.tally()
                 self._begin()
@@ -153,7 +156,7 @@ class Sampler:
         turn, before = self._spent.index(min(self._spent)), table.work
         own.runs += 1
         if not any(self._spent):
-            Run(table).check()
+            SampledRun(table).check()
         run = next(self._methods[turn])
         own.longest = max(own.longest, len(run.moves))
         self._spent[turn] += (table.work - before + 1) / [*METHODS.values()][turn]
@@ -162,7 +165,7 @@ class Sampler:
             self._test_recovery(run, is_interrupted)
             self._spent_on_recovery += table.work - before
 
-    def _test_recovery(self, run: Run, is_interrupted: Callable[[], bool]) -> None:
+    def _test_recovery(self, run: SampledRun, is_interrupted: Callable[[], bool]) -> None:
         ending = self._random.randrange(self._endings)
         try:
             reason = self._guide.recovery_problem(run.fork(), ending)
@@ -171,7 +174,7 @@ class Sampler:
             return
         self._own.recoveries += 1
         if reason is not None:
-            self._keep(shrunk(run, RECOVERS, reason, ending, is_interrupted))
+            self._keep(shrunk(self._guide, run, RECOVERS, reason, ending, is_interrupted))
 
 
 def can_end_faults(space: StateSpace) -> bool:

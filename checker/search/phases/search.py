@@ -32,14 +32,15 @@ from checker.model.step_differences import describe_result, explain_differences
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
 from checker.model.system import Bounds, SupportsGaps, SupportsHistories, System
 from checker.search.confirm import CounterexampleReplay
-from checker.search.phases.guide import RECOVERS, guide_of
+from checker.search.phases import RECOVERS
+from checker.search.phases.guide import guide_of
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.rounds import Explore, Rounds
 from checker.search.phases.run import NO_BOUND
 from checker.search.phases.sampler import MOST_STEPS, STEP_BYTES, Sampler, Tally, Task
 from checker.search.phases.shrink import Finding
 from checker.search.phases.steps import RECORDED_STEPS
-from checker.search.phases.workers import Workers
+from checker.search.phases.workers import SamplerPool
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.strategy import Unbounded
@@ -68,10 +69,10 @@ def explore_unbounded(problem: SearchProblem, strategy: Unbounded, explore: Expl
     limits = problem.watch.limits
     if limits.depth is not None or limits.states is not None:
         raise UsageError("a search without bounds ends by its time: leave the limits depth and states out")
-    return _Search(problem, strategy, explore).run()
+    return _UnboundedSearch(problem, strategy, explore).run()
 
 
-class _Search:
+class _UnboundedSearch:
     def __init__(self, problem: SearchProblem, strategy: Unbounded, explore: Explore) -> None:
         self._problem, self._strategy, self._system = problem, strategy, problem.space.system
         memory = problem.watch.limits.memory_bytes
@@ -98,7 +99,7 @@ class _Search:
     def run(self) -> SampledReport:
         strategy, watch = self._strategy, self._problem.watch
         seeds = range(strategy.seed + (not strategy.ray), strategy.seed + strategy.workers)
-        with closing(Workers(self._task, seeds, strategy.ray)) as workers:
+        with closing(SamplerPool(self._task, seeds, strategy.ray)) as workers:
             self._begin_s, self._workers = time.perf_counter(), workers  # Ray takes seconds to start
             watch.start()
             while not self._is_over():
@@ -263,7 +264,6 @@ class _Search:
             never_marked=tuple(mark for mark in self._guide.expected_marks() if not marks[mark]),
             workers=self._strategy.workers,
             machines=max(1, len(self._workers.machines)),
-            calm_from=None if first is None else first.calm_from,
         )
 
     def _replay(self, finding: Finding) -> CounterexampleReplay:
@@ -277,9 +277,9 @@ class _Search:
         space = evolve(_space_of(self._problem.space, finding.actions), monitors=(), step_rules=())
         replay_rules(space, Properties(), finding.actions)
         shown = replay_rules(space, Properties(), finding.actions[: finding.calm_from + SHOWN_OF_RECOVERY])
-        reason = f"{finding.reason}; the faults end after step {finding.calm_from}"
+        reason, about = finding.reason, {"faults end after step": str(finding.calm_from), **finding.about}
         run = evolve(shown, violation=Violation(RECOVERS, reason, len(shown.transitions)))
-        trace = run.trace(f"{RECOVERS}: {reason}", {"network": space.network})
+        trace = run.trace(f"{RECOVERS}: {reason}", {"network": space.network, **about})
         return Counterexample(RECOVERS, reason, run.schedule, trace, space, None)
 
 

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import Final
 
-from attrs import frozen
+from attrs import field, frozen
 
 from checker.model.state_space import Action
-from checker.search.phases.guide import RECOVERS, Inconclusive
-from checker.search.phases.run import LOSS, Found, Move, Run
-from checker.search.phases.steps import StepTable
-from checker.traces.minimise import minimise
+from checker.search.phases import RECOVERS
+from checker.search.phases.guide import Guide, Inconclusive
+from checker.search.phases.run import LOCAL, LOSS, Found, Move, SampledRun
+from checker.search.phases.steps import StepMemo
+from checker.traces.minimise import Attempt, minimise
 
 MOST_WORK: Final = 600_000  # some seconds
 MOST_S: Final = 20.0  # for systems whose steps are slow
@@ -32,9 +33,12 @@ class Finding:
     actions: tuple[Action, ...]
     calm_from: int | None = None
     seed: int = 0
+    about: Mapping[str, str] = field(factory=dict)
 
 
-def shrunk(run: Run, name: str, reason: str, ending: int | None, stop: Callable[[], bool]) -> Finding:
+def shrunk(
+    guide: Guide, run: SampledRun, name: str, reason: str, ending: int | None, stop: Callable[[], bool]
+) -> Finding:
     """Return *run* without needless moves. With an *ending*, the system does not recover after *run*."""
     table, muted = run.table, run.table.muted
     space, last_work = table.space, table.work + MOST_WORK
@@ -43,7 +47,7 @@ def shrunk(run: Run, name: str, reason: str, ending: int | None, stop: Callable[
     table.muted = others - {name, *(prune.name for prune in table.predicates.prune)}
 
     def attempt(moves: Sequence[Move]) -> tuple[Move, ...] | None:
-        again = _replay(table, moves, name, ending)
+        again = _replay(guide, table, moves, name, ending)
         return None if again is None else tuple(move for move in again[0].moves if move.verb != LOSS)
 
     def is_over() -> bool:
@@ -53,17 +57,32 @@ def shrunk(run: Run, name: str, reason: str, ending: int | None, stop: Callable[
         moves = attempt(run.moves)
         if moves is None:  # the step that was tested is not tested again
             return Finding(name, reason, tuple(run.actions()))
-        result = _replay(table, _smallest(moves, attempt, is_over), name, ending)
+        smallest = _smallest(moves, attempt, is_over)
+        result = _replay(guide, table, _smallest(_plainer(run, smallest, attempt), attempt, is_over), name, ending)
     finally:
         table.muted = muted
     assert result is not None, "the table gives the same answers again"
     start, whole, reason = result
-    return Finding(name, reason, tuple(whole.actions()), None if ending is None else len(start.actions()))
+    if ending is None:
+        return Finding(name, reason, tuple(whole.actions()))
+    return Finding(name, reason, tuple(whole.actions()), len(start.actions()), about=guide.about_recovery(whole))
 
 
-def _smallest(
-    moves: tuple[Move, ...], attempt: Callable[[Sequence[Move]], tuple[Move, ...] | None], stop: Callable[[], bool]
-) -> tuple[Move, ...]:
+def _plainer(run: SampledRun, moves: tuple[Move, ...], attempt: Attempt[Move]) -> tuple[Move, ...]:
+    """Return *moves* with the guide's plainer events, wherever they fail too."""
+    table = run.table
+    for at in reversed(range(len(moves))):
+        if at < len(moves) and moves[at].verb == LOCAL:
+            actor, label = table.stimuli[moves[at].subject].target, table.stimuli[moves[at].subject].label
+            for names in table.guide.plainer(label):
+                plain = [Move(LOCAL, table.local(actor, run.rules.places[name], 0)) for name in names]
+                if (again := attempt((*moves[:at], *plain, *moves[at + 1 :]))) is not None:
+                    moves = again
+                    break
+    return moves
+
+
+def _smallest(moves: tuple[Move, ...], attempt: Attempt[Move], stop: Callable[[], bool]) -> tuple[Move, ...]:
     """Remove chunks, then pairs, which a crash and its restart need, until neither helps."""
     while True:
         moves = minimise(moves, attempt, stop).events
@@ -75,9 +94,11 @@ def _smallest(
         moves = shorter
 
 
-def _replay(table: StepTable, moves: Sequence[Move], name: str, ending: int | None) -> tuple[Run, Run, str] | None:
+def _replay(
+    guide: Guide, table: StepMemo, moves: Sequence[Move], name: str, ending: int | None
+) -> tuple[SampledRun, SampledRun, str] | None:
     """Return the run of *moves*, the same with its ending, and the reason; or None if it does not violate *name*."""
-    run = Run(table)
+    run = SampledRun(table)
     run.is_patient = True
     try:
         run.check()
@@ -88,6 +109,6 @@ def _replay(table: StepTable, moves: Sequence[Move], name: str, ending: int | No
     if ending is not None and name == RECOVERS:
         with suppress(Found, Inconclusive):
             whole = run.fork()
-            reason = table.guide.recovery_problem(whole, ending)
+            reason = guide.recovery_problem(whole, ending)
             return None if reason is None else (run, whole, reason)
     return None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
@@ -18,11 +18,9 @@ from checker.model.second_process import RecordedStep
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import StepOutcome, StepRunner, StepViolation, advance_monitor, describe_error
 from checker.model.system import Deliver, Disconnected, Event, Local, Step, SupportsHistories, as_result
+from checker.search.phases.hints import Hints
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
-
-if TYPE_CHECKING:
-    from checker.search.phases.guide import Guide
 
 MOST_OPEN_CALLS: Final = 4  # the monitor `linearizable` takes time exponential in the calls that wait
 STEP_WORK: Final = 12  # a step that runs the system's code takes about as long as so many that are looked up
@@ -56,14 +54,14 @@ class Stimulus(NamedTuple):
     is_mutable: bool
 
 
-class StepTable:
+class StepMemo:
     """The known steps of *space*. Actors are numbered by their place, and all other values in the order of arrival.
 
     `work` counts what was done, in steps that were looked up. It is the clock of the search, so that a seed repeats it.
     """
 
     def __init__(
-        self, space: StateSpace, properties: Properties, predicates: Predicates, guide: Guide, sample: Sample
+        self, space: StateSpace, properties: Properties, predicates: Predicates, guide: Hints, sample: Sample
     ) -> None:
         self.space, self.guide, self.sample = space, guide, sample
         self.actors = space.system.actors

@@ -49,7 +49,7 @@ def _machine() -> str:
     return str(ray.get_runtime_context().get_node_id()) if ray and ray.is_initialized() else socket.gethostname()
 
 
-class Connection(Protocol):
+class SamplerLink(Protocol):
     """The way to one `RemoteSampler`."""
 
     def work(self) -> tuple[Tally, bool, str] | str:
@@ -118,7 +118,7 @@ def pack(value: object) -> bytes:
     return packed
 
 
-class Workers:
+class SamplerPool:
     """One worker of *task* for each of *seeds*. *ray* is as in `Unbounded`. Raise UsageError if they cannot start."""
 
     def __init__(self, task: Task, seeds: Sequence[int], ray: bool | str) -> None:
@@ -132,7 +132,7 @@ class Workers:
         for thread in self._threads:
             thread.start()
 
-    def _connect(self, task: Task, seeds: Sequence[int], ray: bool | str) -> list[Connection]:
+    def _connect(self, task: Task, seeds: Sequence[int], ray: bool | str) -> list[SamplerLink]:
         try:
             packed = pack(task)
         except Exception as error:
@@ -150,7 +150,7 @@ class Workers:
             raise
         return [_RayActor(self._cluster.ray, packed, seed) for seed in seeds]
 
-    def _follow(self, seed: int, connection: Connection) -> None:
+    def _follow(self, seed: int, connection: SamplerLink) -> None:
         has_more = True
         while has_more and not self._is_over:
             try:

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import cast
 
-from checker.model.state_space import Action, Delivery
+from checker.model.state_space import Action, Delivery, LocalEvent
+from checker.model.system import Local
+from checker.raft.system import WIPE, OperatorEvent
+from checker.raft.unbounded.cluster import open_orders, retried_serial
 from raftframe.effects import Timer
 from scenarios.raft.builtin.disks import LATER_KINDS, LaterKind
 from scenarios.raft.builtin.simulated import HELD_AS, SimCluster
@@ -19,11 +23,11 @@ from scenarios.runner.errors import ActionError
 class BuiltInReplayer(RaftReplayer):
     """Also gives orders, writes fields, and holds and releases disks.
 
-    A search numbers the commands of all clients together, on from those that were sent before.
+    A search numbers the commands of all clients together, on from those that were sent before. Only the reading
+    client of a search without bounds has numbers of its own.
     """
 
     cluster: SimCluster
-    _requests_sent = 0
 
     def _at(self, name: str, event: ReplayableEvent) -> bool:
         cluster = self.cluster
@@ -35,7 +39,7 @@ class BuiltInReplayer(RaftReplayer):
                     return False
             case "disk":
                 return self._hold_or_release(name, event.detail)
-            case "expire" if cluster.knows_leader(name):
+            case "expire" if cluster.is_up(name) and cluster.outcomes(name, Local("expire")):
                 cluster.fire(name, Timer.LEASE)
             case "order" if cluster.is_up(name):
                 cluster.order(name, event.payload, event.text)
@@ -58,17 +62,38 @@ class BuiltInReplayer(RaftReplayer):
     def perform_all(self, actions: Iterable[Action]) -> None:
         """Hold all deferred work first, because in a search it happens only by events of its own."""
         cluster = self.cluster
-        self._requests_sent = cluster.clients.last_serial
+        actions = tuple(actions)
+        self._sent = dict.fromkeys(("client", "reading"), cluster.clients.last_serial)
+        self._open_sessions(actions)
+        acting = {action.actor if isinstance(action, LocalEvent) else action.target for action in actions}
+        for name in cluster.parts.joining if not cluster.recorder.replayable_events else ():
+            if name in acting and cluster.parts.are_spares_running:
+                cluster.start(name, verb="start")
         for name in cluster.names if cluster.parts.states.options.async_storage else ():
             for kind in LATER_KINDS:
                 if (name, kind) not in cluster.held_disks:
                     cluster.hold_disk(name, kind)
         super().perform_all(actions)
 
+    def _open_sessions(self, actions: Sequence[Action]) -> None:
+        """Use up serial 1 of a client that repeats serial 2, with a request that a server without a leader refuses."""
+        cluster = self.cluster
+        retry = next((one for one in actions if isinstance(one, LocalEvent) and one.kind.startswith("retrying")), None)
+        idle = [name for name in cluster.names if cluster.is_running(name) and not cluster.leads(name)]
+        if retry is not None and idle and retried_serial(cluster.parts.states.options) > 1:
+            _, _, client, text = retry.kind.split(" ", 3)
+            self._at(idle[0], request_event(client, text, idle[0], 1))
+
     def _keep_a_copy(self, action: Delivery, later: Sequence[Action]) -> None:
         copies = sum(envelope.message == action.message for envelope in self.cluster.messages.live)
         if self.cluster.parts.delivers_twice and action in later and copies == 1:
             self.cluster.duplicate(self._in_flight(action))
+
+    @cached_property
+    def _orders(self) -> Mapping[str, OperatorEvent]:
+        parts = self.cluster.parts
+        further = open_orders(parts.states.options, parts.servers, parts.joining)
+        return {**{order.kind: order for order in further}, **self.cluster.system.orders}
 
     def _local(self, name: str, kind: str, choice: str) -> None:
         cluster = self.cluster
@@ -77,23 +102,31 @@ class BuiltInReplayer(RaftReplayer):
             cluster.fire(name, timer)
         elif kind in HELD_AS:
             cluster.release_disk(name, HELD_AS[kind], 1)
-        elif kind in cluster.system.orders:
-            cluster.order(name, cluster.system.orders[kind].event, cluster.system.orders[kind].line(name))
+        elif kind in self._orders:
+            cluster.order(name, self._orders[kind].event, self._orders[kind].line(name))
+        elif kind == WIPE:
+            super()._local(name, "crash", choice)
+            cluster.wipe(name)
         elif kind in ("crash", "restart"):
             super()._local(name, kind, choice)
-        elif kind == "command" or kind.startswith("client "):
+        elif kind == "command" or kind.startswith(("client ", "reading ", "retrying ")):
             self._at(name, self._request_event(name, kind))
         else:
             raise ActionError(f"no line of a scenario stands for the event `{kind}`")
 
     def _request_event(self, name: str, kind: str) -> ReplayableEvent:
         """Return the client's request in the local event *kind* as a replayable event."""
-        number = self._requests_sent
-        self._requests_sent += 1
+        if kind.startswith("retrying "):
+            _, _, client, text = kind.split(" ", 3)
+            serial = retried_serial(self.cluster.parts.states.options)
+            return request_event(client, self.cluster.clients.words_to_repeat(client, serial) or text, name, serial)
+        counter = "reading" if kind.startswith("reading ") else "client"
+        number = self._sent[counter]
+        self._sent[counter] += 1
         if kind == "command":
             commands = self.cluster.parts.commands
             return request_event("c1", written_command(commands[number % len(commands)]), name, number + 1)
-        _, client, text = kind.split(" ", 2)  # as checker.raft.system.Request names it
+        _, client, text = kind.removeprefix("reading ").split(" ", 2)  # as checker.raft.system.Request names it
         request = self.cluster.system.requests.get(kind)
         if request is None or request.serial is None:
             return request_event(client, text, name, number + 1)

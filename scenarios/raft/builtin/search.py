@@ -7,20 +7,25 @@ checker evaluates each distinct combination of servers once, so fewer fields mea
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from itertools import count
 from typing import Any, Final, cast
 
 from attrs import define, evolve, field, frozen
 
 from checker.engine.watchdog import ProgressCallback, never_stop
 from checker.model.properties import Predicate
+from checker.model.state_space import GlobalState
 from checker.model.system import ActorId, State
 from checker.raft.client_history import linearizable
 from checker.raft.lease_timers import with_current_leases
-from checker.raft.system import RaftServer, Request, ServerDisk, no_larger_than
+from checker.raft.system import RaftServer, RaftSystem, Request, ServerDisk, no_larger_than
+from checker.raft.unbounded.cluster import is_read, open_orders, open_requests
 from checker.search.report import Report
-from raftframe import DurableState, Log
+from raftframe import DurableState, Log, StandardStateMap
 from raftframe.server_state import CandidateData, FollowerData, LeaderData, PreCandidateData, RoleData
 from scenarios.language import terms, tree
+from scenarios.language.text import unquoted
 from scenarios.raft import tree as raft
 from scenarios.raft.builtin.recovery import (
     ScenarioProperty,
@@ -30,9 +35,11 @@ from scenarios.raft.builtin.recovery import (
     search_recovery,
 )
 from scenarios.raft.builtin.simulated import SimCluster
+from scenarios.raft.clients import AGAIN
 from scenarios.raft.reader import written_command
 from scenarios.raft.tree import VaryRequest
 from scenarios.raft.verbs import parse, text_in
+from scenarios.raft.words import BUDGETS
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan, is_temporal
 from scenarios.runner.run import Run
@@ -45,6 +52,7 @@ class BuiltInPlan(Plan):
     """A plan with the requests of clients, the orders of operators, and bounds on terms and logs."""
 
     requests: list[Request] = field(factory=list)
+    has_more_events: bool = False  # than a scenario's own system has
 
     @property
     def cluster(self) -> SimCluster:
@@ -55,6 +63,10 @@ class BuiltInPlan(Plan):
         if isinstance(item, VaryRequest):
             self.requests.append(self._request(item))
             return [self.requests[-1].kind]
+        if item.kind in ("reconfigure", "unreachable", "tear", "fail", "wipe"):
+            self.has_more_events = True
+            budget, system = BUDGETS[item.kind], self._system(self.requests)
+            return [kind.name for kind in system.local_kinds if kind.budget == budget] or super().kinds_of(item)
         kinds = ["forget leader" if item.kind == "forget" else item.kind]
         if item.kind == "transfer":
             targets = self.cluster.names if item.target is None else (self.run.resolver().server(item.target),)
@@ -98,20 +110,48 @@ class BuiltInPlan(Plan):
         return {"commands": self.cluster.clients.last_serial}
 
     def arguments(self) -> dict[str, Any]:
-        cluster, arguments = self.cluster, super().arguments()
-        system, options = cluster.parts.system(self.requests), cluster.parts.states.options
-        if self.requests and options.linearizable_reads:
-            clients, start = linearizable(system), arguments["initial"]
-            memory: Any = cluster.clients.monitor_memory(system.states.app)
-            if options.lease_reads:
-                memory = with_current_leases(
-                    memory, cluster.servers.values(), [e.message for e in cluster.messages.everything]
-                )
-            self.properties.append(clients)
-            arguments["properties"] = [*self.properties, *self.temporal]
-            arguments["initial"] = evolve(start, monitors=(*start.monitors, (clients.name, memory)))
+        arguments, system = super().arguments(), self._system(self.requests)
+        if self.requests and system.states.options.linearizable_reads:
+            arguments |= self._with_clients(system, arguments["initial"])
         constraint = no_larger_than(terms=self.limits.get("terms"), log=self.limits.get("log"))
         return arguments | {"system": system, "state_constraint": constraint}
+
+    def _system(self, requests: Iterable[Request]) -> RaftSystem:
+        parts = self.cluster.parts
+        if not self.has_more_events:
+            return parts.system(requests)
+        orders = (*parts.orders, *open_orders(parts.states.options, parts.servers, parts.joining))
+        return evolve(parts, orders=orders).system(requests, lost_disks="wipe" in self.kinds)
+
+    def _with_clients(self, system: RaftSystem, start: GlobalState) -> dict[str, Any]:
+        """Return the arguments that check the history of clients, on from that of the scenario."""
+        cluster, clients = self.cluster, linearizable(system)
+        memory: Any = cluster.clients.monitor_memory(system.states.app)
+        if system.states.options.lease_reads:
+            sent = [envelope.message for envelope in cluster.messages.everything]
+            memory = with_current_leases(memory, cluster.servers.values(), sent)
+        self.properties.append(clients)
+        initial = evolve(start, monitors=(*start.monitors, (clients.name, memory)))
+        return {"properties": [*self.properties, *self.temporal], "initial": initial}
+
+    def with_every_event(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the arguments that differ if everything may happen. Clients send the commands that they have sent."""
+        parts, sent = self.cluster.parts, self.cluster.clients.operations.values()
+        operations = {
+            written_command(unquoted(one.text)): one.operation for one in sent if not one.text.startswith(AGAIN)
+        }
+        if all(is_read(parts.states, one) for one in operations.values()):
+            operations |= _accepted(parts.states, parts.parse, ("credit 10", "x")[parts.parse is str :], most=1)
+        if not operations:
+            raise ActionError("the search knows no command of this application: send one before, with `client`")
+        operations |= default_read(parts.states, parts.parse, operations)
+        retrying = next(f"c{number}" for number in count(3) if all(one.client != f"c{number}" for one in sent))
+        self.has_more_events = True
+        system, options = self._system(open_requests(parts.states, operations, retrying)), parts.states.options
+        serial = self.cluster.clients.last_serial
+        start = evolve(arguments["initial"], used=(("commands", serial), ("reads", serial)) if serial else ())
+        has_history = (options.linearizable_reads or options.sessions) and "linearizable" not in self.cluster.ignored
+        return {"system": system, "initial": start} | (self._with_clients(system, start) if has_history else {})
 
     def search(
         self, goal: Predicate | None, progress: ProgressCallback | None = None, stop: Callable[[], bool] = never_stop
@@ -128,6 +168,28 @@ class BuiltInPlan(Plan):
             limits=self.cuts(),
             stop=stop,
         )
+
+
+def default_read(
+    states: StandardStateMap, parse: Callable[[str], Hashable], operations: Mapping[str, Hashable]
+) -> dict[str, Hashable]:
+    """Return an operation that only reads, by its text, if reads need no entry and *operations* have none."""
+    if any(is_read(states, one) for one in operations.values()):
+        return {}
+    known = _accepted(states, parse, ("query", "read", "get"), most=3)
+    return dict([(text, one) for text, one in known.items() if is_read(states, one)][:1])
+
+
+def _accepted(
+    states: StandardStateMap, parse: Callable[[str], Hashable], texts: Iterable[str], *, most: int
+) -> dict[str, Hashable]:
+    """Return the first *most* of *texts* that are commands of the application, with their operations."""
+    found = {}
+    for text in texts:
+        with suppress(Exception):  # the user's parser refuses it in a way of its own
+            if states.app.problem_with(operation := parse(text)) is None:
+                found[text] = operation
+    return dict([*found.items()][:most])
 
 
 def _expect_recovery(plan: Plan, options: Iterable[tree.SearchOption], conditions: Iterable[terms.Condition]) -> None:

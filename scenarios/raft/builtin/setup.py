@@ -23,6 +23,7 @@ from checker.model.step_runner import describe_error
 from checker.raft.application import application_property, problem_with_parameters
 from checker.raft.mutants import find_mutant
 from checker.raft.system import OperatorEvent, RaftSystem, Request
+from checker.raft.timers import votes_restart_the_timer
 from raftframe import Options, StandardStateMap
 from raftframe.api import AppAPI
 from raftframe.checked_app import CheckedApp, checked
@@ -67,9 +68,10 @@ class RaftParts:
     own_properties: tuple[Property, ...] = ()  # written by the user
     commands: tuple[str, ...] = ("x",)  # the texts of the numbered commands of a search
     delivers_twice: bool = False  # the network of the search is `ever-sent`
+    are_spares_running: bool = False  # in the search, the servers that are `joining` have run from the beginning
     event_logs: Path | None = None  # the folder for the event logs of real servers
 
-    def system(self, requests: Iterable[Request] = ()) -> RaftSystem:
+    def system(self, requests: Iterable[Request] = (), *, lost_disks: bool = False) -> RaftSystem:
         """Return the cluster as a system for the checker. Its clients may also send *requests*."""
         return RaftSystem(
             self.states,
@@ -79,6 +81,7 @@ class RaftParts:
             joining=self.joining,
             learners=self.learners,
             own_states=self.own_states,
+            lost_disks=lost_disks,
         )
 
     def problem_in(self, mode: str) -> str | None:
@@ -169,8 +172,15 @@ def parts_of(instance: Instance, overrides: Overrides) -> RaftParts:
         event_logs=overrides.event_logs,
         learners=tuple(options.get("learners", "").split()),
         own_states={server: _states_maker(rules, app, own)() for server, own in each.items() if own != common},
-        own_properties=tuple(own_property(load_named(each, "invariant"), each) for each in header.invariants),
+        own_properties=tuple(_named_property(each, make_states) for each in header.invariants),
     )
+
+
+def _named_property(reference: str, make_states: Callable[[], StandardStateMap]) -> Property:
+    given = load_named(reference, "invariant")
+    if given is votes_restart_the_timer:  # it runs the rules again, to see their timers
+        given = votes_restart_the_timer(RaftSystem(make_states()))
+    return own_property(given, reference)
 
 
 def parts_from_statements(instance: Instance) -> frozenset[str]:

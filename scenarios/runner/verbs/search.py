@@ -9,10 +9,11 @@ from scenarios.runner.run import AnyRun
 
 
 def explore(run: AnyRun, statement: tree.Explore) -> None:
-    """Search from here, and leave the state as it is."""
-    from scenarios.runner import exploration  # slow to import: the compiled kernel
+    """Search from here, and leave the state as it is. Without `vary`, every event may happen, without bounds."""
+    from scenarios.runner import exploration, unbounded  # slow to import: the compiled kernel
 
-    exploration.explore(run, statement)
+    has_events = any(isinstance(option, tree.Vary) for option in statement.options)
+    (exploration if has_events else unbounded).explore(run, statement)
 
 
 def reach(run: AnyRun, statement: tree.Reach) -> None:

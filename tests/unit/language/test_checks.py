@@ -66,7 +66,7 @@ def test_a_projects_own_invariant() -> None:
         ("settle\nalways log_matching", "no step follows this `always`, so it has no effect"),
         ("hold RequestVote as x\nsettle", "`x` is never released"),
         ("let V = leader\nsettle", "`V` is never used"),
-        ("explore\n  sometimes quiet", "without `vary` the search has no events to choose"),
+        ("reach quiet\n  limit depth 3", "without `vary` the search has no events to choose"),
         ("expect logs match s1", "a single log always matches itself"),
         ("define a\n  settle\nsettle", "define `a` is never called"),
     ],

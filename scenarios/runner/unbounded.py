@@ -1,0 +1,57 @@
+"""Searches without bounds from the state of a scenario."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from attrs import evolve
+
+from checker.errors import UsageError
+from checker.explore import Unbounded, check
+from checker.model.state_space import EventFilter
+from checker.model.system import Bounds
+from checker.search.phases.report import SampledReport
+from scenarios.language import tree
+from scenarios.runner import exploration
+from scenarios.runner.errors import ActionError
+from scenarios.runner.run import AnyRun
+
+
+def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
+    """Return the arguments of `check` with which every event may happen. The block's limits bound single budgets."""
+    run, arguments = plan.run, plan.arguments()
+    plan.notes.clear()  # they are about the default budgets of `vary`
+    opened = getattr(plan, "with_every_event", None)
+    arguments |= {} if opened is None else opened(arguments)
+    system, cluster = arguments["system"], run.cluster
+    stopped = {*cluster.pauses.paused, *(() if "crash" in run.setup.kinds else cluster.down)}
+    running = [actor for name, actor in run.setup.actors.items() if name not in stopped]
+    local = [(kind.name, actor) for kind in system.local_kinds for actor in running] if stopped else None
+    others = ("time", "depth", "steps", "states", *run.instance.vocabulary.limits)
+    budgets = {kind.budget for kind in system.local_kinds}
+    bounds = {name: count for name, count in plan.limits.items() if name in budgets or name not in others}
+    return arguments | {"allow": EventFilter(local), "bounds": Bounds(bounds)}
+
+
+def explore(run: AnyRun, statement: tree.Explore) -> None:
+    """Search from the current state, with every event that the system has. The run continues from the same state."""
+    if exploration.is_temporal(statement.options):
+        raise ActionError("`eventually` needs a complete search: choose its events, as in `vary deliver, timeout`")
+    plan = exploration._plan(run, statement.options, [])
+    plan.temporal.clear()
+    milliseconds = plan.limits.get("time")
+    limits = evolve(plan.cuts(), states=plan.limits.get("states"), time_s=milliseconds and milliseconds / 1000)
+    strategy = Unbounded(seed=run.setup.header.seed or 0)
+    try:
+        report = check(**open_arguments(plan), limits=limits, strategy=strategy)
+    except UsageError as error:
+        raise ActionError(str(error)) from error
+    assert isinstance(report, SampledReport), "its strategy decides the kind of a report"
+    plan.notes += [f"seed {report.sampling.seed}"] if report.violations else report.coverage_lines()
+    exploration._note(run, statement, statement.name or "explore", plan, report, complete=report.complete)
+    if report.verdict != "unknown":
+        run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)
+    for violated in report.violations:
+        exploration._violated(run, statement, plan, violated)
+    for condition in report.unmet_sometimes if not report.violations else ():
+        run.fail("vacuous", f"this never held in {report.sampling.runs:,} sampled runs: {condition}", statement)
