@@ -7,6 +7,7 @@ skipped. A search that a limit stopped fails, because `unknown` is not `pass`. `
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -108,7 +109,14 @@ def _conclude(result: InstanceResult) -> None:
         pytest.xfail(result.reason)
     if result.verdict == "unknown":
         raise ScenarioFailure(f"unknown: {result.reason}; raise the limit, or make the space smaller")
-    if not result.ok:
+    if result.ok:
+        from checker.errors import EmptyPassWarning
+
+        for found in result.warnings:
+            warnings.warn(
+                f"raftframe: this pass says little: {found.span}: {found.message}", EmptyPassWarning, stacklevel=1
+            )
+    else:
         from checker.traces.lines import first_departure
 
         departure = () if result.trace is None else first_departure(result.trace)

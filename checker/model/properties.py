@@ -9,13 +9,15 @@
   state is part of the global state.
 
 All three return None if the property holds, and otherwise a sentence that names the actors and the fault. A function
-that raises violates its property.
+that raises violates its property. If an `assert` fails, its message is the sentence.
 """
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any, TypeAlias, TypeVar
 
 from attrs import field, frozen
@@ -27,6 +29,7 @@ from checker.model.system import ActorId, Event, State, Step
 
 MAX_SHOWN = 200  # characters of states in a reason
 MIN_SHOWN = 20  # characters of one of them
+_OUR_FOLDERS = tuple(f"{Path(__file__).resolve().parents[2] / name}/" for name in ("checker", "raftframe", "scenarios"))
 
 T = TypeVar("T")
 Reason: TypeAlias = str | None
@@ -40,6 +43,16 @@ def as_reason(said: object) -> Reason:
     if said is None or (isinstance(said, str) and said):
         return said
     return f"returned {show(said)}; return None or a sentence"
+
+
+def failed_assertion(error: BaseException) -> Reason:
+    """Return the reason of a violation if *error* comes from an `assert` of a property, and else None."""
+    frames = traceback.extract_tb(error.__traceback__)
+    if type(error) is not AssertionError or not frames or frames[-1].filename.startswith(_OUR_FOLDERS):
+        return None
+    frame = frames[-1]
+    text = " ".join(" ".join(map(str, error.args)).split()) or f"`{frame.line or 'assert'}` does not hold"
+    return f"{text} ({Path(frame.filename).name}:{frame.lineno})"
 
 
 def reason_of(answer: object, states: Mapping[ActorId, object]) -> Any:  # Any: a property may say anything

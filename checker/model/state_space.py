@@ -50,7 +50,7 @@ from checker.model.channels import Fifo as Fifo
 from checker.model.channels import empty_content as empty_content
 from checker.model.channels import place_of
 from checker.model.description import show
-from checker.model.properties import Invariant, Monitor, StepRule, as_reason
+from checker.model.properties import Invariant, Monitor, StepRule, as_reason, failed_assertion
 from checker.model.step_runner import (
     StepObservers,
     StepOutcome,
@@ -439,7 +439,7 @@ def check_invariant(system: System, invariant: Invariant, global_state: GlobalSt
         }
         return as_reason(invariant.check(views, history))
     except (Exception, SystemExit) as error:
-        return f"the property raised {describe_error(error)}"
+        return failed_assertion(error) or f"the property raised {describe_error(error)}"
 
 
 def make_state(

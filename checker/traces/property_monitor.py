@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping
 
-from checker.model.properties import Invariant, Monitor, Property, StepRule, as_reason
+from checker.model.properties import Invariant, Monitor, Property, StepRule, as_reason, failed_assertion
 from checker.model.step_runner import StepViolation, advance_monitor, describe_error
 from checker.model.system import ActorId, Event, State, Step
 
@@ -100,5 +100,5 @@ def _guarded(check: object) -> str | None:
     try:
         answer = check()
     except (Exception, SystemExit) as error:
-        return f"the property raised {describe_error(error)}"
+        return failed_assertion(error) or f"the property raised {describe_error(error)}"
     return as_reason(answer)

@@ -171,7 +171,7 @@ class _MessagesInFlight:
 
 def disconnect_text(source: ActorId, target: ActorId) -> str:
     """Return the event that the connection between two actors is lost."""
-    return f"lose the connection of {source} and {target}"
+    return f"disconnect {source} {target}"
 
 
 def choice_text(choice: str) -> str:

@@ -1,14 +1,17 @@
 """Schedules as text: one line for each action, as traces show it, such as `deliver ask ann -> bob at=1`.
 
 A schedule names messages by their text, so it survives small changes of the code. If no message has exactly this text,
-the first one with the same type, sender and receiver is meant. If several messages have the same text, ` #2` means the
-second one.
+the first one with the same type, sender and receiver is meant. If several messages have the same text, ` nth 2` means
+the second one.
+
+The lines are those of a scenario. The spellings ` #2` and `lose the connection of a and b` are read too.
 
 The lines below `repeat forever` are the loop of a run that never ends.
 """
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
@@ -17,6 +20,7 @@ from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.channels import place_of
+from checker.model.description import describe_as_message
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -31,7 +35,7 @@ from checker.model.state_space import (
     StateSpace,
     Transition,
 )
-from checker.model.system import ActorId, Message, System
+from checker.model.system import ActorId, System
 from checker.traces.lines import event_line, kind_of, one_line
 from checker.traces.recording import choice_text, describe_message, disconnect_text
 from checker.traces.trace import SentMessage, StepKind, TraceStep
@@ -54,20 +58,20 @@ def action_line(system: System, state: GlobalState, action: Action) -> str:
     if isinstance(action, Disconnect):
         return disconnect_text(action.source, action.target)
     contents = dict(state.channels)[action.source, action.target].choices()
-    line = _message_line(system, action, contents[place_of(action.message, contents)])
-    same = [message for message in contents if _message_line(system, action, message) == line]
+    line = _message_line(action, describe_message(system, contents[place_of(action.message, contents)]))
+    same = [message for message in contents if _message_line(action, describe_message(system, message)) == line]
     number = place_of(action.message, same) + 1
     choice = action.choice if isinstance(action, Delivery) else ""
-    return f"{line}{f' #{number}' if number > 1 else ''}{choice_text(choice)}"
+    return f"{line}{f' nth {number}' if number > 1 else ''}{choice_text(choice)}"
 
 
 def _local_line(kind: str, actor: ActorId) -> str:
     return one_line(event_line(TraceStep(StepKind.LOCAL, kind, str(actor)), {}))
 
 
-def _message_line(system: System, action: Delivery | Drop | Duplication, message: Message) -> str:
+def _message_line(action: Delivery | Drop | Duplication, text: str) -> str:
     kind = _kind_of(action)
-    sent = SentMessage(1, str(action.source), str(action.target), describe_message(system, message))
+    sent = SentMessage(1, str(action.source), str(action.target), text)
     return one_line(event_line(TraceStep(kind, kind.value, message=1), {1: sent})).strip()
 
 
@@ -80,6 +84,11 @@ def _kind_of(action: Delivery | Drop | Duplication) -> StepKind:
 def find_transition(space: StateSpace, state: GlobalState, line: str) -> Transition | None:
     """Return the transition of *state* that *line* means, or None if it is impossible."""
     actions = {action_line(space.system, state, action): action for action in space.actions(state)}
+    for action in list(
+        actions.values()
+    ):  # a file may name a message by its plain text, where the system has a better one
+        if isinstance(action, Delivery | Drop | Duplication):
+            actions.setdefault(_message_line(action, describe_as_message(action.message)), action)
     for written, action in actions.items():
         found = None
         if line == written:
@@ -101,6 +110,12 @@ def _is_alike(system: System, action: Action, line: str) -> bool:
     return f"{line} ".startswith(f"{short} ")
 
 
+def _respelt(line: str) -> str:
+    """Return *line* as `action_line` spells it."""
+    line = re.sub(r"^lose the connection of (.*) and (.*)$", r"disconnect \1 \2", line)
+    return re.sub(r"^((?:deliver|drop|duplicate) .*) #(\d+)(?=$| \()", r"\1 nth \2", line)
+
+
 @frozen
 class Schedule:
     """The lines of a schedule, for one system. Those from the number *loop* on repeat for ever."""
@@ -116,7 +131,7 @@ class Schedule:
         Raise UsageError for a line that names an event or an actor which the system does not have.
         """
         stripped = (line.strip() for line in text.splitlines())
-        lines = [line for line in stripped if line and not line.startswith("#")]
+        lines = [_respelt(line) for line in stripped if line and not line.startswith("#")]
         loop = lines.index(REPEAT) if REPEAT in lines else None
         schedule = cls(system, tuple(line for line in lines if line != REPEAT), loop)
         for number, line in enumerate(schedule.lines, start=1):

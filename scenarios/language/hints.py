@@ -84,6 +84,6 @@ def suggest_line(line: str, vocabulary: Vocabulary) -> str:
         return f"the verb comes first: {second} {first} {further}".rstrip()
     if first in (vocabulary.message_types or ()):
         return f"write: deliver {line}"
-    if vocabulary.events and not did_you_mean(first, verbs):
-        return f"the events of this system are {', '.join(vocabulary.events)}"
+    if vocabulary.events and not did_you_mean(first, vocabulary.events):
+        return f"{did_you_mean(first, verbs)} the events of this system are {', '.join(vocabulary.events)}".strip()
     return suggest(first, verbs)

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from types import MappingProxyType
 from typing import Any, ClassVar, cast
 
@@ -277,6 +278,9 @@ class LineReader:
             return cast(Value, self._part("value", start, end))
         if re.fullmatch(rf"-?\d+(\.\d+)?|\$?[A-Za-z_]\w*|{STRING}", word.strip()) and word.isascii():
             return cast(Value, self._part("value", start, end))
+        if re.fullmatch(r"\[[\w, ]*\]", word) and word.isascii():
+            with suppress(SyntaxProblem):
+                return cast(Value, self._part("value", start, end))
         is_in_apostrophes = re.fullmatch(r"'[^']*'", word) is not None
         return Text(word[1:-1] if is_in_apostrophes else unquoted(str(word)), span=self._at(word))
 

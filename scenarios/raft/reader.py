@@ -48,13 +48,14 @@ from scenarios.raft.words import (
 
 _FIELD_WORD: Final = re.compile(rf"(s[1-9]\d*|leader|follower|candidate|\$\w+)\.({'|'.join(FIELDS)})")
 _TARGET: Final = re.compile(rf"s[1-9]\d*|\$\w+|{'|'.join((*ROLE_SELECTORS, 'others', 'majority', 'minority'))}")
+_HEADINGS: Final = ("to", "via", "at")  # traces of a search say `at`
 
 
 def written_command(text: str) -> str:
     """Return the words with which a line sends the command *text*: *text* itself, or a string."""
     words = [word[0] for word in words_in(text)]
     has_meaning = any(is_string(word) or _FIELD_WORD.fullmatch(word) for word in words)
-    has_tail = len(words) > 2 and (words[-2] == "as" or (words[-2] in ("to", "via") and _TARGET.fullmatch(words[-1])))
+    has_tail = len(words) > 2 and (words[-2] == "as" or (words[-2] in _HEADINGS and _TARGET.fullmatch(words[-1])))
     is_split = any(len(split_at(text, separator)) > 1 for separator in ("=>", ","))
     is_other = text.startswith(AGAIN) or text in ("again", "to", "via", "as") or words[-1:] == ["as"]
     is_open = sum(map(text.count, "([{")) != sum(map(text.count, ")]}"))
@@ -114,7 +115,7 @@ class RaftReader(LineReader):
 
     def _without_target(self, words: Sequence[re.Match[str]]) -> tuple[Sequence[re.Match[str]], Selector | None]:
         """Split `to SERVER` or `via SERVER` from the end of a command. `move 5 to bob` has no server."""
-        if len(words) < 3 or words[-2][0] not in ("to", "via") or not _TARGET.fullmatch(words[-1][0]):
+        if len(words) < 3 or words[-2][0] not in _HEADINGS or not _TARGET.fullmatch(words[-1][0]):
             return words, None
         return words[:-2], self._selector(self.line.span(*words[-1].span()), self._token(*words[-1].span()))
 

@@ -43,7 +43,8 @@ class Undecided(ActionError):
 
 def explanation_of(error: BaseException) -> str:
     """Return a sentence about *error*: who raised it (the user's code or raftframe), its text, and its place."""
-    if isinstance(error, CheckerError | RunnerError) or type(error).__name__ == "ApplicationError":
+    is_about_an_application = type(error).__name__ == "ApplicationError"  # its module belongs to a dialect
+    if isinstance(error, CheckerError | RunnerError) or is_about_an_application:
         return str(error)
     if place_in_user_code(error):
         return f"your code raised {describe_error(error)}"

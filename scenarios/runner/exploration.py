@@ -224,7 +224,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         _violated(run, statement, plan, violated)
     if plan.prune and not report.pruned:
         run.warn("`prune` cut nothing: no state was like that", statement)
-    for gap in getattr(report, "vacuous", ()):
+    for gap in report.vacuous:
         run.warn(gap, statement)
     if report.not_explored is not None:
         run.warn(report.not_explored, statement)

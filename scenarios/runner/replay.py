@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from checker.model.channels import place_of
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, Duplication, LocalEvent
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
@@ -104,8 +105,9 @@ class Replayer:
             cluster.local(name, kind, choice)
 
     def _in_flight(self, action: Delivery | Drop | Duplication) -> Envelope:
-        wanted = (str(action.source), str(action.target), action.message)
-        for envelope in self.cluster.messages.deliverable:
-            if (envelope.source, envelope.target, envelope.message) == wanted and not envelope.held_by:
-                return envelope
-        raise ActionError(f"the found path does not fit: {action.message} is not on its way (please report this)")
+        ends = (str(action.source), str(action.target))
+        channel = [each for each in self.cluster.messages.deliverable if (each.source, each.target) == ends]
+        equal = [each for each in channel if each.message == action.message and not each.held_by]
+        if not equal:
+            raise ActionError(f"the found path does not fit: {action.message} is not on its way (please report this)")
+        return equal[place_of(action.message, [each.message for each in equal])]

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
-from checker.model.properties import Invariant, Predicate, as_reason
+from checker.model.properties import Invariant, Predicate, as_reason, failed_assertion
 from checker.model.sample import Sample
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import StateSpace
@@ -250,7 +250,7 @@ class StepMemo:
                 return as_reason(condition.check(given, self.values.get(history)))
             holds = condition.holds(given, self.values.get(history))
         except (Exception, SystemExit) as error:
-            return f"the property raised {describe_error(error)}"
+            return failed_assertion(error) or f"the property raised {describe_error(error)}"
         self.matches[condition.name] += bool(holds)
         return HOLDS if holds else None
 

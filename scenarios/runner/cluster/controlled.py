@@ -27,6 +27,7 @@ from typing import Any, ClassVar, Final, TypeAlias
 
 from attrs import frozen
 
+from checker.model.channels import ExactMessage
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepObservers, StepOutcome, StepViolation, describe_event, run_step
@@ -119,7 +120,7 @@ class Cluster:
         self.violations: list[ObservedViolation] = []
         self.recorder = self.recorder_class(setup, title, self.servers)
         self.observers: list[Callable[[], None]] = []
-        self._outcomes: dict[str, tuple[State, dict[Event, Outcomes]]] = {}
+        self._outcomes: dict[str, tuple[State, dict[ExactMessage, Outcomes]]] = {}
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
 
     def _initial_states(self) -> dict[str, State]:
@@ -212,10 +213,10 @@ class Cluster:
         state = self.servers[name]
         if name not in self._outcomes or self._outcomes[name][0] is not state:
             self._outcomes[name] = state, {}
-        known = self._outcomes[name][1]
-        if event not in known:
-            known[event] = run_step(self.system, self.setup.actors[name], state, event, StepObservers())
-        return known[event]
+        known, key = self._outcomes[name][1], ExactMessage(event)
+        if key not in known:
+            known[key] = run_step(self.system, self.setup.actors[name], state, event, StepObservers())
+        return known[key]
 
     def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
         """Return the outcomes of which a line must select one. A cluster whose steps have only one returns none."""

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from attrs import define, field, frozen
 
+from checker.model.channels import ExactMessage
 from checker.model.system import Message
 from checker.traces.recording import describe_message
 from scenarios.language.terms import Operator, Stage
@@ -130,8 +131,8 @@ class Messages:
         """The live messages. On the network `ever-sent`, one handled copy of each other message follows."""
         if not self.setup.keeps_messages:
             return self.live
-        known = {(each.source, each.target, each.message) for each in self.live}
-        handled = {(each.source, each.target, each.message): each for each in self._over["handled"]}
+        known = {(each.source, each.target, ExactMessage(each.message)) for each in self.live}
+        handled = {(each.source, each.target, ExactMessage(each.message)): each for each in self._over["handled"]}
         return [*self.live, *(envelope for key, envelope in handled.items() if key not in known)]
 
     def ahead_of(self, envelope: Envelope) -> Envelope | None:

@@ -94,18 +94,20 @@ SCHEDULE = """
 # the second letter overtakes the first
 send post
 send post
-deliver letter post -> home #2
+deliver letter post -> home nth 2
 """
 
 
 def test_messages_with_the_same_text_are_counted() -> None:
-    """`#2` is the second of them."""
+    """`nth 2` is the second of them, and so is `#2`."""
     sent = LocalEvent("post", "send")
     run = replay(Postman(), [sent, sent, Delivery("post", "home", 1)])
 
     assert run.trace("").schedule == tuple(SCHEDULE.strip().splitlines()[1:])
     with pytest.raises(AssertionError, match="in_order: it returned False"):
         check_schedule(Postman(), SCHEDULE, properties=[in_order])
+    with pytest.raises(AssertionError, match="in_order: it returned False"):
+        check_schedule(Postman(), SCHEDULE.replace("nth 2", "#2"), properties=[in_order])
 
 
 def test_a_message_may_have_other_details_now() -> None:
