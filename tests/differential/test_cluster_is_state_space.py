@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import random
 from collections import Counter
+from contextlib import suppress
 
 import pytest
+from attrs import frozen
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from checker.model.state_space import FAULTS, NETWORKS, Delivery, LocalEvent, StateSpace
-from checker.model.system import Bounds
+from checker.model.system import Bounds, Deliver, EventKind, Send, Step
 from scenarios.language.loaded import Header
 from scenarios.language.loader import load
 from scenarios.runner.counterexample import replayable_events_of
@@ -17,6 +21,7 @@ from scenarios.runner.execution import begin_run
 from scenarios.runner.exploration import Plan
 from scenarios.runner.next_events import next_events
 from scenarios.runner.reporting import Sources
+from scenarios.runner.run import StopRun
 from scenarios.runner.verbs import HANDLERS
 
 from .random_systems import draw_rules
@@ -40,7 +45,9 @@ def run_of(dialect, lines):
     assert loaded.ok, (text, loaded.errors)
     (instance,) = loaded.instances
     run = begin_run(instance, dialect, Sources({loaded.path: text.splitlines()}), HANDLERS, Overrides())
-    run.execute_all(instance.statements)
+    with suppress(StopRun):
+        run.execute_all(instance.statements)
+    assert all(failure.check != "action" for failure in run.failures), (text, str(run.failures[-1]))
     return run
 
 
@@ -77,3 +84,48 @@ def test_the_lines_of_a_walk_lead_to_its_state_and_offer_its_deliveries(network)
         kinds.update(type(action) for action in actions)
     assert min(kinds[LocalEvent], kinds[Delivery]) > 30
     assert len(kinds) == 2 + len(FAULTS[network])
+
+
+@frozen
+class Chatter:
+    """The first actor sends all *messages* to the second one, which notes them. Every text is the user's."""
+
+    actors: tuple
+    kind: str
+    messages: tuple
+    choices: tuple
+
+    @property
+    def local_kinds(self):
+        return (EventKind(self.kind, "talks"),)
+
+    def initial(self, actor):
+        return ()
+
+    def step(self, actor, state, event):
+        if isinstance(event, Deliver):
+            return tuple(Step((*state, event.message, one), choice=one) for one in self.choices)
+        sends = tuple(Send(self.actors[1], message) for message in self.messages)
+        return tuple(Step((one,), sends, choice=one) for one in self.choices) if actor == self.actors[0] else None
+
+
+WORDS = [*"ab1 \"'\\$#,()[]{}=<>.:*é-", "to", "all", "any", "nth 2", "A", "x=", "drop", "release", "->", " at ", "none"]
+TEXTS = st.lists(st.sampled_from(WORDS), min_size=1, max_size=4).map("".join)
+
+
+@settings(max_examples=40, derandomize=True, deadline=None)
+@given(
+    st.lists(TEXTS, min_size=2, max_size=2, unique=True),
+    TEXTS,
+    st.lists(TEXTS | st.tuples(st.just("put"), TEXTS, st.integers()), min_size=1, max_size=3),
+    st.lists(TEXTS, min_size=1, max_size=2, unique=True),
+)
+def test_a_line_can_name_any_actor_event_message_and_choice(actors, kind, messages, choices):
+    system = Chatter(tuple(actors), kind, tuple(messages), tuple(choices))
+    space = StateSpace(system=system, bounds=Bounds({"talks": 1, "drops": 1, "duplicates": 1}))
+    state, actions = walk(space, random.Random(0), length=5)
+    dialect = Dialect(system, Header())
+
+    run = run_of(dialect, replayable_events_of(dialect, actions))
+
+    assert tuple(run.cluster.servers.values()) == state.states

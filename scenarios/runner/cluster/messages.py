@@ -99,7 +99,7 @@ class Matcher:
         if sign not in ("==", "!="):
             return actual is not MISSING and compares(actual, sign, value)
         is_written = f" {name}={text} " in f" {envelope.text} "
-        if actual is MISSING and f" {name}=" not in envelope.text:
+        if actual is MISSING and f" {name}=" not in f" {envelope.text}":
             return False
         return (is_written or (actual is not MISSING and is_equal(actual, value))) == (sign == "==")
 

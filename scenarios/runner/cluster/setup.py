@@ -17,12 +17,12 @@ from checker.traces.trace import FieldChange
 from scenarios.language.diagnostics import did_you_mean
 from scenarios.language.loaded import Header
 from scenarios.language.text import WORD, is_plain, name_in_line, quoted, unquoted, words_in
-from scenarios.language.vocabulary import CONSTANTS, GROUP_SELECTORS, KEYWORDS
+from scenarios.language.vocabulary import CONSTANTS, GROUP_SELECTORS, KEYWORDS, STAGES
 from scenarios.runner.cluster.values import MISSING, Plain, attribute_of, is_equal
 from scenarios.runner.errors import ActionError
 
 _SIMPLE_KIND: Final = re.compile(r"[A-Za-z_][\w.-]*( [\w.:=-]+)*")
-_SIMPLE_WORD: Final = re.compile(r"[A-Za-z_]\w*=[^=<>].*|[A-Za-z_]\w*|-?\d+")
+_SIMPLE_WORD: Final = re.compile(r"(?:[A-Za-z_]\w*=(?![=<>]))?(?!\w+\.[A-Za-z_]|\d{16}|-\d{16})([^\"=<>!\\]|\\[a-z])+")
 _NEVER_EVENTS: Final = ("try", "call", "define", "use", "case", "event", "show", "let")
 
 
@@ -127,9 +127,7 @@ class Setup:
 
     def words_for(self, message: Message, text: str, rivals: Sequence[Message]) -> Sequence[str]:
         """Return the tests and words that name *message* in a line. *rivals* have the same type and ends."""
-        words = [word[0] for word in words_in(text)][1:]
-        simple = (word for word in words if _SIMPLE_WORD.fullmatch(word) and re.fullmatch(WORD, word))
-        return [word for word in simple if is_plain(word) and word.isascii() and word not in (*KEYWORDS, "all")]
+        return [word[0] for word in words_in(text, len(kind_of(text))) if _reads_as_itself(word[0])]
 
     # Lines
 
@@ -142,3 +140,12 @@ class Setup:
         if not _SIMPLE_KIND.fullmatch(kind) or kind.split()[0] in _NEVER_EVENTS:
             return f"event {quoted(kind)} {self.name_in_line(name)}"
         return f"{kind}{' at' if ' ' in kind else ''} {self.name_in_line(name)}"
+
+
+def _reads_as_itself(word: str) -> bool:
+    """Check whether a pattern can have *word*, which is a word of a message's text, without a meaning of its own."""
+    name, equals, value = word.rpartition("=")
+    is_reserved = value in GROUP_SELECTORS or (not equals and re.split(r"[^\w.-]", word)[0] in (*KEYWORDS, *STAGES))
+    is_choice = not name and word.startswith("(")
+    is_simple = _SIMPLE_WORD.fullmatch(word) and re.fullmatch(WORD, word) and word.count("'") % 2 == 0
+    return bool(is_simple) and is_plain(word) and word.isascii() and not (is_reserved or is_choice)

@@ -45,7 +45,7 @@ class MessageName:
 
     def __str__(self) -> str:
         source, target = (name_in_line(name, (*KEYWORDS, *GROUP_SELECTORS)) for name in (self.source, self.target))
-        kind = self.type if self.type == "any" else name_in_line(self.type)
+        kind = self.type if self.type == "any" else name_in_line(self.type, KEYWORDS)
         return " ".join([kind, source, "->", target, *self.words, *([f"nth {self.nth}"] if self.nth else [])])
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from pathlib import Path
+from textwrap import dedent
 
 import pytest
 
@@ -11,6 +12,8 @@ from scenarios.language.loader import load
 from scenarios.runner import Verdict, run_file, run_instance
 from scenarios.session import ScenarioSession
 from tests.unit.commands.conftest import call  # noqa: F401  # a fixture
+
+from tests.unit.pipes.test_pipe_system import TOKENS
 
 SYSTEMS = Path(__file__).with_name("systems.py")
 LOCK = f"system: {SYSTEMS}:workers\ninvariant: {SYSTEMS}:mutual_exclusion"
@@ -209,3 +212,23 @@ def test_a_session_executes_every_line_that_it_offers():
         session.copy().execute(line)
 
     assert {line.split()[0] for line in lines} == {"hand", "flush", "crash", "isolate", "deliver", "drop", "duplicate"}
+
+
+PIPE = """
+import sys
+from pathlib import Path
+from checker import PipeSystem
+
+tokens = PipeSystem([sys.executable, Path(__file__).with_name("node.py")])
+"""
+
+
+def test_a_program_behind_a_pipe_runs_scenarios(run, tmp_path):
+    (tmp_path / "node.py").write_text(dedent(TOKENS))
+    (tmp_path / "tokens.py").write_text(PIPE)
+    steps = 'ask b\ndeliver please b -> a\nsettle\nexpect b.token == true and b["asked"] == 1\n'
+    steps += 'expect mark "got the token" at b'
+
+    (result,) = run("system: tokens.py:tokens", steps).instances
+
+    assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
