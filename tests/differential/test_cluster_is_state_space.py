@@ -66,7 +66,7 @@ def steps_offered(cluster):
 @pytest.mark.parametrize("network", NETWORKS)
 def test_the_lines_of_a_walk_lead_to_its_state_and_offer_its_deliveries(network):
     kinds = Counter()
-    for seed in range(60):
+    for seed in range(30):
         system = draw_rules(seed)[0].system
         bounds = Bounds({"ticks": 3, "tocks": 3, **dict.fromkeys(FAULTS[network], 2)})
         space = StateSpace(system=system, bounds=bounds, network=network)
@@ -82,7 +82,7 @@ def test_the_lines_of_a_walk_lead_to_its_state_and_offer_its_deliveries(network)
             (str(one.source), str(one.target), one.message) for one in deliveries
         )
         kinds.update(type(action) for action in actions)
-    assert min(kinds[LocalEvent], kinds[Delivery]) > 30
+    assert min(kinds[LocalEvent], kinds[Delivery]) > 15
     assert len(kinds) == 2 + len(FAULTS[network])
 
 

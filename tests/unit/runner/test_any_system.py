@@ -12,7 +12,6 @@ from scenarios.language.loader import load
 from scenarios.runner import Verdict, run_file, run_instance
 from scenarios.session import ScenarioSession
 from tests.unit.commands.conftest import call  # noqa: F401  # a fixture
-
 from tests.unit.pipes.test_pipe_system import TOKENS
 
 SYSTEMS = Path(__file__).with_name("systems.py")
@@ -92,7 +91,7 @@ def test_a_scenario_passes_and_lint_accepts_it(run, header, steps):
     [
         (LOCK, "pass_on bob", "action", "`pass_on` is impossible at bob now"),
         (LOCK, "expect ann.holds_lock == false", "expect", "ann.holds_lock is true, not false"),
-        (LOCK, "never ann.holds_lok == true\npass_on ann", "action", "did you mean 'holds_lock'"),
+        (LOCK, "never ann.holds_lok == true\npass_on ann", "action", "did you mean `holds_lock`"),
         (LOCK, "never ann.peer > 3\npass_on ann", "action", "has no meaning"),
         (LOCK, "explore\n  vary pass_on\n  never ann.nothing == 1", "action", "ann has no field 'nothing'"),
         (LOCK, "pass_on ann\ndeliver lok", "action", "in flight: lock ann -> bob"),

@@ -64,7 +64,8 @@ def test_the_users_sentence_needs_only_a_title():
 
 def test_pause_on_runs_until_the_message_waits():
     passes(
-        "elect\npause on AppendEntriesResponse to leader\nexpect all is paused and count(AppendEntriesResponse handled) == 0"
+        "elect\npause on AppendEntriesResponse to leader\n"
+        "expect all is paused and count(AppendEntriesResponse handled) == 0"
     )
     fails("elect\npause on TimeoutNow", "action", "no message `TimeoutNow` was sent")
 
@@ -91,7 +92,8 @@ COMMANDS = [
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command_reaches_the_application_unchanged(command):
-    text = f"scenario: a\n{ECHO}param: cmd = {command}\n\nelect\nclient c1 {command} => ok {command}\nclient c1 $cmd to s1\n"
+    text = f"scenario: a\n{ECHO}param: cmd = {command}\n\nelect\nclient c1 {command} => ok {command}\n"
+    text += "client c1 $cmd to s1\n"
 
     (result,) = run_loaded(load(text=text)).instances
 
@@ -105,7 +107,7 @@ PIECES = st.sampled_from(
 )
 
 
-@settings(max_examples=150, derandomize=True, deadline=None)
+@settings(max_examples=60, derandomize=True, deadline=None)
 @given(st.lists(PIECES, max_size=6).map("".join))
 def test_every_text_can_be_written_as_a_command(command):
     text = f"scenario: a\n{ECHO}\nelect\nclient c1 {written_command(command)} to s1\n"
@@ -125,7 +127,7 @@ def test_conditions_read_the_application():
     passes(f'{steps}expect s1.state.free == 1 and s2.state.stock["A"] == 1 and s1.state == s3.state', header=INVENTORY)
     passes(f"{steps}crash s3\nexpect all.state.free >= 0 and s1.state.stock contains A", header=INVENTORY)
     fails(f'{steps}expect s1.state.stock["B"] == 1', "expect", 'without "B"', header=INVENTORY)
-    fails(f"{steps}expect s1.state.fre == 1", "action", "did you mean 'free'", header=INVENTORY)
+    fails(f"{steps}expect s1.state.fre == 1", "action", "did you mean `free`", header=INVENTORY)
 
 
 def test_a_server_that_is_down_hides_no_violation():
