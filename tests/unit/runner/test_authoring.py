@@ -127,7 +127,7 @@ def test_conditions_read_the_application():
     passes(f'{steps}expect s1.state.free == 1 and s2.state.stock["A"] == 1 and s1.state == s3.state', header=INVENTORY)
     passes(f"{steps}crash s3\nexpect all.state.free >= 0 and s1.state.stock contains A", header=INVENTORY)
     fails(f'{steps}expect s1.state.stock["B"] == 1', "expect", 'without "B"', header=INVENTORY)
-    fails(f"{steps}expect s1.state.fre == 1", "action", "did you mean `free`", header=INVENTORY)
+    fails(f"{steps}expect s1.state.fre == 1", "action", "did you mean 'free'", header=INVENTORY)
 
 
 def test_a_server_that_is_down_hides_no_violation():
