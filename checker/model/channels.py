@@ -50,8 +50,8 @@ class Bag:
 
     __slots__ = ("_counts", "_hash")
 
-    def __init__(self, counts: Mapping[Message, int] | None = None) -> None:
-        self._counts = {
+    def __init__(self, counts: Mapping[Any, int] | None = None) -> None:
+        self._counts: dict[ExactMessage, int] = {
             key if type(key) is ExactMessage else ExactMessage(key): count for key, count in (counts or {}).items()
         }
         self._hash = hash(frozenset(self._counts.items()))
@@ -74,7 +74,7 @@ class Bag:
 
     def take(self, message: Message) -> Bag:
         """Return the content after one copy of *message* left."""
-        counts: dict[Message, int] = {**self._counts}
+        counts = dict(self._counts)
         key = self._key_of(message)
         counts[key] -= 1
         if not counts[key]:

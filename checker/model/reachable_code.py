@@ -146,7 +146,11 @@ class ReachableCode:
         if issubclass(kind, types.BuiltinFunctionType | types.MethodWrapperType):
             owner = thing.__self__
             is_standard = isinstance(owner, types.ModuleType) and origin_of(owner.__name__) == "standard"
-            return thing.__qualname__, owner.__name__ if is_standard else owner, _machine_code_of(str(thing.__module__))
+            return (
+                thing.__qualname__,
+                owner.__name__ if is_standard else owner,
+                _machine_code_of(str(getattr(thing, "__module__", None))),
+            )
         if kind in _NAMED:
             return (thing.__qualname__,)
         if issubclass(kind, _WITHOUT_CONTENT):
@@ -205,7 +209,7 @@ class ReachableCode:
         kind = type(thing)
         for base in (dict, types.MappingProxyType):
             if issubclass(kind, base):
-                return tuple(base.items(thing)), getattr(thing, "default_factory", None)  # type: ignore[arg-type]
+                return tuple(base.items(thing)), getattr(thing, "default_factory", None)
         if issubclass(kind, list | tuple | deque | set | frozenset):
             return _in_order(thing) if issubclass(kind, set | frozenset) else tuple(thing)
         for atom in (str, bytes, int, float):
@@ -234,7 +238,8 @@ class ReachableCode:
             reduce = copyreg.dispatch_table.get(type(thing))
             made = thing.__reduce_ex__(4) if reduce is None else reduce(thing)
         except Exception:
-            return self._give_up(f"it holds an object of the class {type(thing).__name__}, which has no description")
+            self._give_up(f"it holds an object of the class {type(thing).__name__}, which has no description")
+            return None
         if isinstance(made, str):  # a global of its module, such as a function of Cython
             return made, _machine_code_of(str(getattr(thing, "__module__", None)))
         return (*made[:3], *(tuple(rest or ()) for rest in made[3:5]))

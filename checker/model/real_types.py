@@ -13,9 +13,8 @@ import sys
 import types
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final
 
-F = TypeVar("F")
 _OWN_PACKAGES: Final = frozenset({"checker", "raftframe", "scenarios", *sys.stdlib_module_names})
 _replaced_in: list[dict[str, Any]] = []  # the namespaces in which `type` means RealType now
 
@@ -67,12 +66,12 @@ class _WithRealTypes:
         return with_real_types, (self.__wrapped__,)
 
 
-def with_real_types(function: F) -> F:
+def with_real_types(function: Any) -> Any:  # Any: mypy does not solve a type variable of a converter
     """Return *function*, wrapped if it or one of its helpers calls `type`."""
     if isinstance(function, _WithRealTypes):
         return function
     spaces = {id(one.__globals__): one.__globals__ for one in _functions_behind(function) if _calls_type(one.__code__)}
-    return cast(F, _WithRealTypes(function, list(spaces.values()))) if spaces else function
+    return _WithRealTypes(function, list(spaces.values())) if spaces else function
 
 
 def without_real_types(function: Any) -> Any:

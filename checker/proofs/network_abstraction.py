@@ -180,7 +180,7 @@ class NetworkAbstraction(Search):
         }
         if self.symmetry is not None:
             results = {image for state in results for image in self.symmetry.states[state]}
-        has_result = np.isin(self.space.rows[: self.states, : len(tables.actors)], [*results]).any(axis=1)
+        has_result = np.isin(self.space.rows[: self.states, : len(tables.actors)], [*results]).sum(axis=1) > 0
         is_first = has_result & ~has_result[self.space.parent[: self.states]]
         for state in np.flatnonzero(is_first)[:REPLAYED].tolist():
             yield self.replay(self._actions_to(state, None))

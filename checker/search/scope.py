@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from attrs import evolve
 
 from checker.errors import EmptyPassWarning
+from checker.model.properties import Property
 from checker.model.reachable_code import origin_of
 from checker.model.state_space import FAULTS, StateSpace
 from checker.model.system import Feature, SupportsFeatures
@@ -24,9 +25,9 @@ NO_PROPERTY = "no property was given, so only exceptions were looked for: add on
 def with_scope(report: Report, problem: SearchProblem) -> Report:
     """Return *report* with the names of the properties, and the events, faults and features that never happened."""
     space, checked = problem.space, problem.properties
-    given = (*checked.invariants, *checked.step_rules, *checked.monitors)
+    given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
     temporal = () if problem.liveness is None else problem.liveness.properties
-    names = tuple(one.name for one in (*given, *temporal) if one.name not in checked.silent)
+    names = (*(one.name for one in given if one.name not in checked.silent), *(one.name for one in temporal))
     features = (*space.system.features(space.bounds, given),) if isinstance(space.system, SupportsFeatures) else ()
     seen = {*report.happened, *(mark for mark, count in report.marks.items() if count)}
     missed = [feature for feature in features if seen.isdisjoint(feature.signs)]

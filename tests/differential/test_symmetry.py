@@ -29,10 +29,12 @@ from checker.model.system import (
     Step,
     Steps,
 )
+from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from checker.raft.system import RaftSystem
 from checker.reductions.choice import REDUCTIONS
 from checker.reductions.symmetry import may_derive_images
+from checker.traces.replay import Properties
 from examples.raft_core import Role, election_safety, raft_core
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
@@ -394,7 +396,9 @@ def test_images_are_derived_only_if_no_code_of_the_user_takes_part(monkeypatch: 
 
     standard = StandardStateMap(RecordingApp())
 
-    assert derives(RaftSystem(standard))
+    checked = Properties.by_shape(RAFT_PROPERTIES)
+
+    assert derives(RaftSystem(standard), monitors=checked.monitors, step_rules=checked.step_rules)
     assert not derives(RaftSystem(StandardStateMap(RecordingApp(), mixin=NeverVotes)))
     assert not derives(RaftSystem(standard, operations=["s2"]))
     assert not derives(RaftSystem(standard, own_states={"s1": standard}))

@@ -68,7 +68,7 @@ Tuple = TypeVar("Tuple", bound=tuple[Any, ...])
 DIGEST = 32  # bytes before the machine code in its file: the SHA-256 of the code
 FOLDER = "RAFTFRAME_CACHE"  # environment variable: the folder of the cache, instead of the default ones
 KERNELS = "RAFTFRAME_KERNELS"  # environment variable: "native" always waits for machine code, "python" never uses any
-PATIENCE_S = 0.3  # of one function in Python, before it is compiled
+PATIENCE_S = 1.0  # of one function in Python, before it is compiled; a tenth of it once the compiler runs anyway
 LARGE = 1 << 20  # elements of an array, on which one call in Python would take longer than compiling
 _UNUSED = array("q", [0])  # numba's calling convention wants a place for a result, even if there is none
 _COMPILER_LOCK = threading.Lock()  # neither numba, LLVM's linker nor the interpreted intrinsics are thread-safe
@@ -165,7 +165,8 @@ class Compiled(NativeFunction):
         if name is None:
             name = self._missing[kinds] = f"{self.function.__name__}-{self.digest(kinds)}.o"
             code = next(filter(None, (_read_code(folder / name) for folder in _folders())), None)
-        if code is None and (wait or self._interpreted_s > PATIENCE_S):
+        patience_s = PATIENCE_S if _Cold.compiler is None else PATIENCE_S / 10
+        if code is None and (wait or self._interpreted_s > patience_s):
             code = self._compile(kinds, _symbol(name), wait=wait)
             if code is not None:
                 _write_code(name, code)

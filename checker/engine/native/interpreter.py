@@ -8,7 +8,7 @@ words stay as they are: the scalars of numpy wrap around as machine code does.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import cache
+from functools import cache, lru_cache
 from types import FunctionType, SimpleNamespace
 from typing import Any, Final
 
@@ -88,8 +88,9 @@ def _signed(bits: int) -> Callable[[Any], int]:
     return lambda number: (int(number) + half & mask) - half
 
 
-def _as_word(number: Any, word: type[np.uint64] = np.uint64) -> np.uint64:
-    return word(int(number) & _WORD)
+@lru_cache(maxsize=1 << 12)  # most are constants or small, and making a scalar takes several times as long
+def _as_word(number: Any) -> np.uint64:
+    return np.uint64(int(number) & _WORD)
 
 
 def _matches(array: NDArray[np.uint64], place: int, word: np.uint64) -> int:
