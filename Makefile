@@ -65,7 +65,7 @@ fmt: $(INSTALLED) ## sort imports, mend what ruff can mend, format
 	$(BIN)/ruff format .
 
 bench: $(INSTALLED) ## this engine alone, beside TLC and Stateright; a cluster of processes beside PySyncObj
-	$(BIN)/python -m benchmarks.throughput
+	$(BIN)/python -m benchmarks.planted_bugs --seeds 1 --seconds 10
 	$(BIN)/python -m benchmarks.scaling
 	$(BIN)/python -m benchmarks.versus
 	$(BIN)/python -m benchmarks.fairness

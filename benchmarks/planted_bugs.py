@@ -1,29 +1,36 @@
-"""Measures how many of the planted bugs a default search finds in a cluster that has just started.
+"""Measures the processor time from the start of a search to each planted bug, in a cluster that has just started.
 
     python -m benchmarks.planted_bugs
-    python -m benchmarks.planted_bugs commits_old_term_by_counting --seconds 60
+    python -m benchmarks.planted_bugs commits_old_term_by_counting --seconds 20 --seeds 1 --methods unbounded
 
-Each planted bug comes with a state that shows it after a few steps. Here the search begins at a fresh cluster instead,
-so its bounds also allow the history of that state. Bugs that break no property, but prevent something, are left out.
+* unbounded: the search without bounds. It gets the options, the application and the number of servers of the bug.
+* walks: plain random walks, in the same cluster and with the same properties.
+* bounded: the default search, with the events, properties and bounds that were chosen for this very bug.
 
-The first call after an installation compiles the kernels, which costs the first bugs some of their time.
+A time is the median of the seeds, and includes minimising. Bugs that break no property, but prevent something, are left
+out. `--correct` leaves the bugs out, so that nothing may be found.
 """
 
 from __future__ import annotations
 
 import argparse
+import math
+import statistics
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
 from attrs import evolve
 
-from checker.explore import Report, check
+from checker import Bounds, Limits, RandomWalks, Report, Unbounded, check, open_cluster, promised_properties
 from checker.model.state_space import LocalEvent
 from checker.raft.mutants import MUTANTS, Mutant, find_mutant
+from raftframe import StandardStateMap
 
-SECONDS = 30.0
-LINE = "{:<38} {:<17} {:<19} {:>6} {:>9}  {}"
+QUICK_S = 5.0
+WALK_BOUND = 5  # of each budget; the monitor `linearizable` is exponential in the calls that wait
+WALK_BOUND_OF_DEFERRED_WORK = 50
 
 
 def from_the_beginning(mutant: Mutant) -> Mutant:
@@ -63,51 +70,82 @@ def _spent_by_prelude(mutant: Mutant) -> Counter[str]:
     return Counter(budget for event in events if (budget := budgets[event.kind]) is not None)
 
 
-def search(mutant: Mutant, seconds: float) -> tuple[Report, float]:
-    """Search for *mutant* until *seconds* of processor time have passed. Return the report and the time."""
-    system = mutant.system()
+def _open(mutant: Mutant, *, is_planted: bool) -> dict[str, Any]:
+    """Return the system and the properties that `raftframe check` takes for the options of *mutant*."""
+    states = mutant.states(mutant.app()) if is_planted else StandardStateMap(mutant.app(), mutant.options)
+    texts = ("x", "y", "read") if mutant.options.linearizable_reads else ("x", "y")
+    system = open_cluster(states, servers=mutant.servers, operations={text: text for text in texts})
+    return {"system": system, "properties": promised_properties(system)}
+
+
+def _unbounded(mutant: Mutant, seed: int, *, is_planted: bool) -> dict[str, Any]:
+    forever = Limits(time_s=math.inf)  # the processor's clock ends it
+    return _open(mutant, is_planted=is_planted) | {"strategy": Unbounded(seed=seed), "limits": forever}
+
+
+def _walks(mutant: Mutant, seed: int, *, is_planted: bool) -> dict[str, Any]:
+    arguments = _open(mutant, is_planted=is_planted)
+    bounds = dict.fromkeys((*(kind.budget for kind in arguments["system"].local_kinds), "duplicates"), WALK_BOUND)
+    bounds |= {name: WALK_BOUND_OF_DEFERRED_WORK for name in ("stores", "receipts", "applies") if name in bounds}
+    return arguments | {"strategy": RandomWalks(count=10**9, seed=seed), "bounds": Bounds(bounds)}
+
+
+def _bounded(mutant: Mutant, _seed: int, *, is_planted: bool) -> dict[str, Any]:
+    fresh = from_the_beginning(mutant)
+    system = fresh.system(mutated=is_planted)
+    return {
+        "system": system,
+        "properties": fresh.properties_of(system),
+        "bounds": fresh.bound,
+        "network": fresh.network,
+    }
+
+
+METHODS: Mapping[str, Callable[..., dict[str, Any]]] = {"unbounded": _unbounded, "walks": _walks, "bounded": _bounded}
+
+
+def search(arguments: Mapping[str, Any], seconds: float) -> tuple[Report, float]:
+    """Search for *seconds* of processor time. Return the report, and the time; infinity if nothing was found."""
     begin_s = time.process_time()
-    report = check(
-        system,
-        properties=mutant.properties_of(system),
-        bounds=mutant.bound,
-        network=mutant.network,
-        stop=lambda: time.process_time() - begin_s > seconds,
-    )
-    return report, time.process_time() - begin_s
+    report = check(**arguments, stop=lambda: time.process_time() - begin_s > seconds)
+    return report, time.process_time() - begin_s if report.violations else math.inf
 
 
-def method(report: Report) -> str:
-    """Return the name of the search that gave the answer."""
-    return report.decided_by or ("reduced search" if report.reduced_by else "full search")
+def _measure(mutant: Mutant, method: str, given: argparse.Namespace) -> tuple[float, str]:
+    """Return the median time of *method*, and the properties that were violated. The bounded search has no seed."""
+    seeds = range(given.first_seed, given.first_seed + (1 if method == "bounded" else given.seeds))
+    results = [search(METHODS[method](mutant, seed, is_planted=not given.correct), given.seconds) for seed in seeds]
+    names = dict.fromkeys(report.violations[0].property for report, _ in results if report.violations)
+    summary = min if given.correct else statistics.median
+    return summary([seconds for _, seconds in results]), " ".join(names)
 
 
-def rows(mutants: list[Mutant], seconds: float) -> Iterator[tuple[str, ...]]:
-    """Yield a row for each planted bug, with the number of events in the run that shows it."""
-    for mutant in mutants:
-        fresh = from_the_beginning(mutant)
-        report, took_s = search(fresh, seconds)
-        bounds = " ".join(f"{name}={amount}" for name, amount in fresh.bounds.items())
-        if report.violations:
-            answer = "found", method(report), str(len(report.violations[0].schedule))
-        else:
-            answer = "not found" if report.verdict == "unknown" else "not in this space", "", ""
-        yield mutant.name, *answer, f"{took_s:.1f} s", bounds
+def _print_row(title: str, cells: Sequence[str], rest: str = "") -> None:
+    print(f"{title:<40}{''.join(f'{cell:>11}' for cell in cells)}  {rest}".rstrip(), flush=True)
 
 
 def main() -> None:
-    """Print a row for each planted bug, and how many were found."""
+    """Print a row for each planted bug, and how many each method has found."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="BUG", help="only these planted bugs")
-    parser.add_argument("--seconds", type=float, default=SECONDS, help="processor time for each bug (default: 30)")
-    arguments = parser.parse_args()
-    mutants = list(map(find_mutant, arguments.names)) or [mutant for mutant in MUTANTS if mutant.goal is None]
-    found = 0
-    print(LINE.format("planted bug", "", "method", "events", "processor", "bounds"))
-    for row in rows(mutants, arguments.seconds):
-        found += row[1] == "found"
-        print(LINE.format(*row), flush=True)  # at once, because all bugs take half an hour
-    print(f"{found} of {len(mutants)} found")
+    parser.add_argument("--seconds", type=float, default=60.0, help="processor time for each search (default: 60)")
+    parser.add_argument("--seeds", type=int, default=3, help="number of seeds (default: 3)")
+    parser.add_argument("--first-seed", type=int, default=0)
+    parser.add_argument("--methods", nargs="+", choices=METHODS, default=list(METHODS))
+    parser.add_argument("--correct", action="store_true", help="search the standard rules, once for each cluster")
+    given = parser.parse_args()
+    mutants = list(map(find_mutant, given.names)) or [mutant for mutant in MUTANTS if mutant.goal is None]
+    if given.correct:
+        mutants = list({(mutant.options, mutant.servers): mutant for mutant in mutants}.values())
+    _print_row("planted bug", given.methods, "violated")
+    rows = []
+    for mutant in mutants:
+        results = [_measure(mutant, method, given) for method in given.methods]
+        rows.append([seconds for seconds, _ in results])
+        _print_row(mutant.name, [f"{one:.1f} s" if one < math.inf else "-" for one in rows[-1]], results[0][1])
+    for limit in sorted({min(QUICK_S, given.seconds), given.seconds}):
+        counts = [str(sum(seconds <= limit for seconds in column)) for column in zip(*rows, strict=True)]
+        _print_row(f"of {len(rows)}, found within {limit:g} s", counts)
 
 
 if __name__ == "__main__":

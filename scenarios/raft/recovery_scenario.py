@@ -60,7 +60,7 @@ def _releases(events: Sequence[ReplayableEvent]) -> list[str]:
 
 def _recovery_checks(setup: Dialect, failure: Counterexample) -> Iterator[str]:
     """Yield the lines that demand what the search has demanded."""
-    yield "eventually one leader within 10s"
+    yield "eventually always one leader within 5s"
     yield f"client c9 {_first_command(failure.space.system)} as afterwards"
     yield "eventually afterwards is ok within 10s"
     for client in _retrying_clients(failure.schedule):

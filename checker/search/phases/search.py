@@ -49,6 +49,7 @@ from checker.traces.trace import Violation
 
 DEFAULT_TIME_S: Final = 30.0
 COMPLETE_SHARE: Final = 0.2  # of the time of the first worker
+COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and most bugs are found earlier
 TURN_S: Final = 0.1
 SHOWN_OF_RECOVERY: Final = 30  # events after the faults have ended; the others repeat them
 LEAST_TESTED_HISTORIES: Final = 1_000
@@ -137,13 +138,13 @@ class _UnboundedSearch:
     def _samples_here(self) -> bool:
         """With Ray, this process takes only the steps that another process is to repeat."""
         if self._strategy.ray:
-            return self._strategy.runs is None and not self._comparison
+            return self._strategy.runs is None and not self._comparison and len(self._sampler.recorded) < RECORDED_STEPS
         return not self._sampler.is_spent
 
     def _take_turn(self) -> None:
         self._workers.raise_failure()
         rounds, now_s = self._rounds, time.perf_counter()
-        share = 1.0 if self._strategy.ray and self._comparison else COMPLETE_SHARE
+        share = 1.0 if self._strategy.ray and not self._samples_here() else COMPLETE_SHARE
         is_due = rounds.spent_s + rounds.slice_s / 4 <= share * (now_s - self._begin_s)
         if self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
             report = rounds.take_next(self._is_over)
@@ -152,7 +153,7 @@ class _UnboundedSearch:
             self._sampler.work(lambda: time.perf_counter() > now_s + TURN_S, self._is_interrupted)
         else:
             time.sleep(TURN_S)
-        if len(self._sampler.recorded) >= RECORDED_STEPS and not self._is_decided():
+        if now_s - self._begin_s > min(COMPARE_AFTER_S, self._time_s / 2) and not self._is_decided():
             self._compare()
         tally = self._tally()
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
