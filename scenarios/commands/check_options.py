@@ -433,16 +433,18 @@ class CheckOptions:
 
     def write(self, report: Report) -> dict[str, str]:
         """Write the files that the options name. Return the name of each file by its kind."""
+        failure = next(iter(report.violations), None)
+        written = {} if failure is None else self._write_failure(failure)
+        if self.graph_file is not None and report.graph is not None:  # last, since it may be too large
+            report.graph.write(self.graph_file, mark=failure)
+            written["graph"] = str(self.graph_file)
+        return written
+
+    def _write_failure(self, failure: Counterexample) -> dict[str, str]:
         from checker.traces.json_format import to_json
         from checker.views import render_html
 
         written: dict[str, str] = {}
-        if self.graph_file is not None and report.graph is not None:
-            report.graph.write(self.graph_file)
-            written["graph"] = str(self.graph_file)
-        if not report.violations:
-            return written
-        failure = report.violations[0]
         trace = evolve(failure.trace, about={**failure.trace.about, FOUND_BY: self.command_line()})
         texts: dict[str, tuple[Path | None, Callable[[], str | None]]] = {
             self.written_kind: (self.scenario_file, lambda: self.written(failure)),
