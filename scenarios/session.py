@@ -178,6 +178,18 @@ class ScenarioSession:
         with self.importing():
             return tuple(next_events(self.cluster))
 
+    def finish(self) -> tuple[Failure, ...]:
+        """Return what would fail if the scenario ended here, such as `linearizable`. The session does not change.
+
+        Raise LineError if a check reaches its limit without an answer.
+        """
+        run = copy_run(self._run)
+        with self.importing():
+            run.finish()
+        if run.undecided and len(run.failures) == len(self.failures):
+            raise LineError(run.undecided)
+        return tuple(run.failures[len(self.failures) :])
+
     # Going on
 
     def step(self, count: int = 1) -> tuple[tuple[Failure, ...], ...]:

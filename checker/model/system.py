@@ -56,6 +56,19 @@ class Local:
 
 
 @frozen
+class ClientCommand(Local):
+    """A command of a client, as the text of the scenario line `client c1 TEXT to n`.
+
+    A system gets these if its attribute `takes_commands` is true. Searches make none.
+    """
+
+    kind: str = field(default="client", init=False)
+    number: int = field(default=0, init=False)
+    client: str = ""
+    text: str = ""
+
+
+@frozen
 class Disconnected:
     """The news that the connection to `peer` was lost, on the network `tcp` only.
 

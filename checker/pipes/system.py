@@ -20,7 +20,7 @@ from weakref import WeakValueDictionary
 
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.model.description import describe_as_message
-from checker.model.system import ActorId, Deliver, Disconnected, Event, EventKind, Message, Send, Step
+from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Message, Send, Step
 from checker.objects.values import freeze
 from checker.pipes.program import Program, ProgramError, shorten
 
@@ -99,6 +99,7 @@ class PipeSystem:
         try:
             announced = json.loads(line)
             kinds = [EventKind(**{"budget": kind["name"], **kind}) for kind in announced["events"]]
+            self.takes_commands = bool(announced.get("commands"))
             is_partial = bool(announced.get("partial"))
             return is_partial or bool(announced.get("replay")), is_partial, tuple(announced["nodes"]), tuple(kinds)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
@@ -324,6 +325,8 @@ def _event_text(event: Event) -> str:
         return f'{{"name":"message","from":{_encode(event.source)},"message":{_encode(event.message)}}}'
     if isinstance(event, Disconnected):
         return f'{{"name":"disconnected","from":{_encode(event.peer)}}}'
+    if isinstance(event, ClientCommand):
+        return f'{{"name":"client","client":{_encode(event.client)},"text":{_encode(event.text)}}}'
     return f'{{"name":{_encode(event.kind)},"number":{event.number}}}'
 
 

@@ -28,6 +28,7 @@ from scenarios.language.editing import with_headers
 from scenarios.language.header import property_name
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.messages import Envelope
+from scenarios.runner.cluster.trace_recorder import COMMAND
 from scenarios.runner.counterexample import headers_of, in_a_line
 from scenarios.runner.files import load_to_run, run_loaded
 from scenarios.runner.next_events import NextEvent
@@ -148,6 +149,8 @@ class ScenarioPosition:
         """Return the run as a test for pytest if *path* ends in `.py`, and else as a trace."""
         setup = self.session.setup
         events = self.session.cluster.recorder.replayable_events
+        if any(event.verb == COMMAND for event in events):
+            raise UsageError("only a scenario can hold a run with commands; end the name in .scenario")
         actions = [action for event in events if (action := event.as_action(setup)) is not None]
         with self.session.importing():
             try:

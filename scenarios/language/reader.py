@@ -21,7 +21,7 @@ from lark import Token, Tree
 from scenarios.language.bounds import Diagnostics
 from scenarios.language.diagnostics import Diagnostic, Severity, Via, did_you_mean, suggest
 from scenarios.language.hints import suggest_word
-from scenarios.language.layout import CodeLine, SourceLine, expand
+from scenarios.language.layout import CodeLine, SourceLine, expand, variables
 from scenarios.language.parsing import SyntaxProblem, parse_line, typed_sign
 from scenarios.language.terms import (
     Amount,
@@ -114,6 +114,7 @@ class LineContext:
 class LineReader:
     """Reads one line. A dialect adds methods for its rules in a subclass."""
 
+    field_word: ClassVar[re.Pattern[str] | None] = None  # the words of a command that stand for a field
     keyword_rules: ClassVar[Mapping[str, tuple[str, ...]]] = _KEYWORDS
 
     def __init__(self, line: CodeLine, context: LineContext) -> None:
@@ -436,6 +437,33 @@ class LineReader:
     def _actors(self, _span: Span, *parts: Any) -> Parts:
         choice = None if parts[-1] is None else unquoted(parts[-1][1:-1])
         return {"servers": self._servers_only(parts[:-1]), "choice": choice}
+
+    def _client_command(self, _span: Span, client: Token, rest: Token) -> Parts:
+        if not re.fullmatch(r"c[1-9]\d*", client):
+            self.error(f"`{client}` is not a client", self._at(client), "clients are c1, c2, ...")
+        words = words_in(self.line.text, rest.start_pos or 0)
+        last = max((place for place, word in enumerate(words[:-1]) if word[0] in ("to", "at")), default=0)
+        if not last:
+            raise SyntaxProblem("expected a command, and `to` with a server", words[0].start(), len(self.line.text), "")
+        return {"client": str(client), "words": self._texts(words[:last]), **self._part("actors", words[last].end())}
+
+    def _texts(self, words: Sequence[re.Match[str]]) -> tuple[Value, ...]:
+        """Return values whose texts, one after the other, are the text of *words*."""
+        values: list[Value] = []
+        for word in words:
+            span, done = self.line.span(*word.span()), 0
+            values += [Text(" ", span=span)] * bool(values)
+            if self.field_word is not None and self.field_word.fullmatch(word[0]):
+                values.append(self._part("value", *word.span()))
+                continue
+            for variable in variables(word[0]):
+                values += [
+                    Text(word[0][done : variable.start()], span=span),
+                    Selector(variable[1], "variable", span=span),
+                ]
+                done = variable.end()
+            values.append(Text(unquoted(word[0][done:]), span=span))
+        return tuple(values)
 
     def _deliver(self, _span: Span, pattern: Pattern) -> Parts:
         words = list(pattern.words)

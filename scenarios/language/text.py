@@ -76,6 +76,11 @@ def is_plain(text: str) -> bool:
     return is_tidy and "$" not in text and not re.search(r'["#]', outside)
 
 
+def is_closed(text: str) -> bool:
+    """Check whether *text* closes its brackets, so that it joins no words that follow it."""
+    return not any(piece in "([{" for piece in _PIECE.findall(text))
+
+
 def name_in_line(name: str, reserved: Collection[str] = ()) -> str:
     """Return *name* as a line writes it: in quotes, unless it is a simple word that is not *reserved*."""
     is_simple = name.isascii() and _NAME.fullmatch(name) and (name.isdigit() or not name[0].isdigit())

@@ -62,6 +62,15 @@ class Event(ServersStatement):
 
 
 @frozen
+class Command(ServersStatement):
+    """A command of *client* to a system that takes commands. The texts of *words* together are the command."""
+
+    client: str
+    words: tuple[Value, ...]
+    choice: str | None = None
+
+
+@frozen
 class Advance(Statement):
     """Let time pass for all servers."""
 

@@ -354,6 +354,19 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
     ),
 }
 
+CLIENTS: Mapping[str, tuple[Verb, ...]] = {
+    "clients": (
+        Verb(
+            "client c1 COMMAND to n [(choice)]",
+            tree.Command,
+            "client c1 put x 5 to ann",
+            "give n the text of a command, if the system takes commands",
+            rule="client_command",
+        ),
+    ),
+}
+"""The rows for a system whose dialect has no clients of its own."""
+
 
 def by_name(groups: Mapping[str, Iterable[Verb]]) -> dict[str, Verb]:
     """Return the verbs of *groups* by their names, each with its group."""

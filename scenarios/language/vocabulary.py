@@ -15,7 +15,7 @@ from attrs import evolve, field, frozen
 
 from scenarios.language.terms import Node, SelectorKind
 from scenarios.language.tree import Statement, Try
-from scenarios.language.verbs import GROUPS, Verb, by_name
+from scenarios.language.verbs import CLIENTS, GROUPS, Verb, by_name
 
 STAGES: Final = ("sent", "in-flight", "arrived", "handled", "dropped", "held")
 MODES: Final = ("sim", "threads", "udp")
@@ -34,7 +34,7 @@ KEYWORDS: Final = frozenset(
 BUILTIN_PARAMETERS: Final = ("servers", "peers", "quorum")
 """`$servers`, `$peers` (all but one) and `$quorum` (the smallest majority) follow from `servers:`."""
 
-_COMMON_VERBS: Final = by_name(GROUPS)
+_COMMON_VERBS: Final = by_name({**GROUPS, **CLIENTS})
 
 Features: TypeAlias = Mapping[str, str | None]
 """Words, each with the feature that it needs, or None."""

@@ -14,11 +14,10 @@ from lark import Token
 
 from scenarios.language.diagnostics import suggest
 from scenarios.language.hints import suggest_word
-from scenarios.language.layout import variables
 from scenarios.language.parsing import SyntaxProblem
 from scenarios.language.reader import LineReader, Parts, is_word, operator_of
-from scenarios.language.terms import Condition, FieldRef, Items, Number, Selector, Span, Text, Value, Word
-from scenarios.language.text import is_plain, is_string, quoted, split_at, unquoted, words_in
+from scenarios.language.terms import Condition, FieldRef, Items, Number, Selector, Span, Value, Word
+from scenarios.language.text import is_plain, is_string, quoted, split_at, words_in
 from scenarios.language.tree import VaryItem
 from scenarios.raft.tree import (
     Change,
@@ -65,6 +64,7 @@ def written_command(text: str) -> str:
 class RaftReader(LineReader):
     """Reads one line of a scenario about Raft."""
 
+    field_word = _FIELD_WORD
     keyword_rules: ClassVar[Mapping[str, tuple[str, ...]]] = {
         **LineReader.keyword_rules,
         "await": ("operation", "outcome"),
@@ -122,24 +122,6 @@ class RaftReader(LineReader):
     def _command(self, words: Sequence[re.Match[str]]) -> Parts:
         repeats = len(words) > 1 and f"{words[0][0]} " == AGAIN
         return {"words": self._texts(words[repeats:]), "repeats": repeats}
-
-    def _texts(self, words: Sequence[re.Match[str]]) -> tuple[Value, ...]:
-        """Return values whose texts, one after the other, are the text of *words*."""
-        values: list[Value] = []
-        for word in words:
-            span, done = self.line.span(*word.span()), 0
-            values += [Text(" ", span=span)] * bool(values)
-            if _FIELD_WORD.fullmatch(word[0]):
-                values.append(self._part("value", *word.span()))
-                continue
-            for variable in variables(word[0]):
-                values += [
-                    Text(word[0][done : variable.start()], span=span),
-                    Selector(variable[1], "variable", span=span),
-                ]
-                done = variable.end()
-            values.append(Text(unquoted(word[0][done:]), span=span))
-        return tuple(values)
 
     def _outcome(self, span: Span, word: Token, rest: Token | None) -> Outcome:
         if word not in OUTCOMES and not suggest_word("outcome", word, OUTCOMES, self.vocabulary).startswith("did you"):

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable
 from typing import TypeAlias
 
 from checker.model.step_runner import describe_error
 from raftframe.effects import Timer
 from scenarios.language import tree
-from scenarios.language.terms import ONE, Selector, Value
+from scenarios.language.terms import ONE, Selector
 from scenarios.raft import elections
 from scenarios.raft import tree as raft
 from scenarios.raft.clients import Operation
@@ -74,7 +74,7 @@ def _elect_some_server(run: RaftRun) -> None:
 
 def client(run: RaftRun, statement: raft.Client) -> None:
     """Send a command to a server. If the line has an outcome, wait for it."""
-    text, target = text_in(run, statement.words), _target(run, statement)
+    text, target = run.resolver().text(statement.words), _target(run, statement)
     clients, follows = run.cluster.clients, _follows(statement)
     if statement.repeats:
         operation = clients.repeat_operation(statement.client, text, statement.name, follows)
@@ -86,12 +86,6 @@ def client(run: RaftRun, statement: raft.Client) -> None:
         operation.retry_at = run.cluster.clock.now
     if statement.outcome is not None:
         wait(run, statement, operation, statement.outcome)
-
-
-def text_in(run: RaftRun, values: Iterable[Value]) -> str:
-    """Return the text of a command or an answer."""
-    resolver = run.resolver()
-    return "".join(resolver.shown(resolver.value(value)) for value in values)
 
 
 def parse(run: RaftRun, text: str) -> Hashable:
@@ -154,7 +148,7 @@ def _problem(run: RaftRun, operation: Operation, expected: raft.Outcome) -> str 
     same = operation.outcome == expected.word or (expected.word == "failed" and operation.outcome == "refused")
     if not same:
         return actual
-    return actual if expected.values and text_in(run, expected.values) != operation.answer_text else None
+    return actual if expected.values and run.resolver().text(expected.values) != operation.answer_text else None
 
 
 def await_(run: RaftRun, statement: raft.Await) -> None:

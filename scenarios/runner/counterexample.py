@@ -34,6 +34,7 @@ from scenarios.runner.user_code import reference_for
 COMMENT_COLUMN = 56
 MOST_REASON_CHARACTERS = 300
 MOST_REMARK_CHARACTERS = 100
+ONLY_IN_SEARCHES = ("deterministic_step", "unchanged_input")
 
 
 @frozen
@@ -136,7 +137,7 @@ class CounterexampleFile:
             replayer.execute(event)
             number = f"{cluster.step_count:>2}" if cluster.step_count > known else ""  # a flush takes no step
             line, remark = self._line(place, event), _remark(self.setup, before, _fields(cluster))
-            yield f"{line:<{COMMENT_COLUMN - 1}} # {number:2}  {remark}".rstrip(" #")
+            yield f"{line:<{COMMENT_COLUMN - 2}}  # {number:2}  {remark}".rstrip(" #")
 
     def _line(self, _place: int, event: ReplayableEvent) -> str:
         """Return the line of *event*, without its comment."""
@@ -144,7 +145,7 @@ class CounterexampleFile:
 
     def _expectation(self) -> str:
         statement, broken = f"expect {self.violation.property}", self.violation
-        return f"{statement:<{COMMENT_COLUMN - 1}} #     violated after step {broken.step}: {in_a_line(broken.reason)}"
+        return f"{statement:<{COMMENT_COLUMN - 2}}  #     violated after step {broken.step}: {in_a_line(broken.reason)}"
 
 
 def counterexample_of(
@@ -169,6 +170,8 @@ def counterexample_of(
     checked_properties = setup.properties if properties is None else tuple(properties)
     attempt = replay_attempt(setup, property_name, checked_properties)
     numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
+    if property_name in ONLY_IN_SEARCHES:
+        raise ValueError(f"only a search checks {property_name}, so no scenario shows it; write a .py file instead")
     minimised = minimise(numbered, attempt, lambda: is_minimal)
     shortest = _with_plain_crashes(minimised.events, attempt)
     repeated = replay(setup, shortest, looking_for=property_name, properties=checked_properties)

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Sequence
 
 from checker.model.channels import place_of
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, Duplication, LocalEvent
+from scenarios.runner.cluster import trace_recorder
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import MessageName, ReplayableEvent
@@ -36,6 +37,8 @@ class Replayer:
     def _at(self, name: str, event: ReplayableEvent) -> bool:
         cluster, choice = self.cluster, event.choice or None
         match event.verb:
+            case trace_recorder.COMMAND if cluster.is_up(name):
+                cluster.command(name, event.payload, choice)
             case "event":
                 cluster.local(name, event.detail, choice)
             case "flush":

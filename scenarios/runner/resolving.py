@@ -12,6 +12,7 @@ from typing import TypeAlias
 from attrs import evolve, frozen
 
 from scenarios.language import terms
+from scenarios.language.terms import Value
 from scenarios.language.vocabulary import CONSTANTS
 from scenarios.runner.cluster.messages import Matcher
 from scenarios.runner.cluster.values import MISSING, Plain, attribute_of, hint_for, item_of, shown
@@ -137,6 +138,10 @@ class Resolver:
                 raise Unresolved(f"{way} is {self.shown(value)}, without {missing}")
             value = found
         return value
+
+    def text(self, values: Iterable[Value]) -> str:
+        """Return the text of a command or an answer."""
+        return "".join(self.shown(self.value(value)) for value in values)
 
     def shown(self, value: Plain) -> str:
         """Return *value* as a scenario writes it."""

@@ -35,11 +35,10 @@ from scenarios.raft.builtin.recovery import (
     search_recovery,
 )
 from scenarios.raft.builtin.simulated import SimCluster
-from scenarios.raft.clients import AGAIN
 from scenarios.raft.reader import written_command
 from scenarios.raft.tree import VaryRequest
-from scenarios.raft.verbs import parse, text_in
-from scenarios.raft.words import BUDGETS
+from scenarios.raft.verbs import parse
+from scenarios.raft.words import AGAIN, BUDGETS
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan, is_temporal
 from scenarios.runner.run import Run
@@ -81,7 +80,7 @@ class BuiltInPlan(Plan):
         run, clients = cast(Run[SimCluster], self.run), self.cluster.clients
         if not item.words:
             raise ActionError("vary client: add a command, as in `client c1 credit 10`")
-        text = text_in(run, item.words)
+        text = run.resolver().text(item.words)
         if not item.repeats:
             return Request(item.client, parse(run, text), written_command(text))
         sent = clients.sent(item.client, text)

@@ -31,17 +31,18 @@ from checker.model.channels import ExactMessage
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepObservers, StepOutcome, StepViolation, describe_event, run_step
-from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, State, Step
+from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, State, Step
 from checker.traces.departures import result_of
 from checker.traces.lines import message_line
 from checker.traces.property_monitor import PropertyMonitor
 from checker.traces.recording import OWN_KINDS, choice_text, disconnect_text
 from checker.traces.trace import StepKind
+from scenarios.language.text import is_closed, is_plain, is_string, quoted, words_in
 from scenarios.runner.cluster.clock import TICK_MS, Clock
 from scenarios.runner.cluster.messages import Envelope, Messages
 from scenarios.runner.cluster.pauses import Moment, Pauses, ScenarioPausePoint
 from scenarios.runner.cluster.setup import Setup
-from scenarios.runner.cluster.trace_recorder import TraceRecorder, choice_in_line, name_of, sent_message
+from scenarios.runner.cluster.trace_recorder import COMMAND, TraceRecorder, choice_in_line, name_of, sent_message
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.errors import ActionError, NothingToActOn
 
@@ -320,6 +321,15 @@ class Cluster:
         self.recorder.event("event", name, kind, choice=chosen, text=self.setup.event_line(kind, name))
         self.take(name, StepCause(event, kind, choice=chosen))
 
+    def command(self, name: str, command: ClientCommand, choice: str | None = None) -> None:
+        """Give *name* the *command* of a client. Raise NothingToActOn if it does not take it."""
+        chosen, text = self.choose(name, command, choice).step.choice, command.text
+        is_simple = is_plain(text) and not any(is_string(word[0]) for word in words_in(text))
+        words = text if is_simple and is_closed(text) else quoted(text)
+        line = f"client {command.client} {words} to {self.setup.name_in_line(name)}"
+        self.recorder.event(COMMAND, name, choice=chosen, text=line, payload=command)
+        self.take(name, StepCause(command, line, choice=chosen))
+
     # Actions: messages
 
     def deliver(self, envelope: Envelope, *, send_at_once: bool = True, choice: str | None = None) -> None:
@@ -490,7 +500,7 @@ class Cluster:
         """Let *name* take a step of the system, and return its marks. The caller records the replayable event."""
         event, before = cause.checker_event, self.servers[name]
         step, violations, _ = self.choose(name, event, cause.choice)
-        if isinstance(event, Local) and (budget := self.setup.kinds[event.kind].budget) is not None:
+        if type(event) is Local and (budget := self.setup.kinds[event.kind].budget) is not None:
             self.used[budget] = self.used.get(budget, 0) + 1
         self.recorder.remember_reaction(before, event, result_of(self.setup.actors[name], event, step, violations))
         if violations:

@@ -24,6 +24,7 @@ from scenarios.runner.cluster.messages import Envelope, Matcher
 from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.errors import ActionError
 
+COMMAND = "client command"  # the verb of the event for a `ClientCommand`
 MOST_STEPS = 40_000
 """The limit on the steps of a run. A line that needs more, such as `advance 1000000s`, is a mistake and would hang."""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from checker.errors import did_you_mean
+from checker.model.system import ClientCommand
 from scenarios.language import tree
 from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
@@ -35,6 +36,20 @@ def event(run: AnyRun, statement: tree.Event) -> None:
             (cluster.crash if kind == "crash" else cluster.start)(name, choice=choice)
         else:
             cluster.local(name, kind, choice)
+
+
+def command(run: AnyRun, statement: tree.Command) -> None:
+    """Give servers the command of a client."""
+    if not getattr(run.setup.system, "takes_commands", False):
+        way_out = 'give ObjectSystem `on_command`, announce `"commands": true`, or set `takes_commands` in your System'
+        raise ActionError(f"this system takes no commands; {way_out}")
+    sent = ClientCommand(statement.client, run.resolver().text(statement.words))
+
+    def objection(name: str) -> str | None:
+        return not_running(run)(name) or (None if run.cluster.outcomes(name, sent) else f"{name} does not take it now")
+
+    for name in acting(run, statement, statement.servers, objection):
+        run.cluster.command(name, sent, chosen_outcome(run, name, sent, statement.choice))
 
 
 def advance(run: AnyRun, statement: tree.Advance) -> None:
@@ -109,6 +124,7 @@ def resume(run: AnyRun, statement: tree.Resume) -> None:
 
 HANDLERS: Handlers = {
     tree.Event: event,
+    tree.Command: command,
     tree.Advance: advance,
     tree.Step: step,
     tree.RunUntil: run_until,

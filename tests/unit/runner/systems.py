@@ -96,3 +96,24 @@ workers = ObjectSystem(("ann", "bob"), make=Holder, on_message=Holder.on_message
 
 def mutual_exclusion(nodes):
     return sum(node.holds_lock for node in nodes.values()) <= 1
+
+
+class Notebook:
+    """Each actor writes down the commands that it gets."""
+
+    actors = ("ann", "to")
+    local_kinds = (EventKind("clear", "clears"),)
+    takes_commands = True
+
+    def initial(self, actor):
+        return ()
+
+    def step(self, actor, state, event):
+        return Step((*state, (event.client, event.text)) if event.kind == "client" else ())
+
+
+notebook = Notebook()
+
+
+def short(states):
+    return all(len(notes) < 2 for notes in states.values())

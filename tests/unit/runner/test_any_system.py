@@ -7,10 +7,15 @@ from pathlib import Path
 from textwrap import dedent
 
 import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
 
 from scenarios.language.loader import load
+from scenarios.language.text import quoted
 from scenarios.runner import Verdict, run_file, run_instance
-from scenarios.session import ScenarioSession
+from scenarios.runner.counterexample import counterexample_of
+from scenarios.runner.verbs import HANDLERS
+from scenarios.session import LineError, ScenarioSession
 from tests.unit.commands.conftest import call  # noqa: F401  # a fixture
 from tests.unit.pipes.test_pipe_system import TOKENS
 
@@ -231,3 +236,48 @@ def test_a_program_behind_a_pipe_runs_scenarios(run, tmp_path):
     (result,) = run("system: tokens.py:tokens", steps).instances
 
     assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
+
+
+def test_a_system_that_takes_commands_gets_their_text():
+    session = ScenarioSession.of_system(f"{SYSTEMS}:notebook")
+
+    session.execute("let n = 7")
+    session.execute('client c2 move 007 to bob $n {"a": "b  c"} to ann')
+
+    assert session.cluster.servers["ann"] == (("c2", 'move 007 to bob 7 {"a": "b  c"}'),)
+
+
+@settings(max_examples=60, derandomize=True, deadline=None)
+@given(st.lists(st.sampled_from([*'"#$()[{\\ \n,é', "to", " to ", " at ann", "x", "=>"]), max_size=6).map("".join))
+def test_the_recorded_line_of_a_command_sends_the_same_command(text):
+    first, second = (ScenarioSession.of_system(f"{SYSTEMS}:notebook") for _ in range(2))
+
+    first.execute(f'client c1 {quoted(text)} to "to"')
+    second.execute(str(first.cluster.recorder.replayable_events[-1]))
+
+    assert first.cluster.servers["to"] == second.cluster.servers["to"] == (("c1", text),)
+
+
+def test_a_run_with_commands_is_minimised():
+    session = ScenarioSession.of_system(f"{SYSTEMS}:notebook", invariants=[f"{SYSTEMS}:short"])
+    for line in ('client c1 a to "to"', "client c1 b to ann", "client c2 c to ann"):
+        session.execute(line)
+
+    example = counterexample_of(session.setup, session.cluster.recorder.replayable_events, "short", handlers=HANDLERS)
+
+    assert list(map(str, example.events)) == ["client c1 b to ann", "client c2 c to ann"]
+
+
+def test_a_system_that_takes_no_commands_says_so():
+    with pytest.raises(LineError, match="takes no commands"):
+        ScenarioSession.of_system(f"{SYSTEMS}:workers").execute("client c1 put to ann")
+
+
+def test_a_session_tells_what_would_fail_at_its_end():
+    session = ScenarioSession.of_system(f"{SYSTEMS}:workers")
+    session.execute("hold lock")
+
+    assert [failure.check for failure in session.finish()] == ["hold"]
+    assert session.failures == ()
+    session.execute("pass_on ann")
+    assert session.finish() == ()
