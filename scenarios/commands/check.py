@@ -6,7 +6,7 @@ import shlex
 import sys
 from contextlib import redirect_stdout
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -24,16 +24,13 @@ from scenarios.commands.common import (
     GroupedCommand,
     chosen_rules,
     ended_by_ctrl_c,
-    format_option,
     network_option,
     print_json,
     rules_options,
     search_progress,
 )
+from scenarios.commands.formats import OutputFormat, format_option
 from scenarios.runner.importing import importing_from
-
-if TYPE_CHECKING:
-    from checker.explore import Report
 
 HEADINGS = {
     "--servers": "What runs",
@@ -147,7 +144,7 @@ COUNT = click.IntRange(1)
 @click.option("--coverage", is_flag=True, help="Count events and marks. The default is then --reduce none.")
 @click.option("-v", "--verbose", is_flag=True, help="Also print how the engine has searched: reductions and samples.")
 @format_option
-def command(form: str, coverage: bool, verbose: bool, **values: Any) -> None:
+def command(form: OutputFormat, coverage: bool, verbose: bool, **values: Any) -> None:
     """Search the orders of messages, timeouts, crashes and losses, and print a run that violates a property.
 
     Without --bound, the search takes 30 seconds, and everything may happen that the options allow. With --bound, it
@@ -169,40 +166,28 @@ def command(form: str, coverage: bool, verbose: bool, **values: Any) -> None:
         from checker.objects.output import OUTPUT  # slow to import
 
         click.get_current_context().with_resource(OUTPUT.discarded())
-    is_text = form in ("text", "github")
-    with search_progress(is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
+    with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
         options, report = options.explore(on_progress, stop)
     try:
         with redirect_stdout(sys.stderr):
             files = options.write(report)
     finally:  # a file that cannot be written must not cost the counterexample
-        if is_text:
+        if form.is_text:
             print_report(report, options, verbose=verbose)
             if coverage:
                 click.echo(coverage_text(report))
                 for sentence in options.advice():
                     click.echo(f"  {sentence}")
-    if form == "json":
+    if form.is_json:
         print_json(report_as_json(report, files))
-    elif is_text:
+    elif form.is_text:
         print_files(files)
-    if form in ("github", "sarif"):
-        _print_annotations(form, report, options)
-    raise click.exceptions.Exit(EXIT_CODES[report.verdict])
+    if form.annotate is not None:
+        from scenarios.commands.annotations import annotations_of_check
 
-
-def _print_annotations(form: str, report: Report, options: CheckOptions) -> None:
-    """Print what GitHub (`github`) or code scanning (`sarif`) shows of *report*."""
-    from scenarios.commands.annotations import annotations_of_check
-    from scenarios.commands.github import show_on_github
-    from scenarios.commands.sarif import as_sarif
-
-    annotations = annotations_of_check(report, options)
-    if form == "sarif":
-        print_json(as_sarif(annotations))
-    else:
         headline = f"raftframe check: {report.verdict}, {report.summary(' '.join(options.bounds))}"
-        show_on_github(report.verdict, headline, annotations)
+        form.annotate(report.verdict, headline, annotations_of_check(report, options))
+    raise click.exceptions.Exit(EXIT_CODES[report.verdict])
 
 
 def _options(*, coverage: bool, reduce: str | None, **values: Any) -> CheckOptions:

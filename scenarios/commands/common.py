@@ -8,14 +8,13 @@ import signal
 import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from contextlib import contextmanager, redirect_stdout
 from functools import wraps
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from checker.errors import UsageError
-from scenarios.commands.output import guarded
 from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
@@ -59,43 +58,13 @@ def json_option(command: Callable[..., None]) -> Callable[..., None]:
     @wraps(command)
     def with_json(*, as_json: bool, **options: Any) -> None:
         if as_json:
-            _reserve_stdout()
+            reserve_stdout()
         command(as_json=as_json, **options)
 
     return with_json
 
 
-def format_option(command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options `--format` and `--json` to *command*, which takes the name of the format as `form`.
-
-    It prints its result with `print_json` if the format is `json` or `sarif`.
-    """
-
-    @click.option(
-        "--format",
-        "form",
-        type=click.Choice(["text", "json", "github", "sarif"]),
-        metavar="FORMAT",
-        help="Output: text (default), json (docs/json.md), github or sarif (docs/ci.md).",
-    )
-    @click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
-    @wraps(command)
-    def with_format(*, form: str | None, as_json: bool, **options: Any) -> None:
-        if as_json and form not in (None, "json"):
-            raise UsageError(f"--json is the same as --format json: leave out --json or --format {form}")
-        form = "json" if as_json else form or "text"
-        if form in ("json", "sarif"):
-            _reserve_stdout()
-        if form == "github":
-            context = click.get_current_context()
-            context.with_resource(redirect_stdout(guarded(sys.stdout, escapes_commands=True)))
-            context.with_resource(redirect_stderr(guarded(sys.stderr, escapes_commands=True)))
-        command(form=form, **options)
-
-    return with_format
-
-
-def _reserve_stdout() -> None:
+def reserve_stdout() -> None:
     """Keep standard output for `print_json`. Everything else, such as what the user's code prints, goes to stderr."""
     context = click.get_current_context()
     context.meta[STDOUT] = sys.stdout

@@ -7,6 +7,7 @@ import re
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +16,8 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.traces.files import write_file
-from scenarios.commands.common import GroupedCommand, counted, format_option, print_json, rules_options
+from scenarios.commands.common import GroupedCommand, counted, print_json, rules_options, search_progress
+from scenarios.commands.formats import OutputFormat, format_option
 from scenarios.commands.loading import (
     FileSelection,
     load_all,
@@ -83,7 +85,7 @@ def command(
     reports: Path,
     event_logs: Path | None,
     verbose: bool,
-    form: str,
+    form: OutputFormat,
     system: str | None,
 ) -> None:
     """Run scenarios. Each of PATHS is a file, a folder, or one instance such as file.scenario[N=3].
@@ -111,21 +113,20 @@ def command(
         raise click.exceptions.Exit(2)
     gc.freeze()  # the loaded files stay in memory; collecting them again and again would take a tenth of the time
     named = frozenset(each.file.path for each in selections if each.is_named)
-    choice = _RunOptions(tags, seed, state_map, to_line, update, check_determinism, named, event_logs)
+    choice = _RunOptions(tags, seed, state_map, to_line, update, check_determinism, named, event_logs, form.is_text)
     choice.refuse_unused_tags(selections)
     begun = time.perf_counter()
     results: list[FileResult] = []
     instances = {instance.id: instance for each in selections for instance in each.file.instances}
-    is_text = form in ("text", "github")
-    files = _Files(choice, reports if is_text else None, write_folder)
+    files = _Files(choice, reports if form.is_text else None, write_folder)
     for result in choice.run(selections):
         results.append(result)
         for ran in result.instances:
             written = files.write(ran, instances[ran.id])
-            if is_text and (verbose or not ran.ok):
+            if form.is_text and (verbose or not ran.ok):
                 _print_result(ran)
             for line in written:
-                click.echo(f"  = {line}", err=not is_text)
+                click.echo(f"  = {line}", err=not form.is_text)
     summary = summary_of(results, time.perf_counter() - begun)
     _print_summary(form, summary, results)
     raise click.exceptions.Exit(
@@ -133,33 +134,26 @@ def command(
     )
 
 
-def _print_summary(form: str, summary: dict[str, Any], results: Sequence[FileResult]) -> None:
+def _print_summary(form: OutputFormat, summary: dict[str, Any], results: Sequence[FileResult]) -> None:
     """Print the results in the format *form*. As text, the failures were printed before."""
-    if form == "json":
+    if form.is_json:
         print_json({**summary, "results": [result.as_json() for result in results]})
         return
-    if form != "sarif":
+    if form.is_text:
         click.echo(_summary_line(summary))
     verdict = "fail" if summary["wrong_files"] or summary["failed"] else "unknown" if summary["unknown"] else "pass"
     _print_annotations(form, verdict, _summary_line(summary), results)
 
 
-def _print_annotations(form: str, verdict: str, headline: str, results: Sequence[FileResult]) -> None:
-    """Print what GitHub (`github`) or code scanning (`sarif`) shows of *results*. Print nothing in other formats."""
-    if form not in ("github", "sarif"):
-        return
-    from scenarios.commands.annotations import annotations_of_run
-    from scenarios.commands.github import show_on_github
-    from scenarios.commands.sarif import as_sarif
+def _print_annotations(form: OutputFormat, verdict: str, headline: str, results: Sequence[FileResult]) -> None:
+    """Print the annotations of *results*, if the format has any."""
+    if form.annotate is not None:
+        from scenarios.commands.annotations import annotations_of_run
 
-    annotations = annotations_of_run(results)
-    if form == "sarif":
-        print_json(as_sarif(annotations))
-    else:
-        show_on_github(verdict, f"raftframe run: {headline}", annotations)
+        form.annotate(verdict, f"raftframe run: {headline}", annotations_of_run(results))
 
 
-def _annotate_errors(form: str, selections: Iterable[FileSelection]) -> None:
+def _annotate_errors(form: OutputFormat, selections: Iterable[FileSelection]) -> None:
     """Print the errors of files that cannot be loaded as annotations."""
     from scenarios.runner.results import FileResult
 
@@ -180,6 +174,7 @@ class _RunOptions:
     check_determinism: bool
     named: frozenset[str]  # the files on the command line, without those found in folders
     event_logs: Path | None
+    shows_progress: bool
 
     def state_map_of(self, instance: Instance) -> str | None:
         """Return the state map that replaces the one of the file, or None to keep the file's own.
@@ -225,6 +220,7 @@ class _RunOptions:
                 to_line=self.to_line,
                 update=self.update,
                 event_logs=self.event_logs,
+                progress=partial(search_progress, self.shows_progress),
             )
 
     def _compare(self, instances: Iterable[Instance]) -> None:

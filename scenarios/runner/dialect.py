@@ -8,6 +8,7 @@ systems it is for. The members of `Setup` say how it reads states and messages.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Any, ClassVar, TypeAlias
 
@@ -26,6 +27,8 @@ from scenarios.runner.resolving import Resolver
 
 Handlers: TypeAlias = Mapping[type[tree.Statement], Callable[[Any, Any], None]]
 """The handler of each kind of statement. It gets the `Run`, and the statement of its own kind."""
+Progress: TypeAlias = Callable[[], AbstractContextManager[Callable[[Any], None] | None]]
+"""Returns a context for one search, which yields the function that shows its progress."""
 
 
 @frozen
@@ -35,6 +38,7 @@ class Overrides:
     seed: int | None = None
     state_map: str | None = None
     event_logs: Path | None = None
+    progress: Progress = nullcontext
 
 
 class Dialect(Setup):
@@ -42,6 +46,7 @@ class Dialect(Setup):
 
     handlers: ClassVar[Handlers] = {}
     """The handlers of the dialect's verbs. They may replace those of `scenarios/runner/verbs`."""
+    progress: Progress = staticmethod(nullcontext)
     resolver_class: ClassVar[type[Resolver]] = Resolver
     conditions_class: ClassVar[type[Conditions]] = Conditions
     replayer_class: ClassVar[type[Replayer]] = Replayer

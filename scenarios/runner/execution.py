@@ -59,6 +59,7 @@ def begin_run(
     The caller closes the cluster, and does all this inside `importing_from(code_folders(...))`.
     """
     header, rules = instance.header, overrides.state_map
+    dialect.progress = overrides.progress
     cluster = dialect.new_cluster(instance.mode, title_of(header, instance.path), None)
     given = {
         "--system": header.system if header.is_system_replaced else None,

@@ -217,7 +217,8 @@ class Plan:
 def explore(run: AnyRun, statement: tree.Explore) -> None:
     """Search from the current state. The run continues from the same state."""
     plan = _plan(run, statement.options, [])
-    report = plan.search(None)
+    with run.setup.progress() as progress:
+        report = plan.search(None, progress)
     name = statement.name or "explore"
     _note(run, statement, name, plan, report, complete=report.complete)
     for violated in report.violations:
@@ -243,7 +244,8 @@ def reach(run: AnyRun, statement: tree.Reach) -> None:
         amount = run.resolver().number(statement.within.value)
         plan.limits.setdefault("depth" if statement.within.unit == "steps" else "time", amount)
     goal = plan.predicate(statement.condition, "the goal")
-    report = plan.search(goal)
+    with run.setup.progress() as progress:
+        report = plan.search(goal, progress)
     name = run.reporter.sources.text(statement.span) or "reach"
     for violated in report.violations:
         _violated(run, statement, plan, violated)

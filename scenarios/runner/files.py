@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +15,7 @@ from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
 from scenarios.language.loader import load
 from scenarios.language.vocabulary import MODES
-from scenarios.runner.dialect import Overrides
+from scenarios.runner.dialect import Overrides, Progress
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
 from scenarios.runner.results import Failure, FileResult, InstanceResult, Verdict, report_name
@@ -78,6 +79,7 @@ def run_loaded(
     to_line: int | None = None,
     update: bool = False,
     event_logs: Path | None = None,
+    progress: Progress = nullcontext,
 ) -> FileResult:
     """Run a loaded file. Real servers write their events below *event_logs*, to a folder for each instance. The other
     arguments are those of `run_file`.
@@ -89,7 +91,9 @@ def run_loaded(
     results, recordings = [], []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
-        result, run = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map, folder), to_line=to_line)
+        result, run = execute_instance(
+            instance, sources, HANDLERS, Overrides(seed, state_map, folder, progress), to_line=to_line
+        )
         results.append(result)
         recordings += run.recordings if run is not None else []
     if update:
