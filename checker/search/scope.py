@@ -7,6 +7,7 @@ import sys
 import traceback
 import warnings
 from collections.abc import Iterator
+from typing import cast
 
 from attrs import evolve
 
@@ -28,7 +29,9 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
     temporal = () if problem.liveness is None else problem.liveness.properties
     names = (*(one.name for one in given if one.name not in checked.silent), *(one.name for one in temporal))
-    features = (*space.system.features(space.bounds, given),) if isinstance(space.system, SupportsFeatures) else ()
+    system = space.system  # an adapted Raft has a set of names as its `features`
+    has_features = isinstance(system, SupportsFeatures) and callable(system.features)
+    features = (*cast(SupportsFeatures, system).features(space.bounds, given),) if has_features else ()
     seen = {*report.happened, *(mark for mark, count in report.marks.items() if count)}
     missed = [feature for feature in features if seen.isdisjoint(feature.signs)]
     own_flags = {sign for feature in missed for sign in feature.signs}

@@ -158,7 +158,7 @@ def command(form: OutputFormat, coverage: bool, verbose: bool, **values: Any) ->
     raftframe check --bound timeouts=2 --bound commands=2 --app counter.py:Counter
     raftframe check --bound timeouts=2 --system examples/raft_core.py:raft_core
     """
-    options = _options(coverage=coverage, **values)
+    options = _options(click.get_current_context(), coverage=coverage, **values)
     options.validate_dependent_options()
     options.validate_output_files()
     click.get_current_context().with_resource(importing_from(options.folders()))
@@ -190,9 +190,10 @@ def command(form: OutputFormat, coverage: bool, verbose: bool, **values: Any) ->
     raise click.exceptions.Exit(EXIT_CODES[report.verdict])
 
 
-def _options(*, coverage: bool, reduce: str | None, **values: Any) -> CheckOptions:
+def _options(context: click.Context, *, coverage: bool, reduce: str | None, **values: Any) -> CheckOptions:
     standard = "none" if coverage else "all"
-    return AnySearchOptions(reduce=standard if reduce is None else reduce, **values)
+    is_chosen = context.get_parameter_source("network") is not click.core.ParameterSource.DEFAULT
+    return AnySearchOptions(is_network_chosen=is_chosen, reduce=standard if reduce is None else reduce, **values)
 
 
 def read_command_line(line: str) -> CheckOptions:
@@ -205,4 +206,4 @@ def read_command_line(line: str) -> CheckOptions:
     values = {
         name: value for name, value in context.params.items() if name not in ("as_json", "form", "mutant", "verbose")
     }
-    return _options(**values | {"state_map": chosen_rules(context.params["mutant"], values["state_map"])})
+    return _options(context, **values | {"state_map": chosen_rules(context.params["mutant"], values["state_map"])})

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from checker.explore import Checkpoint, Counterexample, ExactStates, Report
     from checker.model.properties import Property
     from checker.model.system import Bounds, System
+    from checker.raft.adapter import RaftAdapter
     from checker.search.strategy import Strategy
     from checker.spilling import Spill
     from scenarios.runner.importing import Folders
@@ -118,6 +119,7 @@ class CheckOptions:
     seed: int | None = None
     without: tuple[str, ...] = ()
     lost_disks: bool = False
+    is_network_chosen: bool = False  # else a system may name its own
 
     def validate_dependent_options(self) -> None:
         """Raise UsageError for an option without the one that it depends on: `--resume` needs `--checkpoint`."""
@@ -306,6 +308,13 @@ class CheckOptions:
             return load_system(self.reference, self.servers)
         return self.with_every_order(self.raft_system({}))
 
+    def adapter(self) -> RaftAdapter | None:
+        """Return the system if it is an adapted Raft, which has properties and a network of its own."""
+        from checker.raft.adapter import RaftAdapter
+
+        system = None if self.reference is None else self.system()
+        return system if isinstance(system, RaftAdapter) else None
+
     def with_every_order(self, system: System) -> System:
         """Return the cluster *system* with a client that may send each `--command` at any time."""
         from checker.raft.system import RaftSystem, Request
@@ -402,7 +411,7 @@ class CheckOptions:
         from scenarios.raft.builtin.setup import own_property
         from scenarios.runner.user_code import load_name
 
-        standard = RAFT_PROPERTIES if self.reference is None else ()
+        standard = RAFT_PROPERTIES if self.reference is None else getattr(self.adapter(), "properties", ())
         standard = standard if defaults is None else tuple(defaults)
         names = [*(one.name for one in standard), *also_known]
         for name in self.ignore:
@@ -414,7 +423,7 @@ class CheckOptions:
             if isinstance(each, TemporalProperty):
                 raise UsageError(f"--invariant {reference} names a temporal property; write --eventually {reference}")
         if self.reference is not None:
-            return tuple(map(as_property, found.values()))
+            return (*kept, *map(as_property, found.values()))
         return (*kept, *(own_property(each, reference) for reference, each in found.items()))
 
     def client_properties(self, system: System) -> tuple[Property, ...]:
@@ -507,7 +516,7 @@ class CheckOptions:
             header = Header(
                 system=self.reference,
                 server_count=self.servers,
-                network=None if self.network == "unordered" else self.network,
+                network=self.network if self.is_network_chosen else None,
                 invariants=self.invariants,
                 temporal=self.eventually,
                 fairness=tuple(pairs(self.fairness, "--fairness", "crash=weak").items()),
@@ -549,7 +558,7 @@ class CheckOptions:
         words += [f"--bound {bound}" for bound in self.bounds]
         words += [f"--limit {limit}" for limit in self.limits]
         words += [f"--servers {self.servers}"] if self.servers else []
-        words += [f"--network {self.network}"] if self.network != "unordered" else []
+        words += [f"--network {self.network}"] if self.is_network_chosen else []
         words += [f"--app {self.app}"] if self.app != "bank" else []
         words += [f"--command {shlex.quote(operation)}" for operation in self.operations]
         words += [f"--option {option}" for option in self.options]

@@ -40,6 +40,9 @@ class AnySearchOptions(CheckOptions):
         """Search the system until *stop* returns True. Return the options that repeat the search, and its report."""
         if self.start_file is not None:
             return self._with_seed(explore_from_scenario(self, progress=on_progress, stop=stop))
+        adapter = None if self.is_network_chosen else self.adapter()
+        if adapter is not None and adapter.network != self.network:
+            return evolve(self, network=adapter.network).explore(on_progress, stop)
         if self._complete_flags() or not self.is_unbounded(system := self.system()):
             return super().explore(on_progress, stop)
         return self._with_seed(explore_unbounded(self, system, progress=on_progress, stop=stop))
@@ -100,7 +103,7 @@ class AnySearchOptions(CheckOptions):
             "--app": self.app != "bank",
             "--option": self.options,
             "--command": self.operations,
-            "--network": self.network not in ("unordered", None),
+            "--network": self.is_network_chosen,
             "--invariant": self.invariants,
         }
         for flag, is_given in in_header.items() if self.start_file else ():
@@ -138,7 +141,7 @@ def open_properties(options: CheckOptions, system: System) -> tuple[Property, ..
     from checker.raft.unbounded.cluster import promised_properties
 
     if options.reference is not None:
-        return evolve(options, ignore=tuple(name for name in options.ignore if name != RECOVERS)).properties()
+        return options.properties(also_known=(RECOVERS,))
     assert isinstance(system, RaftSystem)
     return options.properties(promised_properties(system), also_known=(RECOVERS,))
 
