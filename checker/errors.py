@@ -14,6 +14,10 @@ class UsageError(CheckerError, ValueError):
     """The caller's mistake. The message names the argument, what was given, and what to write instead."""
 
 
+class CannotCheckError(UsageError):
+    """A step has shown that no verdict on its system would be true. Unlike other errors, it ends the search."""
+
+
 class NondeterminismError(CheckerError):
     """A step depends on something outside of its arguments. A `System` that finds this out itself raises it in `step`.
 

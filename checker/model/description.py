@@ -146,7 +146,7 @@ def _is_word(thing: object) -> bool:
 def _text_of_atom(thing: Any) -> str:
     """Return the text of a value without parts. Words have no quotes."""
     if isinstance(thing, Enum):
-        return thing.value if isinstance(thing.value, str) else thing.name
+        return thing.value if isinstance(thing.value, str) else thing._name_ or str(thing._value_)
     if isinstance(thing, str):
         return thing if _WORD.fullmatch(thing) and thing not in _NOT_WORDS else repr(thing)
     if (wait_s := _wait_of(thing)) is not None:

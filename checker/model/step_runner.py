@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 
 from attrs import evolve, frozen
 
-from checker.errors import NondeterminismError
+from checker.errors import CannotCheckError, NondeterminismError
 from checker.model.copies import Copies, CopyKeys, StepInput, copy_of, rebuild
 from checker.model.description import describe, shorten, show
 from checker.model.properties import MAX_SHOWN, Monitor, MonitorMove, StepRule, as_reason
@@ -256,7 +256,7 @@ def _run(
     """
     try:
         result = system.step(actor, state, event)
-    except NondeterminismError:
+    except (NondeterminismError, CannotCheckError):
         raise
     except (Exception, SystemExit) as error:
         return (Step(state),), f"{actor} raised {describe_error(error)} on {describe_event(event)}"

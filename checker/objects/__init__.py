@@ -11,9 +11,11 @@
     )
     report = check(mutexes, properties=[one_holder], bounds=Bounds({"want": 2}))
 
-`system.py` runs the steps, `node.py` is what an object gets in place of sockets, `snapshots.py` saves its contents and
-puts them back, and `control.py` replaces the clock, random numbers, files and global variables. `choices.py` lets a
-node choose, and the search try each option. `event_loop.py` runs asyncio services, and `sockets.py` connects them.
+`system.py` and `runner.py` run the steps, and `node.py` is what an object gets in place of sockets. `snapshots.py`
+saves its contents and puts them back, and `variables.py` does so for all state outside of the object. `world.py`
+leads clocks, files and random numbers to the node, and `refusals.py` stops every other call to the machine. `judge.py`
+replays steps in a fresh process. `choices.py` lets a node choose, and the search try each option. `event_loop.py` runs
+asyncio services, and `sockets.py` connects them.
 """
 
 from __future__ import annotations

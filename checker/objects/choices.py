@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import itertools
-import random
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Final, TypeAlias, TypeVar
+from collections.abc import Iterable
+from typing import Final, TypeAlias, TypeVar
 
 from attrs import frozen
 
@@ -16,10 +15,8 @@ from checker.model.system import Event
 
 MAX_CHOICES: Final = 100  # in one step: a loop that chooses until it is content would never end
 MAX_TEXT: Final = 40  # characters of an option in a trace
-LARGEST: Final = 1 - 2**-53  # that random() returns
 
 T = TypeVar("T")
-R = TypeVar("R", bound=random.Random)
 Taken: TypeAlias = tuple[tuple[int, int], ...]  # of each choice: the number of the option, and how many there were
 
 
@@ -110,28 +107,3 @@ def _distinct(texts: list[str]) -> list[str]:
     """Return *texts* with a number behind those that occurred before."""
     earlier = [texts[:place].count(text) for place, text in enumerate(texts)]
     return [f"{text} #{count + 1}" if count else text for text, count in zip(texts, earlier, strict=True)]
-
-
-def explore_numbers(kind: type[R], choices: Callable[[], Choices]) -> type[R]:
-    """Return a subclass of *kind* that chooses its numbers while a node handles an event."""
-
-    class ExploredRandom(kind):  # type: ignore[misc,valid-type]  # a variable as base class
-        """`random` returns the smallest or the largest number, so `random() < 0.1` has both results."""
-
-        def random(self) -> float:
-            return choices().choose((0.0, LARGEST)) if choices().is_open else float(super().random())
-
-        def _randbelow(self, count: int) -> int:
-            return choices().choose(range(count)) if choices().is_open else int(super()._randbelow(count))
-
-        def choice(self, seq: Sequence[Any]) -> Any:
-            return choices().choose(seq) if seq and choices().is_open else super().choice(seq)
-
-        def choices(
-            self, population: Sequence[Any], weights: Any = None, *, cum_weights: Any = None, k: int = 1
-        ) -> list[Any]:
-            sums = list(cum_weights or itertools.accumulate(weights or [1] * len(population)))
-            possible = [one for one, low, high in zip(population, [0, *sums], sums, strict=False) if high > low]
-            return [self.choice(possible) for _ in range(k)]
-
-    return ExploredRandom

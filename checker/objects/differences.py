@@ -21,8 +21,8 @@ MAX_SHOWN: Final = 3
 def explain_difference(runner: ObjectRunner, ways: Sequence[History], event: NodeEvent, one: Any, other: Any) -> str:
     """Return a text for the two outcomes *one* and *other* of *event*, after the first and the last of *ways*."""
     first, last = ways[0], ways[-1]
-    text = f"{first.actor} answers {_text_of(event)} differently the second time: {_results(one, other)}"
-    hidden = _differences(runner.read(first, contents), runner.read(last, contents))
+    text = f"{first.actor} answers {text_of_event(event)} differently the second time: {_results(one, other)}"
+    hidden = differences(runner.read(first, contents), runner.read(last, contents))
     if hidden:
         return (
             f"{text}; the state before was the same except for {hidden}, which does not tell states apart: take it out "
@@ -43,8 +43,8 @@ def _cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
             path = runner.read(history, partial(path_to, wanted=members))
             return f"the order of the set {path}, which is another one in every process: go through sorted(...) of it"
     return (
-        "something outside of the modules under control (control=), such as the clock or a global variable, or an "
-        "address, as in id() and hash() of an object"
+        "something outside of the modules under control, such as a global variable of a library (name the library in "
+        "control=), or an address, as in id() and hash() of an object"
     )
 
 
@@ -61,12 +61,12 @@ def _results(one: Any, other: Any) -> str:
     if one == other:
         return "it chooses from other options"
     if isinstance(one, tuple) and isinstance(other, tuple):
-        before, after = (describe(_readable(reaction)) for _, reaction in (one, other))
+        before, after = (describe(readable(reaction)) for _, reaction in (one, other))
         return "its state is another one" if before == after else explain_differences(before, after, "{}, then {}")
     return f"{_result(one)}, then {_result(other)}"
 
 
-def _readable(reaction: Reaction) -> dict[str, list[Any]]:
+def readable(reaction: Reaction) -> dict[str, list[Any]]:
     """Return what a node did, with messages as they were sent."""
     return {
         "sends": [Send(send.target, unpack(send.message)) for send in reaction.sends],
@@ -93,16 +93,18 @@ def _after(runner: ObjectRunner, first: History, last: History, event: NodeEvent
         if result is None:
             return ""
         found.append(runner.read(result[0], contents))
-    return _differences(*found)
+    return differences(*found)
 
 
-def _differences(one: Mapping[str, str], other: Mapping[str, str]) -> str:
+def differences(one: Mapping[str, str], other: Mapping[str, str]) -> str:
+    """Return the paths whose texts differ, each with both texts."""
     changed = [path for path in {**one, **other} if one.get(path) != other.get(path)]
     texts = [[shorten(values.get(path, ABSENT)) for values in (one, other)] for path in changed[:MAX_SHOWN]]
     shown = [f"{path} ({before}, then {after})" for path, (before, after) in zip(changed, texts, strict=False)]
     return " and ".join(shown) + (" and more" if len(changed) > MAX_SHOWN else "")
 
 
-def _text_of(event: NodeEvent) -> str:
+def text_of_event(event: NodeEvent) -> str:
+    """Return the name of an event, or its message."""
     bare = without_options(event)
     return bare.kind if isinstance(bare, Local) else describe_event(bare)

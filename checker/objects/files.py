@@ -1,229 +1,261 @@
-"""Files in memory. They belong to a node, and survive its restarts."""
+"""File objects for the disk of the running node: what `open` and `mmap` return.
+
+Buffers and text come from `_pyio`, the twin of `io` that is written in Python. So they behave as the real ones, and a
+snapshot can read them.
+"""
 
 from __future__ import annotations
 
+import _pyio
 import errno
+import io
+import itertools
+import mmap
 import os
-import stat
-import types
-from collections.abc import Callable, Iterator
-from typing import Any
+import tempfile
+import weakref
+from typing import Any, Final
 
-Disk = dict[str, bytes]
+from checker.objects import disk, file_calls
+from checker.objects.redirects import RUNNING, redirect
+
+_FLAGS: Final = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL, "a": os.O_CREAT | os.O_APPEND}
+_python_io: Any = _pyio
+REAL_MAP: Final = mmap.mmap
 
 
-class MemoryFile:
-    """An open file. Its contents are in the disk that it was opened on, so every write is durable at once."""
+class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no types
+    """Does what `io.FileIO` does.
 
-    def __init__(self, disk: Disk, name: str, mode: str, encoding: str) -> None:
-        self.name, self.mode, self.encoding, self.closed = name, mode, encoding, False
-        self._disk, self._is_text = disk, "b" not in mode
-        if "x" in mode and name in disk:
-            raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), name)
-        if "r" in mode and name not in disk:
-            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
-        if "w" in mode or name not in disk:
-            disk[name] = b""
-        self._position = len(disk[name]) if "a" in mode else 0
+    Outside of the process that has opened it, it counts as closed. So no finalizer flushes a buffer after a restart, or
+    when the search forgets a state.
+    """
 
-    def read(self, size: int = -1) -> Any:
-        """Return up to *size* bytes, or characters of a text file; all that is left if *size* is negative."""
-        rest = self._contents[self._position :]
-        if self._is_text and size is not None and size >= 0:
-            rest = rest.decode(self.encoding)[:size].encode(self.encoding)
-        return self._take(rest if size is None or size < 0 else rest[:size] if not self._is_text else rest)
+    def __init__(self, name: Any, number: int, mode: str, closefd: bool) -> None:
+        self.name, self.mode, self.closefd = name, mode, closefd
+        self._number, self._target = number, disk.descriptors().get(number)
+        if closefd and self._target is not None:
+            self._target.user = weakref.ref(self)
 
-    def readline(self, _size: int = -1) -> Any:
-        """Return the next line with its end, or nothing at the end of the file."""
-        rest = self._contents[self._position :]
-        return self._take(rest[: rest.find(b"\n") + 1] or rest)
+    @property
+    def closed(self) -> bool:
+        """Check whether the file can no longer be used."""
+        return self._target is None or not RUNNING.is_here or disk.descriptors().get(self._number) is not self._target
 
-    def readlines(self) -> list[Any]:
-        """Return all further lines."""
-        return list(self)
+    def close(self) -> None:
+        """Free the descriptor."""
+        if not self.closed:
+            self._target = None
+            if self.closefd:
+                disk.close_descriptor(self._number)
+
+    def fileno(self) -> int:
+        """Return the descriptor."""
+        if self.closed:
+            raise ValueError("I/O operation on closed file")
+        return self._number
+
+    def readable(self) -> bool:
+        """Check whether the file was opened for reading."""
+        return "r" in self.mode or "+" in self.mode
+
+    def writable(self) -> bool:
+        """Check whether the file was opened for writing."""
+        return "r" not in self.mode or "+" in self.mode
+
+    def seekable(self) -> bool:
+        """Return True."""
+        return True
 
     def readinto(self, buffer: Any) -> int:
         """Fill *buffer*, and return how many bytes there were."""
-        found = self.read(len(buffer))
-        buffer[: len(found)] = found
-        return len(found)
+        self._checkReadable()
+        view = memoryview(buffer).cast("B")
+        data = file_calls.read(self.fileno(), len(view))
+        view[: len(data)] = data
+        return len(data)
 
-    def write(self, what: Any) -> int:
-        """Write at the current position, or at the end if the file was opened to append."""
-        if self.mode.strip("bt") == "r":
-            raise OSError(errno.EBADF, "the file was opened for reading", self.name)
-        data = what.encode(self.encoding) if self._is_text else bytes(what)
-        before = self._contents
-        at = len(before) if "a" in self.mode else self._position
-        self._disk[self.name] = before[:at].ljust(at, b"\0") + data + before[at + len(data) :]
-        self._position = at + len(data)
-        return len(what)
-
-    def writelines(self, lines: Any) -> None:
-        """Write each of *lines*."""
-        for line in lines:
-            self.write(line)
+    def write(self, data: Any) -> int:
+        """Write all of *data*."""
+        self._checkWritable()
+        return file_calls.write(self.fileno(), data)
 
     def seek(self, offset: int, whence: int = 0) -> int:
-        """Move to another position, in bytes."""
-        self._position = offset + (0, self._position, len(self._contents))[whence]
-        return self._position
-
-    def tell(self) -> int:
-        """Return the position, in bytes."""
-        return self._position
+        """Move to another position."""
+        return file_calls.lseek(self.fileno(), offset, whence)
 
     def truncate(self, size: int | None = None) -> int:
         """Cut the file at *size*, or at the current position."""
-        size = self._position if size is None else size
-        self._disk[self.name] = self._contents[:size].ljust(size, b"\0")
+        size = self.tell() if size is None else size
+        file_calls.truncate(self.fileno(), size)
         return size
 
-    def flush(self) -> None:
-        """Do nothing: every write is durable at once."""
-
-    def fileno(self) -> FileNumber:
-        """Return a number, which `os.fsync` and `mmap` of a controlled module accept."""
-        number = FileNumber(1_000)
-        number.file = self
-        return number
-
-    def close(self) -> None:
-        """Close the file. It cannot be read or written any more."""
-        self.closed = True
-
-    def __enter__(self) -> MemoryFile:
-        return self
-
-    def __exit__(self, *_error: object) -> None:
-        self.close()
-
-    def __iter__(self) -> Iterator[Any]:
-        while line := self.readline():
-            yield line
-
-    def map(self) -> MemoryMap:
-        """Return what `mmap` makes of the file."""
-        return MemoryMap(self._disk, self.name)
-
-    @property
-    def _contents(self) -> bytes:
-        if self.closed:
-            raise ValueError("I/O operation on closed file.")
-        return self._disk.get(self.name, b"")
-
-    def _take(self, data: bytes) -> Any:
-        self._position += len(data)
-        return data.decode(self.encoding) if self._is_text else data
-
-
-class FileNumber(int):
-    """The number of an open file, which leads to the file."""
-
-    file: MemoryFile
-
-
-class MemoryMap:
-    """Does what `mmap.mmap` does for a whole file. Every change is durable at once."""
-
-    def __init__(self, disk: Disk, name: str) -> None:
-        self._disk, self._name = disk, name
-
-    def __len__(self) -> int:
-        return len(self._disk[self._name])
-
-    size = __len__
-
-    def __getitem__(self, place: Any) -> Any:
-        return self._disk[self._name][place]
-
-    def __setitem__(self, place: Any, data: Any) -> None:
-        contents = bytearray(self._disk[self._name])
-        contents[place] = data
-        if len(contents) != len(self):
-            raise IndexError("mmap slice assignment is wrong size")
-        self._disk[self._name] = bytes(contents)
-
-    def resize(self, size: int) -> None:
-        """Make the file longer or shorter."""
-        self._disk[self._name] = self._disk[self._name][:size].ljust(size, b"\0")
-
-    def flush(self, *_range: int) -> None:
-        """Do nothing: every write is durable at once."""
-
-    def close(self) -> None:
-        """Do nothing: nothing is held open."""
-
-
-def map_file(number: FileNumber, _length: int = 0, *_given: Any, **_named: Any) -> MemoryMap:
-    """Do what `mmap.mmap` does for the whole file with this *number*."""
-    return number.file.map()
+    def __repr__(self) -> str:
+        return f"<file {self.name!r}>"
 
 
 def open_file(
-    disk: Disk, file: Any, mode: str = "r", *_buffering: Any, encoding: Any = None, **_rest: Any
-) -> MemoryFile:
-    """Do what `open` does, on *disk*."""
-    return MemoryFile(disk, os.fspath(file), mode, encoding or "utf-8")
+    file: Any,
+    mode: str = "r",
+    buffering: int = -1,
+    encoding: str | None = None,
+    errors: str | None = None,
+    newline: str | None = None,
+    closefd: bool = True,
+    opener: Any = None,
+) -> Any:
+    """Do what `open` does. The encoding of the locale is UTF-8."""
+    kinds = [letter for letter in mode if letter in _FLAGS]
+    if len(kinds) != 1 or set(mode) - set("rwxabt+") or len(set(mode)) < len(mode) or {"b", "t"} <= set(mode):
+        raise ValueError(f"invalid mode: {mode!r}")
+    if "b" in mode and (encoding, errors, newline) != (None, None, None):
+        raise ValueError("binary mode doesn't take an encoding, errors or newline argument")
+    if buffering == 0 and "b" not in mode:
+        raise ValueError("can't have unbuffered text I/O")
+    raw = _open_raw(file, kinds[0], "+" in mode, closefd, opener or file_calls.open)
+    if buffering == 0:
+        return raw
+    buffered = "Random" if "+" in mode else "Reader" if "r" in mode else "Writer"
+    binary = getattr(_pyio, f"Buffered{buffered}")(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
+    if "b" in mode:
+        return binary
+    encoding = "utf-8" if encoding in (None, "locale") else encoding
+    text = _python_io.TextIOWrapper(binary, encoding, errors, newline, buffering == 1)
+    text.mode = mode
+    return text
 
 
-class MemoryFolder:
-    """The functions of `os` that work on files, for the disk that *disk* returns. Every folder exists."""
-
-    def __init__(self, disk: Callable[[], Disk]) -> None:
-        self._disk = disk
-
-    def functions(self, urandom: Callable[[int], bytes]) -> dict[str, Any]:
-        """Return what takes the place of names in the module `os`."""
-        paths = types.ModuleType("path")
-        vars(paths).update(vars(os.path), exists=self.exists, isfile=self.isfile, getsize=self.getsize)
-        files = {"remove": self.remove, "unlink": self.remove, "rename": self.replace, "replace": self.replace}
-        ignored = dict.fromkeys(("fsync", "fdatasync", "mkdir", "makedirs", "chmod"), _do_nothing)
-        return {**files, **ignored, "listdir": self.listdir, "stat": self.stat, "path": paths, "urandom": urandom}
-
-    def exists(self, path: Any) -> bool:
-        """Check whether there is a file or a folder at *path*."""
-        name = os.fspath(path)
-        return name in self._disk() or any(one.startswith(name.rstrip("/") + "/") for one in self._disk())
-
-    def isfile(self, path: Any) -> bool:
-        """Check whether there is a file at *path*."""
-        return os.fspath(path) in self._disk()
-
-    def getsize(self, path: Any) -> int:
-        """Return the size of the file at *path*."""
-        return len(self._find(path))
-
-    def stat(self, path: Any, **_named: Any) -> os.stat_result:
-        """Return what is known of a file or folder: its kind and its size."""
-        if not self.exists(path):
-            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), os.fspath(path))
-        is_file = self.isfile(path)
-        mode = (stat.S_IFREG | 0o644) if is_file else (stat.S_IFDIR | 0o755)
-        return os.stat_result((mode, 0, 0, 1, 0, 0, self.getsize(path) if is_file else 0, 0, 0, 0))
-
-    def remove(self, path: Any) -> None:
-        """Remove the file at *path*."""
-        self._find(path)
-        del self._disk()[os.fspath(path)]
-
-    def replace(self, source: Any, target: Any) -> None:
-        """Rename a file, in the place of another one if there is one."""
-        contents = self._find(source)
-        del self._disk()[os.fspath(source)]
-        self._disk()[os.fspath(target)] = contents
-
-    def listdir(self, path: Any = ".") -> list[str]:
-        """Return the names in a folder, sorted."""
-        start = "" if os.fspath(path) == "." else os.fspath(path).rstrip("/") + "/"
-        return sorted({one[len(start) :].split("/")[0] for one in self._disk() if one.startswith(start)})
-
-    def _find(self, path: Any) -> bytes:
-        name = os.fspath(path)
-        if name not in self._disk():
-            raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), name)
-        return self._disk()[name]
+def _open_raw(file: Any, kind: str, updates: bool, closefd: bool, opener: Any) -> RawFile:
+    flags = _FLAGS[kind] | (os.O_RDWR if updates else os.O_RDONLY if kind == "r" else os.O_WRONLY)
+    name = file if isinstance(file, int) else os.fspath(file)
+    number = name if isinstance(name, int) else opener(name, flags)
+    if disk.opened(number).file is None:
+        disk.close_descriptor(number)
+        disk.fail(errno.EISDIR, file)
+    if kind == "a":
+        file_calls.lseek(number, 0, os.SEEK_END)
+    return RawFile(name, number, f"{kind}b{'+' * updates}", closefd)
 
 
-def _do_nothing(*_given: Any, **_named: Any) -> None:
-    """Take the place of `fsync`, `makedirs` and the like: every write is durable, and every folder exists."""
+class MemoryMap:
+    """Does what `mmap.mmap` does. A change is in the file at once, and `flush` syncs it."""
+
+    def __init__(self, fileno: int, length: int, *_given: Any, access: int = 0, offset: int = 0, **_named: Any) -> None:
+        file = disk.File(bytes(length)) if fileno == -1 else disk.opened(fileno).file
+        if file is None or not file.data or offset + length > len(file.data):
+            raise ValueError("cannot mmap an empty file, or more than its size")
+        self._file = disk.File(file.data) if access == mmap.ACCESS_COPY else file
+        self._offset, self._length, self._position = offset, length or len(file.data) - offset, 0
+        self._is_read_only, self.closed = access == mmap.ACCESS_READ, False
+
+    def __len__(self) -> int:
+        return self._length
+
+    def __getitem__(self, place: Any) -> Any:
+        if self.closed:
+            raise ValueError("mmap closed or invalid")
+        return self._file.data[self._offset : self._offset + self._length][place]
+
+    def __setitem__(self, place: Any, data: Any) -> None:
+        if self._is_read_only:
+            raise TypeError("mmap can't modify a readonly memory map.")
+        contents = bytearray(self[:])
+        contents[place] = data
+        if len(contents) != self._length:
+            raise IndexError("mmap slice assignment is wrong size")
+        self._file.write(self._offset, bytes(contents))
+
+    def __enter__(self) -> MemoryMap:
+        return self
+
+    def size(self) -> int:
+        """Return the size of the file."""
+        return len(self._file.data)
+
+    def resize(self, size: int) -> None:
+        """Make the map and the file longer or shorter."""
+        self._length = size
+        self._file.resize(self._offset + size)
+
+    def tell(self) -> int:
+        """Return the position."""
+        return self._position
+
+    def seek(self, position: int, whence: int = 0) -> None:
+        """Move to another position."""
+        self._position = position + (0, self._position, self._length)[whence]
+
+    def read(self, size: int | None = None) -> bytes:
+        """Return the next bytes."""
+        data: bytes = self[self._position :][: None if size is None or size < 0 else size]
+        self._position += len(data)
+        return data
+
+    def readline(self) -> bytes:
+        """Return the next line."""
+        return self.read(self[self._position :].find(b"\n") + 1 or None)
+
+    def write(self, data: bytes) -> int:
+        """Write at the position."""
+        self[self._position : self._position + len(data)] = data
+        self._position += len(data)
+        return len(data)
+
+    def find(self, wanted: bytes, *limits: int) -> int:
+        """Return the first place of *wanted*, or -1."""
+        return int(self[:].find(wanted, *(limits or (self._position,))))
+
+    def flush(self, *_range: int) -> None:
+        """Make the file survive a power failure."""
+        disk.sync_file(self._file)
+
+    def close(self, *_error: object) -> None:
+        """Close the map."""
+        self.closed = True
+
+    __exit__ = close
+
+
+class _AnyMap(type):
+    def __instancecheck__(cls, thing: object) -> bool:
+        return isinstance(thing, REAL_MAP | MemoryMap) if cls is Map else super().__instancecheck__(thing)
+
+
+class Map(REAL_MAP, metaclass=_AnyMap):  # type: ignore[misc,valid-type]  # a variable as base class
+    """Takes the place of `mmap.mmap`: a class, unlike a function, cannot be redirected in place."""
+
+    def __new__(cls, *given: Any, **named: Any) -> Any:
+        if RUNNING.is_here and cls is Map:
+            return MemoryMap(*given, **named)
+        return REAL_MAP.__new__(REAL_MAP if cls is Map else cls, *given, **named)
+
+
+def install() -> None:
+    """Redirect `open`, `mmap`, the functions of `os`, and the names of temporary files."""
+    tempfile.gettempdir()  # the first call probes the real disk
+    file_calls.install()
+    redirect(io.open, open_file)
+    redirect(io.open_code, lambda path: open_file(path, "rb"))
+    vars(mmap)["mmap"] = Map
+    # `tempfile` takes the first name that is free. Random names would make every state a new one.
+    redirect(vars(tempfile)["_get_candidate_names"], lambda: (f"{number:08}" for number in itertools.count()))
+
+
+def install_locks(fcntl: Any) -> None:
+    """Redirect the locks of files, which no other process can hold, and macOS's way to sync."""
+
+    def control(fd: Any, command: int, *_given: Any) -> int:
+        if command == getattr(fcntl, "F_FULLFSYNC", None):
+            file_calls.fsync(fd)
+        return 0
+
+    redirect(fcntl.fcntl, control)
+    for lock in (fcntl.flock, fcntl.lockf):
+        redirect(lock, lambda *_given: None)
+
+
+def install_dbm(module: Any) -> None:
+    """Let `dbm.gnu` or `dbm.ndbm`, whose C code opens real files, use the format of `dbm.dumb`."""
+    import dbm.dumb
+
+    redirect(module.open, lambda file, flag="r", mode=0o666: dbm.dumb.open(file, flag[0], mode))  # noqa: SIM115

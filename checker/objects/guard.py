@@ -1,55 +1,77 @@
-"""Stops a step that waits for something outside of the search, and says where.
+"""Ends a step that must not go on: one that makes a refused call, or does not return within `GUARD.limit_s`.
 
-While a step runs, nothing else does. A call that waits for another thread, a process, a socket or a person would wait
-for ever. Python announces most of these calls to *audit hooks*, so they are refused before they begin. A step that does
-not return within `GUARD.limit_s` is interrupted by a signal, wherever it is: in a loop, or waiting for a lock.
+A watchdog thread counts the time. It interrupts the main thread with a signal, which also ends a wait for a lock, and
+any other thread with an exception. A timer of processor time sends the same signal, because a regular expression keeps
+the watchdog from running. SIGALRM is left to others, such as pytest-timeout.
+
+The step cannot catch its interruption: from then on, each line of the user's code raises it again.
 """
 
 from __future__ import annotations
 
+import _thread
 import atexit
+import dis
 import linecache
 import os
 import signal
 import sys
 import threading
+import time
 import types
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from checker.errors import CheckerError
 from checker.model.step_runner import NOT_USER_CODE, place_in_user_code
+from checker.objects.redirects import original, outside, raise_in_thread, set_handled_exception
 
 _PLACE: Final = ": it stands in "
-_SEND: Final = "let the object send through node.send(target, message), and hand what arrives to on_message"
-_REPLACE: Final = "replace the call while the class is checked"
-_REFUSED: Final = {
-    "builtins.input": ("waits for input", _REPLACE),
-    "os.exec": ("starts a process", _REPLACE),
-    "os.fork": ("starts a process", _REPLACE),
-    "os.posix_spawn": ("starts a process", _REPLACE),
-    "os.system": ("starts a process", _REPLACE),
-    "subprocess.Popen": ("starts a process", _REPLACE),
-    "socket.bind": ("opens a socket", _SEND),
-    "socket.connect": ("opens a connection", _SEND),
-    "socket.getaddrinfo": ("asks for an address", _SEND),
-    "socket.sendmsg": ("sends through a socket", _SEND),
-    "socket.sendto": ("sends through a socket", _SEND),
-    "sqlite3.connect": ("opens a database", _REPLACE),
-}
-MAX_MISSES: Final = 200
+_SIGNAL: Final[int | None] = getattr(signal, "SIGVTALRM", None)  # Windows has none
+_RUNNER: Final = "checker.objects.runner"
+_SPARED: Final = ("checker", "raftframe", "attr", "_pytest")
+_BEGINS_HANDLER: Final = dis.opmap["PUSH_EXC_INFO"]  # an exception here would skip the end of a `with` block
+TICKS: Final = 4  # within the limit
+LAST_TICK: Final = 240  # a step that no interruption has ended by then stands in C code
+MAX_TICK_S: Final = 0.25
 
 
 class BlockingCallError(CheckerError):
-    """An object called something that does not return while it is checked. The message says what to do instead."""
+    """An object called something that cannot be checked, or did not return. The message says what to do instead."""
 
 
 class StepInterrupted(BaseException):
-    """Ends a step. Code that catches every BaseException hides it for a while: the guard remembers it."""
+    """Ends a step. The guard remembers the first one, and raises it again wherever the user's code goes on."""
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
-        GUARD.interruption = GUARD.interruption or self
+        GUARD.note(self)
+
+
+class _Overdue(StepInterrupted):
+    """The interruption that the watchdog raises in another thread. Python makes it there, without arguments."""
+
+    def __init__(self) -> None:
+        super().__init__(GUARD.overdue_text)
+
+
+def refuse(text: str) -> NoReturn:
+    """End the step. *text* says what it does, and the way out."""
+    raise StepInterrupted(text)
+
+
+class _Ticks:
+    """Counts the ticks of one clock since the last step began."""
+
+    def __init__(self) -> None:
+        self._step, self._count = -1, 0
+
+    def count(self, step: int) -> int:
+        self._count = self._count + 1 if step == self._step else 0
+        self._step = step
+        return self._count
 
 
 class StepGuard:
@@ -57,107 +79,190 @@ class StepGuard:
 
     def __init__(self) -> None:
         self.limit_s = 5.0
+        self.interruption: StepInterrupted | None = None  # of the step that runs now
+        self.overdue_text = ""
+        self.is_paused = False  # while a module is imported
+        self.on_pause: Callable[[bool], None] | None = None
         self._thread: int | None = None  # in which a step runs
         self._steps = 0
-        self._steps_before = -1  # at the last signal
-        self._misses = 0  # signals that came outside of the user's code
-        self._is_listening = self._has_timer = False
-        self.interruption: StepInterrupted | None = None  # of the step that runs now
+        self._handled: BaseException | None = None  # by the code that has begun the step
+        self._overdue_step = -1
+        self._processor_ticks = _Ticks()
+        self._watchdog: object = None  # the token of the thread that is on duty
+        self._has_timer = self._has_handler = False
+        self._tracer: Any = None  # of a debugger or of coverage, while the guard traces
 
     def begin(self) -> None:
         """Watch the step that begins now."""
         self._steps += 1
         self.interruption = None
-        if not self._has_timer:
+        self._thread, self._handled = threading.get_ident(), sys.exception()
+        if self._watchdog is None or not self._has_timer:
             self._start()
-        self._thread = threading.get_ident()
 
     def end(self) -> None:
         """Stop watching."""
         self._thread = None
+        if self.interruption is not None:
+            self.interruption = None
+            sys.settrace(self._tracer)
 
-    def _start(self) -> None:
-        if not self._is_listening:
-            sys.addaudithook(_on_audit_event)  # for the rest of the process; between steps it does nothing
-            atexit.register(self.stop_timer)  # while Python ends, the signal would kill the process
-            self._is_listening = True
-        is_main = threading.current_thread() is threading.main_thread()
-        if is_main and signal.getsignal(signal.SIGALRM) is signal.SIG_DFL:  # no other code needs the signal
-            signal.signal(signal.SIGALRM, self._on_signal)
-            signal.setitimer(signal.ITIMER_REAL, self.limit_s, self.limit_s)
-            self._has_timer = True
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Stop counting the time of the step."""
+        was_paused, self.is_paused = self.is_paused, True
+        if self.on_pause is not None:
+            self.on_pause(True)
+        try:
+            yield
+        finally:
+            self.is_paused = was_paused
+            if self.on_pause is not None:
+                self.on_pause(was_paused)
 
-    def check_call(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Raise StepInterrupted if a step makes a call that waits, or that writes a real file."""
-        if self._thread != threading.get_ident():
-            return
-        if event == "open":
-            _refuse_to_write(*arguments)
-            return
-        what, advice = _REFUSED[event]
-        raise StepInterrupted(f"{what} ({event}), and nobody would answer during a search: {advice}")
+    def error_for(self, interruption: BaseException) -> BlockingCallError:
+        """Return the error for a step that was interrupted, with the place in the user's code.
 
-    def _on_signal(self, _number: int, frame: types.FrameType | None) -> None:
-        """Interrupt a step that began before the last signal. Stop the timer if there are no more steps."""
-        if self._steps != self._steps_before:
-            self._steps_before = self._steps
-            self._misses = 0
-        elif self._thread is None:
-            self.stop_timer()
-        else:
-            place = _place_of(frame)
-            if not place and self._misses < MAX_MISSES:  # the event loop runs, and will call the user's code again
-                self._misses += 1
-                signal.setitimer(signal.ITIMER_REAL, 0.001, self.limit_s)
-                return
-            raise StepInterrupted(f"has not returned for {self.limit_s:g} seconds{place}")
+        An interruption inside of an `except` block leaves that block's exception behind as the handled one.
+        """
+        set_handled_exception(self._handled)
+        text = str(interruption)
+        return BlockingCallError(text if _PLACE in text else f"{text}{place_in_user_code(interruption)}")
+
+    def note(self, interruption: StepInterrupted) -> None:
+        """Keep the first interruption of a step, and make the user's code raise it again."""
+        if self.interruption is None and self._thread == threading.get_ident():
+            self.interruption, self._tracer = interruption, sys.gettrace()
+            sys.settrace(_trace_call)
+            frame: types.FrameType | None = sys._getframe(1)
+            while frame is not None and frame.f_globals.get("__name__") != _RUNNER:
+                frame.f_trace = _trace_call(frame)
+                frame = frame.f_back
 
     def stop_timer(self) -> None:
-        """Give the signal back. The next step takes it again."""
+        """Stop the timer and the watchdog. The next step starts them again."""
+        self._watchdog = None
         if self._has_timer:
-            signal.setitimer(signal.ITIMER_REAL, 0)
-            signal.signal(signal.SIGALRM, signal.SIG_DFL)
             self._has_timer = False
+            original(signal.setitimer)(signal.ITIMER_VIRTUAL, 0)
+
+    @property
+    def _tick_s(self) -> float:
+        return min(self.limit_s / TICKS, MAX_TICK_S)
+
+    def _start(self) -> None:
+        with outside():
+            if _SIGNAL is not None and threading.current_thread() is threading.main_thread():
+                if not self._has_handler:
+                    atexit.register(self.stop_timer)  # while Python ends, the signal would kill the process
+                    self._has_handler = True
+                signal.signal(_SIGNAL, self._on_signal)
+                signal.setitimer(signal.ITIMER_VIRTUAL, self._tick_s, self._tick_s)
+                self._has_timer = True
+            if self._watchdog is None:
+                self._watchdog = object()
+                _thread.start_new_thread(self._watch, (self._watchdog,))
+
+    def _watch(self, token: object) -> None:
+        """Interrupt steps that take too long. Return when there are no more steps."""
+        ticks = _Ticks()
+        while self._watchdog is token:
+            time.sleep(self._tick_s)
+            step, thread = self._steps, self._thread
+            count = ticks.count(-1 if self.is_paused else step)
+            if thread is None and count and self._watchdog is token:
+                self._watchdog = None
+                if self._thread is not None and self._watchdog is None:  # a step has begun in the meantime
+                    self._watchdog = token
+            elif thread is not None and not self.is_paused and count * self._tick_s >= self.limit_s:
+                self._interrupt(thread, step, count)
+
+    def _interrupt(self, thread: int, step: int, count: int) -> None:
+        frame = sys._current_frames().get(thread)
+        text = self._text_of(frame)
+        if count * self._tick_s >= self.limit_s + LAST_TICK * MAX_TICK_S:
+            os.write(2, f"raftframe: a step {text}; it waits in C code that cannot be interrupted\n".encode())
+            os._exit(2)
+        self.overdue_text, self._overdue_step = text, step
+        if self._has_handler and _SIGNAL is not None and thread == threading.main_thread().ident:
+            signal.pthread_kill(thread, _SIGNAL)
+        elif self._steps == step and self._thread == thread:
+            raise_in_thread(thread, _Overdue)
+            _release_locks(frame)
+
+    def _on_signal(self, _number: int, frame: types.FrameType | None) -> None:
+        """Interrupt a step that is overdue. Stop the timer if there are no more steps."""
+        count = self._processor_ticks.count(-1 if self.is_paused else self._steps)
+        if self._thread != threading.get_ident():
+            if count and self._has_timer:
+                self._has_timer = False
+                signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+        elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= self.limit_s):
+            if _place_of(frame) or self.interruption is not None:
+                raise StepInterrupted(self._text_of(frame))
+            StepInterrupted(self._text_of(None))  # the event loop runs: the user's next line raises it
+
+    def _text_of(self, frame: types.FrameType | None) -> str:
+        return f"has not returned for {self.limit_s:g} seconds{_place_of(frame)}"
 
 
-def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
-    # Every `id()` of the process comes here. Python takes several times as long to call a hook that is a method.
-    if event in _REFUSED or event == "open":
-        GUARD.check_call(event, arguments)
+class _Tripwire:
+    """The trace function of a frame, which raises the interruption at the next line.
+
+    Python stops tracing when a trace function raises, and drops that function. So its finalizer starts tracing again.
+    """
+
+    def __init__(self) -> None:
+        self._tripped: types.FrameType | None = None
+
+    def __call__(self, frame: types.FrameType, event: str, _argument: object) -> _Tripwire:
+        interruption = GUARD.interruption
+        if event != "line" or interruption is None or frame.f_code.co_code[frame.f_lasti] == _BEGINS_HANDLER:
+            return self
+        if str(interruption).endswith(" seconds"):
+            interruption.args = (f"{interruption}{_place_of(frame)}",)
+        self._tripped = frame
+        del self  # the traceback would keep it alive
+        raise interruption
+
+    def __del__(self) -> None:
+        if self._tripped is not None and GUARD.interruption is not None:
+            sys.settrace(_trace_call)
+            self._tripped.f_trace = _Tripwire()
 
 
-def refuse_thread(*_given: Any) -> NoReturn:
-    """Take the place of the function that starts a thread: Python does not announce it to audit hooks before 3.12."""
-    raise StepInterrupted("starts a thread, which no search controls: let an event (events=) do what the thread does")
+def _trace_call(frame: types.FrameType, _event: str = "call", _argument: object = None) -> Any:
+    """Trace the user's code and its libraries. Python's own code and that of the checker clean up after the step."""
+    file = frame.f_code.co_filename
+    package = str(frame.f_globals.get("__name__")).partition(".")[0]
+    is_spared = package in _SPARED or package in sys.stdlib_module_names or "generated" in file
+    return None if is_spared and file.startswith(NOT_USER_CODE) else _Tripwire()
 
 
-def as_error(interruption: BaseException) -> BlockingCallError:
-    """Return the error for a step that was interrupted, with the place in the user's code."""
-    text = str(interruption)
-    return BlockingCallError(text if _PLACE in text else f"{text}{place_in_user_code(interruption)}")
-
-
-def _refuse_to_write(path: Any, mode: str | None, flags: int) -> None:
-    """Raise if a module that is not under control writes a real file. Compiled modules are none of the user's files."""
-    writes = any(letter in mode for letter in "wax+") if mode is not None else flags & (os.O_WRONLY | os.O_RDWR)
-    if writes and isinstance(path, str | bytes | os.PathLike) and "__pycache__" not in str(path):
-        raise StepInterrupted(
-            f"writes the file {str(path)!r} in a module that is not under control, so the file would not belong to the "
-            f"node: name the module in control="
-        )
+def _release_locks(frame: types.FrameType | None) -> None:
+    """Release the locks that *frame* may wait for. Outside of the main thread, nothing else ends such a wait."""
+    if frame is None:
+        return
+    values = [*frame.f_locals.values(), *(frame.f_globals.get(name) for name in frame.f_code.co_names)]
+    for value in [*values, *(one for owner in values for one in getattr(owner, "__dict__", {}).values())]:
+        if isinstance(value, _thread.LockType):
+            with suppress(RuntimeError):
+                value.release()
 
 
 def _place_of(frame: types.FrameType | None) -> str:
     """Return where the innermost frame of the user's code stands, with its line. Return "" if the step has none."""
     while frame is not None and frame.f_code.co_filename.startswith(NOT_USER_CODE):
-        frame = frame.f_back if frame.f_globals.get("__name__") != "checker.objects.runner" else None
+        frame = frame.f_back if frame.f_globals.get("__name__") != _RUNNER else None
     if frame is None:
         return ""
-    file, line = frame.f_code.co_filename, frame.f_lineno
-    text = linecache.getline(file, line).strip()
-    return f"{_PLACE}{Path(file).name}:{line}, `{text}`"
+    file, line = frame.f_code.co_filename, frame.f_lineno or frame.f_code.co_firstlineno
+    with outside():
+        return f"{_PLACE}{Path(file).name}:{line}, `{linecache.getline(file, line).strip()}`"
 
 
 GUARD: Final = StepGuard()
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=GUARD.stop_timer)  # a child has neither the timer nor the thread
 
-__all__ = ["GUARD", "BlockingCallError", "StepInterrupted", "as_error", "refuse_thread"]
+__all__ = ["GUARD", "BlockingCallError", "StepInterrupted", "refuse"]

@@ -31,6 +31,9 @@ class Node:
         self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
         self.interleaves_all = False
         self.has_read_clock = False
+        self.explores_random = False
+        self.folder = ""  # in which its process begins
+        self.given_folders: frozenset[str] = frozenset()  # that exist on its empty disk
         self.reset()
         self.begin_step()
 

@@ -1,62 +1,13 @@
-"""Takes the place of classes of the standard library whose objects cannot be put back, or read the real clock."""
+"""Takes the place of parts of the standard library that need a thread, or depend on addresses."""
 
 from __future__ import annotations
 
 import asyncio
-import datetime
-import itertools
+import threading
 from collections.abc import Callable, Iterable
 from typing import Any
 
-
-class RestorableCount:
-    """Does what `itertools.count` does. Its position is an attribute, so it can be saved and put back."""
-
-    def __init__(self, start: Any = 0, step: Any = 1) -> None:
-        self.next, self.step = start, step
-
-    @classmethod
-    def like(cls, count: itertools.count[Any]) -> RestorableCount:
-        """Return a count that goes on where *count* stands."""
-        return cls(*count.__reduce__()[1])  # (class, arguments)
-
-    def __iter__(self) -> RestorableCount:
-        return self
-
-    def __next__(self) -> Any:
-        now = self.next
-        self.next += self.step
-        return now
-
-
-class _AnyDatetime(type):
-    """Accepts every datetime as an instance."""
-
-    def __instancecheck__(cls, thing: object) -> bool:
-        return isinstance(thing, datetime.datetime)
-
-
-def datetime_class(time: Callable[[], float]) -> type:
-    """Return a class in place of `datetime.datetime`, which takes the present from *time*. Local time is UTC."""
-
-    class VirtualDatetime(datetime.datetime, metaclass=_AnyDatetime):
-        def __new__(cls, *given: Any, **named: Any) -> Any:
-            return datetime.datetime(*given, **named)
-
-        @classmethod
-        def now(cls, tz: datetime.tzinfo | None = None) -> Any:
-            moment = datetime.datetime.fromtimestamp(float(time()), tz or datetime.UTC)
-            return moment if tz else moment.replace(tzinfo=None)
-
-        @classmethod
-        def utcnow(cls) -> Any:
-            return cls.now()
-
-        @classmethod
-        def today(cls) -> Any:
-            return cls.now()
-
-    return VirtualDatetime
+from checker.objects.redirects import RUNNING, original, redirect
 
 
 class LoopTimer:
@@ -90,6 +41,17 @@ class LoopTimer:
         self.function(*self.args, **self.kwargs)
 
 
-def as_completed(fs: Iterable[Any], *, timeout: float | None = None) -> Any:
+def _new_timer(kind: type[threading.Timer], *given: Any, **named: Any) -> Any:
+    return LoopTimer(*given, **named) if kind is threading.Timer and RUNNING.is_here else object.__new__(kind)
+
+
+def _as_completed(fs: Iterable[Any], *, timeout: float | None = None) -> Any:
     """Do what `asyncio.as_completed` does, which starts coroutines in the order of their addresses."""
-    return asyncio.as_completed([asyncio.ensure_future(one) for one in fs], timeout=timeout)
+    return original(asyncio.as_completed)([asyncio.ensure_future(one) for one in fs], timeout=timeout)
+
+
+def install() -> None:
+    """Put the replacements in place."""
+    timer: Any = threading.Timer
+    timer.__new__ = staticmethod(_new_timer)
+    redirect(asyncio.as_completed, _as_completed)

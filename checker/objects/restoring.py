@@ -14,19 +14,19 @@ _PADDING: Final = [[one + 0.5 for one in range(size)] for size in (5, 20)]
 
 def put_bytes(target: bytearray, contents: bytes) -> None:
     """Replace the bytes."""
-    target[:] = contents
+    bytearray.__setitem__(target, slice(None), contents)
 
 
 def put_deque(target: collections.deque[Any], contents: list[Any]) -> None:
     """Replace the members."""
-    target.clear()
-    target.extend(contents)
+    collections.deque.clear(target)  # a method of a subclass would run the user's code
+    collections.deque.extend(target, contents)
 
 
 def put_set(target: set[Any], contents: list[Any]) -> None:
     """Replace the members."""
-    target.clear()
-    target.update(contents)
+    set.clear(target)
+    set.update(target, contents)
 
 
 def turn_set(members: set[Any]) -> None:

@@ -5,34 +5,45 @@ from __future__ import annotations
 import asyncio
 import gc
 import inspect
+import os
+import tempfile
 import types
-from collections.abc import Callable, Hashable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
-from attrs import define
+from attrs import define, frozen
 
-from checker.errors import UsageError
+from checker.errors import CannotCheckError, UsageError
 from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, Send
+from checker.objects import disk, lifetimes
 from checker.objects.addresses import AddressBook
 from checker.objects.choices import NodeEvent, Taken, without_options
 from checker.objects.clock import Instant
 from checker.objects.control import Control
 from checker.objects.event_loop import LOOP_TURN, VirtualLoop
-from checker.objects.guard import GUARD, StepInterrupted, as_error
+from checker.objects.guard import GUARD, StepInterrupted
 from checker.objects.messages import Deliveries
 from checker.objects.node import Node
 from checker.objects.paths import path_to
 from checker.objects.pictures import Pictures
+from checker.objects.randomness import FIXED
 from checker.objects.restoring import turn_set
 from checker.objects.saved_contents import PRESENT, ObjectSnapshot, SavedContents
 from checker.objects.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.sockets import Datagram, Segment, Sockets
 from checker.objects.time_jumps import TIME_JUMP, jump
+from checker.objects.variables import IgnoredChanges
 
 RESTART: Final = "restart"
+POWER_FAILURE: Final = "power_failure"
 START: Final = "start"  # a node sends what its object has sent while it was made
 TIMER: Final = "timer"
+MAX_OPAQUE_STATES: Final = 20_000
+MAX_REFUSALS_COMPARED: Final = 16  # of each event: how often the state is compared after it has returned False
+_KEPT_BY_A_CRASH: Final = frozenset({"files", "synced", "draws", "loop", "object", "variables", "ignored"})
+_OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
 
 Make = Callable[[Any, Node], Any]
 OnMessage = Callable[[Any, Any, Any], Any]
@@ -72,6 +83,27 @@ class Reaction:
     choice: str
 
 
+@frozen
+class Program:
+    """The user's code and settings, as `ObjectSystem` has got them. `numbered` names the events that take a number."""
+
+    make: Make
+    on_message: OnMessage
+    on_disconnect: Callable[[Any, Any], Any] | None
+    events: Mapping[str, Callable[..., Any]]
+    numbered: frozenset[str]
+    packages: tuple[str, ...]
+    ignore: tuple[str, ...]
+    files: Mapping[str, bytes | None]
+    explores_random: bool
+    timers_in_order: bool
+    interleaves_all: bool
+
+
+class _ObjectOutlived(Exception):
+    """A snapshot has kept an object alive whose death the node would notice."""
+
+
 class ObjectRunner:
     """Runs the objects of one system, one at a time.
 
@@ -79,50 +111,42 @@ class ObjectRunner:
     impossible, by making the object anew and repeating its events.
     """
 
-    def __init__(
-        self,
-        actors: Iterable[ActorId],
-        make: Make,
-        on_message: OnMessage,
-        events: Mapping[str, Callable[..., Any]],
-        numbered: frozenset[str],
-        packages: Iterable[str],
-        ignore: Iterable[str],
-        on_disconnect: Callable[[Any, Any], Any] | None = None,
-        explore_random: bool = False,
-        timers_in_order: bool = True,
-        interleaves_all: bool = False,
-    ) -> None:
-        self._on_disconnect, self._timers_in_order = on_disconnect, timers_in_order
-        self._make, self._on_message, self._events, self._numbered = make, on_message, events, numbered
+    def __init__(self, actors: Iterable[ActorId], program: Program) -> None:
+        self._program = program
+        self._on_disconnect, self._timers_in_order = program.on_disconnect, program.timers_in_order
+        self._make, self._on_message, self._events = program.make, program.on_message, program.events
         self._nodes = {actor: Node(actor) for actor in actors}
+        folders = [Path.cwd(), Path(tempfile.gettempdir()), Path(os.path.expanduser("~"))]  # noqa: PTH111  # never raises
         for node in self._nodes.values():
-            node.interleaves_all = interleaves_all
+            node.interleaves_all, node.explores_random = program.interleaves_all, program.explores_random
+            node.folder = str(folders[0])
+            node.given_folders = frozenset(str(one) for folder in folders for one in (folder, *folder.parents))
         self.pictures = Pictures()
         self._order = {actor: place for place, actor in enumerate(self._nodes)}
-        self._snapshotter = Snapshotter(ignore)
-        self._unordered = Snapshotter(ignore, orders_dicts=False)
-        self._control = Control(packages, explore_random=explore_random)
-        self.uses_asyncio = self._control.uses_asyncio or any(
-            inspect.iscoroutinefunction(one) for one in (make, on_message, *events.values())
-        )
+        functions = [one for one in (self._make, self._on_message, self._on_disconnect, *self._events.values()) if one]
+        self.control = self._control = Control(functions, program.packages, program.ignore, self._nodes)
+        self.ignore = (*program.ignore, IgnoredChanges.NAME)
+        self._snapshotter = Snapshotter(self.ignore)
+        self._snapshotter.statics = self._control.finder.statics
+        self._unordered = Snapshotter(self.ignore, orders_dicts=False)
+        self._strong = lifetimes.StrongReferences(self.ignore)
+        self._strong.statics = self._control.finder.statics
+        self.uses_asyncio = self._control.uses_asyncio or any(map(inspect.iscoroutinefunction, functions))
         self.sends_at_start = self.listens_at_start = False
-        self._addresses = AddressBook(self._nodes)
-        self._code = self._control.functions()
+        self.addresses = self._addresses = AddressBook(self._nodes)
         self._deliveries = Deliveries()
         self._changed: list[SavedContents] | None = None  # by the last step, if that is known
         self.taken: Taken = ()  # what the node chose in the last step
-        self.always_replays = False  # tests compare both ways to come back to a state
+        self.has_finalizers = self._control.finder.has_finalizers
+        self.always_replays = self.has_finalizers  # see `lifetimes.py`
+        self._has_begun_anew = False  # the run that is under way
+        self._kinds_seen = self._opaque_states = 0
+        self._refusals: dict[str, int] = {}
 
     @property
     def hears_of_connections(self) -> bool:
         """Check whether objects are told that a connection was lost."""
         return self._on_disconnect is not None or self.uses_asyncio
-
-    @property
-    def has_drawn_fixed_numbers(self) -> bool:
-        """Check whether an object has drawn random numbers that were not explored."""
-        return self._control.has_drawn_fixed_numbers
 
     @property
     def has_read_clock(self) -> bool:
@@ -132,13 +156,12 @@ class ObjectRunner:
     @property
     def gaps(self) -> list[str]:
         """Return what the steps so far have left out."""
-        return sorted({gap for node in self._nodes.values() for gap in node.gaps})
+        return sorted({*self._control.gaps, *(gap for node in self._nodes.values() for gap in node.gaps)})
 
     @property
     def is_outdated(self) -> bool:
         """Check whether functions of the user's modules have been replaced since this object was made."""
-        now = self._control.functions()
-        return len(now) != len(self._code) or any(one is not other for one, other in zip(now, self._code, strict=True))
+        return self._control.is_outdated
 
     def begin(self, actor: ActorId) -> History:
         """Return the history of a node whose object was just made."""
@@ -150,7 +173,7 @@ class ObjectRunner:
 
         def act() -> History:
             self._begin(node)
-            return History(actor, self._snapshot(node))
+            return History(actor, self._snapshot(node, None, None))
 
         history: History = self._controlled(node, act)
         return history
@@ -164,23 +187,86 @@ class ObjectRunner:
         """
 
         def act(node: Node) -> tuple[History, Reaction] | None:
+            if self._has_begun_anew or not before.snapshot.can_put_back:
+                self._control.save(node)
+            variables = node.memory["variables"]
             try:
                 if self._handle(node, event) is False:
+                    self._look_for_effects(node, before, event)
                     return None
             finally:
                 self.taken = node.choices.taken
-            snapshot = self._snapshot(node, before.snapshot)
+            snapshot = self._snapshot(node, before, event)
+            if variables is not node.memory["variables"] and not self.is_crash(event):
+                node.gaps.update(
+                    filter(None, [self._control.sharing.check(node.name, variables, node.memory["variables"])])
+                )
             picture = self.pictures.after_step(node.memory["object"], snapshot)
             return History(before.actor, snapshot, before, event, picture), self._reaction(node)
 
         self.taken = ()
-        result: tuple[History, Reaction] | None = self._continue(before, act, turned)
+        try:
+            result: tuple[History, Reaction] | None = self._continue(before, act, turned)
+        except _ObjectOutlived:
+            self.always_replays = True
+            result = self._continue(before, act, turned)
         return result
+
+    def replay(self, actor: ActorId, events: Sequence[NodeEvent], look: Callable[[Node, Reaction | None], Any]) -> Any:
+        """Make the object of *actor*, let it handle *events*, and return what *look* says. No snapshot is taken.
+
+        The reaction that *look* gets is None if the last event was impossible.
+        """
+        node = self._nodes[actor]
+
+        def act() -> Any:
+            self._begin(node)
+            is_possible = True
+            for event in events:
+                node.begin_step()
+                is_possible = self._handle(node, event) is not False
+            self._control.save(node)
+            return look(node, self._reaction(node) if is_possible else None)
+
+        return self._controlled(node, act)
+
+    def is_crash(self, event: NodeEvent) -> bool:
+        """Check whether *event* ends the process of its node, and starts a new one."""
+        bare = without_options(event)
+        return type(bare) is Local and bare.kind in (RESTART, POWER_FAILURE) and bare.kind not in self._events
 
     def look_at(self, history: History, snapshotter: Snapshotter) -> ObjectSnapshot:
         """Return what another *snapshotter* sees after *history*."""
-        snapshot: ObjectSnapshot = self._continue(history, lambda node: snapshotter.take(node.memory, node.now))
+        snapshotter.statics = self._snapshotter.statics
+        snapshot: ObjectSnapshot = self.read_node(history, lambda node: snapshotter.take(node.memory, node.now))
         return snapshot
+
+    def read_node(self, history: History, question: Callable[[Node], Any]) -> Any:
+        """Return question(node), while its whole memory is as *history* left it."""
+
+        def ask(node: Node) -> Any:
+            self._control.save(node)
+            return question(node)
+
+        return self._continue(history, ask)
+
+    def _look_for_effects(self, node: Node, before: History, event: NodeEvent) -> None:
+        """Note it if one of the user's events has had an effect, although it has returned False."""
+        bare = without_options(event)
+        if type(bare) is not Local or bare.kind not in self._events or (self.sends_at_start and before.before is None):
+            return
+        count = self._refusals[bare.kind] = self._refusals.get(bare.kind, 0) + 1
+        has_sent = bool(node.sends or node.replies)
+        if not has_sent:
+            if self.uses_asyncio or (count > MAX_REFUSALS_COMPARED and count.bit_count() > 1):
+                return
+            self._control.save(node)
+            if self._snapshotter.take(node.memory, node.now).key == before.snapshot.key or self._snapshotter.is_opaque:
+                return
+        node.gaps.add(
+            f"the event {bare.kind} returned False after it had {'sent a message' if has_sent else 'changed its node'}"
+            f", so the step was dropped as impossible: if it does happen, wrap it in a function that returns None"
+        )
 
     def is_alike(self, one: History, other: History) -> bool:
         """Check whether two histories end in the same state, apart from the order of dicts."""
@@ -191,7 +277,7 @@ class ObjectRunner:
 
         def ask(node: Node) -> Any:
             Instant.now = node.now
-            return question(node.memory["object"])
+            return self._control.context.run(question, node.memory["object"])
 
         return self._continue(history, ask)
 
@@ -216,6 +302,7 @@ class ObjectRunner:
             turn_set(members)
 
         def repeat_and_act() -> Any:
+            self._has_begun_anew = begins
             if begins:
                 self._begin(node)
             for event in reversed(events):
@@ -233,9 +320,9 @@ class ObjectRunner:
 
     def _controlled(self, node: Node, act: Callable[[], Any]) -> Any:
         """Return what *act* returns, with the user's modules under control."""
-        collects = self.uses_asyncio and gc.isenabled()
-        if collects:
-            gc.disable()  # it closes forgotten streams, and would do so in some runs only
+        collects = gc.isenabled()
+        gc.disable()  # it runs finalizers, and would do so in some runs only
+        older = lifetimes.young_objects() if self.has_finalizers else None
         self._control.enter(node)
         present, self._changed = PRESENT.begin_step(), None
         try:
@@ -243,25 +330,37 @@ class ObjectRunner:
             try:
                 return act()
             finally:
-                interruption = GUARD.interruption
                 if self.uses_asyncio:
                     self._close_tasks(node)
                 PRESENT.end_step(present, None if self.uses_asyncio else self._changed)
-                if interruption is not None:
-                    raise interruption
+                if GUARD.interruption is not None:
+                    raise GUARD.interruption
         except StepInterrupted as interruption:
-            raise as_error(interruption) from None
+            first = interruption
+        except BaseException as error:
+            if (
+                isinstance(error, Exception | KeyboardInterrupt | SystemExit)
+                or type(error).__name__ in _OF_TEST_RUNNERS
+            ):
+                raise
+            raise RuntimeError(f"the step ended with {error!r}").with_traceback(error.__traceback__) from None
         finally:
             GUARD.end()
             self._control.leave()
+            lifetimes.disarm_finalizers([] if older is None and self.has_finalizers else older)
             if collects:
                 gc.enable()
+        raise GUARD.error_for(first)
 
     def _begin(self, node: Node) -> None:
-        """Make a new object on an empty disk. What it sends goes out with the node's first event."""
+        """Make a new object on a new disk. What it sends goes out with the node's first event."""
         node.reset()
+        self._has_begun_anew = True
+        disk.fill(node, self._program.files)
         self._control.variables.reset()
-        self._start(node)
+        self._control.begin_context()
+        FIXED.begin_step()
+        self._control.context.run(self._start, node)
         if node.sends:
             node.memory["unsent"] = node.sends
             self.sends_at_start = True
@@ -288,37 +387,46 @@ class ObjectRunner:
         self.listens_at_start |= bool(sockets.servers)
 
     def _crash(self, node: Node) -> None:
-        """End the process of a node. What its tasks do when they are closed has no effect."""
-        node.memory.pop("unsent", None)
-        memory, now = {**node.memory, "files": node.memory["files"].copy()}, node.now
+        """End the process of a node. What its tasks and finalizers do in the end has no effect."""
+        memory, now, loop = node.memory, node.now, node.memory.get("loop")
+        changes = self._control.suspend()
+        node.memory = {"files": {}, "loop": loop}
         self._close_tasks(node)
-        node.memory.clear()
-        node.memory.update(memory)
-        node.now = now
+        memory["object"] = None
+        for name in memory.keys() - _KEPT_BY_A_CRASH:
+            del memory[name]
+        self._control.variables.reset()
+        self._control.variables.write(changes)
+        self._control.variables.reset(keeps_shared=True)  # the new process imports the modules again
+        del changes
+        node.memory, node.now = memory, now
         node.begin_step()
-        self._control.variables.reset()  # the new process imports the modules again
+        self._control.begin_context()
 
     def _close_tasks(self, node: Node) -> None:
         loop = node.memory.get("loop")
         if loop is not None and loop.close_tasks():
-            self._control.variables.read()  # so that what the tasks have changed is reset
+            self._control.variables.forget_reading()
 
     def _handle(self, node: Node, chosen: NodeEvent) -> Any:
         """Let the object handle an event. Return False if that is impossible."""
-        self._control.random.begin_step()
+        FIXED.begin_step()
+        self._control.variables.forget_reading()
         event = without_options(chosen)
-        if type(event) is Local and event.kind == RESTART and RESTART not in self._events:
+        if type(event) is Local and self.is_crash(event):
             self._crash(node)
             node.choices.begin(chosen)
-            self._start(node)
+            if event.kind == POWER_FAILURE:
+                disk.lose_power(node)
+            self._control.context.run(self._start, node)
             return None
         node.choices.begin(chosen)
         if "unsent" in node.memory:
             node.sends += node.memory.pop("unsent")
-        act = self._action(node, event)
+        act, run = self._action(node, event), self._control.context.run
         if self.uses_asyncio:
-            return node.memory["loop"].run(act)
-        return _expect_no_coroutine(act(), event.kind if isinstance(event, Local) else "on_message")
+            return run(node.memory["loop"].run, act)
+        return _expect_no_coroutine(run(act), event.kind if isinstance(event, Local) else "on_message")
 
     def _action(self, node: Node, event: Event) -> Callable[[], Any]:
         """Return the function that lets the object handle *event*. It returns False if that is impossible."""
@@ -355,7 +463,7 @@ class ObjectRunner:
         return result if asyncio.iscoroutine(result) else None
 
     def _arguments(self, event: Local) -> tuple[int, ...]:
-        return (event.number,) if event.kind in self._numbered else ()
+        return (event.number,) if event.kind in self._program.numbered else ()
 
     def _reaction(self, node: Node) -> Reaction:
         """Return what the node sent and said. Only the order of messages to the same target matters."""
@@ -364,18 +472,48 @@ class ObjectRunner:
             sends.sort(key=lambda send: self._order.get(send.target, -1))
         return Reaction(tuple(sends), tuple(node.marks), tuple(node.replies), ", ".join(node.choices.texts))
 
-    def _snapshot(self, node: Node, before: ObjectSnapshot | None = None) -> ObjectSnapshot:
-        node.memory["variables"] = self._control.variables.read(node.memory.get("variables"))
+    def _snapshot(self, node: Node, before: History | None, event: NodeEvent | None) -> ObjectSnapshot:
+        """Return the snapshot of *node*, which has handled *event* after *before*."""
+        self._control.save(node)
+        snapshotter = self._snapshotter
+        snapshotter.met_statics = self._control.sharing.held[node.name]
         try:
-            snapshot = self._snapshotter.take(node.memory, node.now, before)
-            self._changed = self._snapshotter.changed
-            return snapshot
+            snapshot = snapshotter.take(node.memory, node.now, None if before is None else before.snapshot)
         except CannotSnapshot as error:
             path = path_to(node.memory["object"], error.thing)
             raise UsageError(
                 f"{path} is {error}, whose contents cannot be read: replace it while the class is checked, or name "
                 f"the attribute in ignore="
             ) from None
+        self._changed = snapshotter.changed
+        self._check_lifetimes(node)
+        if snapshotter.is_opaque and not snapshot.can_put_back:
+            self._count_opaque_state()
+            snapshot.key += (() if before is None else (*before.events, event),)
+        return snapshot
+
+    def _check_lifetimes(self, node: Node) -> None:
+        """Raise _ObjectOutlived if the run has to be repeated with new objects."""
+        snapshotter = self._snapshotter
+        if self._kinds_seen != len(snapshotter.kinds):
+            self._kinds_seen = len(snapshotter.kinds)
+            self.has_finalizers |= any(map(lifetimes.has_finalizer, snapshotter.kinds))
+        self.always_replays |= self.has_finalizers or lifetimes.has_pending_finalizers()
+        if not self._has_begun_anew and (
+            self.always_replays or (snapshotter.weak_targets and self._strong.loses_object(node.memory))
+        ):
+            self._changed = None
+            raise _ObjectOutlived
+
+    def _count_opaque_state(self) -> None:
+        self._opaque_states += 1
+        kind = self._snapshotter.last_opaque
+        if self._opaque_states > MAX_OPAQUE_STATES and kind is not None:
+            raise CannotCheckError(
+                f"a node has a {kind.__module__}.{kind.__qualname__}, whose contents cannot be read, so every order "
+                f"of its events is a state of its own, and these are too many: lower the bounds, or name the "
+                f"attribute in ignore="
+            )
 
 
 def _expect_no_coroutine(result: Any, source: str) -> Any:
@@ -383,7 +521,6 @@ def _expect_no_coroutine(result: Any, source: str) -> Any:
     if isinstance(result, types.CoroutineType):
         result.close()
         raise UsageError(
-            f"{source} returned a coroutine, but no module under control imports asyncio: name the module of the class "
-            f"in control="
+            f"{source} returned a coroutine, but its code does not use asyncio: write it as an `async def` function"
         )
     return result

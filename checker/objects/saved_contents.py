@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import compress
 from typing import Any, Final, TypeAlias
 
+from checker.objects.holders import write_dict
 from checker.objects.key_parts import KeyPart
 from checker.objects.paths import identity
 from checker.objects.restoring import (
@@ -227,10 +228,14 @@ class ObjectSnapshot:
                 continue
             target, kind = saved.thing, saved.kind
             if kind is list:
-                target[:] = saved.copied
-            else:
+                _assign_slice(target, _WHOLE, saved.copied)
+            elif type(target) is dict:
                 target.clear()
                 target.update(saved.copied)
+            elif kind is set:
+                put_set(target, saved.copied)
+            else:
+                write_dict(target, saved.copied.items())
             if kind is not set:  # the order of a set may change although its contents do not
                 known[saved.address] = saved
         for put, thing, held in self.others:
@@ -311,6 +316,8 @@ PRESENT: Final = PresentContents()
 MAX_PRESENT: Final = 20_000
 MANY_ATTRIBUTES: Final = 8  # with so many, it pays to look only at those that have changed
 _ABSENT: Final = object()
+_WHOLE: Final = slice(None)
+_assign_slice: Final = list.__setitem__  # a method of a subclass would run the user's code
 _CHECKS: Final[dict[Any, Callable[[Any, Any], bool]]] = {
     put_bytes: operator.eq,
     put_cell: lambda thing, held: thing.cell_contents is held,

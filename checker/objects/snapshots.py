@@ -17,7 +17,10 @@ The key is a sequence in which every value takes a known number of places, so no
 `1 == True == 1.0`, only int, str, bytes and None stand for themselves, and everything else follows a marker.
 
 The contents of some objects can be read but not written, such as the position of a generator. Then the snapshot has no
-memento, and `can_put_back` is False: the node must take its events again to come back to this state.
+memento, and `can_put_back` is False: the node must take its events again to come back to this state. If contents cannot
+even be read, the snapshot `is_opaque`: its key is incomplete, and only the node's events tell the state apart.
+
+`statics` are the objects that exist before any step. The key names them, and `variables.py` saves their contents.
 """
 
 from __future__ import annotations
@@ -27,52 +30,34 @@ import enum
 import functools
 import math
 import random
-import threading
 import types
+import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, Final, TypeAlias
 
-from checker.objects.awaitables import Contents, reader_of
+from checker.objects.awaitables import reader_of
 from checker.objects.clock import Instant
+from checker.objects.foreign import CannotSnapshot, ForeignObjects, is_tool
+from checker.objects.holders import holder_of
 from checker.objects.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker
-from checker.objects.paths import frozen_fields, identity, is_python_class, is_value_class, slots_of
-from checker.objects.restoring import (
-    put_bytes,
-    put_cell,
-    put_deque,
-    put_factory,
-    put_lock,
-    put_rlock,
-    put_set,
-    put_slots,
-)
-from checker.objects.saved_contents import ObjectSnapshot, OtherContents, SavedContents, Walk
+from checker.objects.paths import frozen_fields, identity, ignored_names, is_python_class, is_value_class, slots_of
+from checker.objects.restoring import put_bytes, put_cell, put_deque, put_factory, put_set, put_slots
+from checker.objects.saved_contents import ObjectSnapshot, SavedContents, Walk
 
 Handler: TypeAlias = Callable[[Any], None]
 
 
 TRUE, FALSE, FLOAT, NAN, INSTANT, VALUE = map(Marker, ["true", "false", "float", "nan", "instant", "value"])
 SEEN, CLASS, SET, TUPLE, EMPTY = map(Marker, ["seen", "class", "set", "tuple", "empty"])
-CODE, METHOD = map(Marker, ["code", "method"])
+METHOD = Marker("method")
 _PLAIN: Final = frozenset({int, str, bytes, type(None)})
-_LOCK: Final = type(threading.Lock())
-_RLOCK: Final = type(threading.RLock())
 _CONTAINERS: Final = (dict, list, set, collections.deque, bytearray)
-_NOT_HERS: Final = ("checker", "raftframe", "logging")  # objects of these packages are told apart by identity
 _CONTEXTUAL: Final = frozenset({SEEN, INSTANT})  # what follows these depends on the rest of the walk
 MAX_CONSTANTS: Final = 20_000
 MAX_KNOWN: Final = 20_000
 
 
-class CannotSnapshot(TypeError):
-    """An object cannot be told apart from others, and not be put back."""
-
-    def __init__(self, thing: Any) -> None:
-        super().__init__(f"a {type(thing).__module__}.{type(thing).__qualname__}")
-        self.thing = thing
-
-
-class Snapshotter:
+class Snapshotter(ForeignObjects):
     """Takes snapshots.
 
     Attributes named in *ignore* (`attribute`, or `Class.attribute`) are put back, but are not part of the key: they
@@ -81,6 +66,7 @@ class Snapshotter:
     """
 
     def __init__(self, ignore: Iterable[str] = (), *, orders_dicts: bool = True) -> None:
+        super().__init__()
         self.ignore = frozenset(ignore)
         self._orders_dicts = orders_dicts
         self._layouts: dict[tuple[Any, ...], tuple[AttributeLayout, AttributeLayout]] = {}
@@ -88,7 +74,6 @@ class Snapshotter:
         self._key_parts = KeyPartMaker()
         self.changed: list[SavedContents] | None = None  # since the snapshot before the last one, if it was of use
         self._known: dict[int, SavedContents] = {}  # present contents, by the identity of their list, dict or set
-        self._identities: dict[int, tuple[Any, Marker]] = {}
         self._constants: dict[int, tuple[Any, tuple[Any, ...]]] = {}  # object, its part of the key
         self._functions: dict[int, tuple[Any, Marker, tuple[Any, ...]]] = {}
         self._handlers: dict[type, Handler] = {
@@ -110,18 +95,17 @@ class Snapshotter:
             types.CellType: self._cell,
             types.MappingProxyType: self._mapping_proxy,
             functools.partial: self._partial,
-            _LOCK: self._lock,
-            _RLOCK: self._rlock,
+            **self._foreign_handlers(),
         }
         self._begin(0.0)
 
     def _begin(self, now: float) -> None:
         self._now = now
-        self._out: list[Any] = []
+        self._out = []
         self._numbers: dict[int, int] = {}  # by id, for the mutable objects of this walk
         self._walk = Walk()
         self._contents: list[SavedContents] = []
-        self._others: list[OtherContents] = []
+        self._others = []
         self._sets: list[set[Any]] = []  # to visit later
         self._ignored: list[tuple[int, KeyPart]] = []  # behind the number of the contents
         self._can_put_back = True
@@ -133,15 +117,16 @@ class Snapshotter:
         not depend on *before*, an earlier snapshot of the same objects by this object. It saves time: most contents
         have not changed since.
         """
-        self._known, self.changed = {}, None
+        self._known, self.changed, self.weak_targets = {}, None, []
         if before is not None and before.root is root:
             repeated = self._repeat(before, now)
             if repeated is not None:
                 return repeated
         self._begin(now)
+        self._is_hidden = self.is_opaque = False
         self._each((root,))
         self._visit_sets()
-        size = len(self._out)
+        size, self._is_hidden = len(self._out), True
         while self._ignored:  # last, so that no visible part refers to one that was met here
             number, part = self._ignored.pop()
             self._walk.hidden_places[number] = len(self._out)
@@ -197,7 +182,7 @@ class Snapshotter:
         walk, found, impossible = before.walk.copy(), dict[int, SavedContents](), (before.walk, None)
         for old, new in pairs:
             kind = type(new)
-            if type(old) is not kind or identity(old) in walk.shared:
+            if type(old) is not kind or identity(old) in walk.shared or identity(new) in self.statics:
                 return impossible
             if kind is list or kind is dict:
                 old_space, space = old, new
@@ -252,6 +237,11 @@ class Snapshotter:
             self._walk.shared.append(key)
             self._out += (SEEN, numbers[key])
             return True
+        if key in self.statics:
+            self._out.append(self.statics[key])
+            self.met_statics.add(key)
+            self._walk.shared.append(key)
+            return True
         numbers[key] = len(numbers)
         return False
 
@@ -259,17 +249,23 @@ class Snapshotter:
         """Choose the method that visits objects of the class *kind*."""
         if issubclass(kind, type):
             return self._class
-        if issubclass(kind, enum.Enum):
-            return lambda member: self._out.extend((kind, member.name))
-        if is_value_class(kind):
-            return lambda value: self._out.extend((VALUE, kind, value))
+        if issubclass(kind, enum.Enum):  # a combination of flags has no name
+            return lambda member: self._out.extend((kind, member._name_ or member._value_))
+        if is_value_class(kind):  # equal values can behave differently, as Decimal("1") and Decimal("1.0") do
+            return self._value
         if getattr(kind, "IS_ENVIRONMENT", False):
             return lambda _thing: self._out.append(kind)
+        if issubclass(kind, weakref.ref) or kind in weakref.ProxyTypes:
+            return self._weak
         read = reader_of(kind)
         if read is not None:
             return functools.partial(self._read_only, read)
-        if kind.__module__.partition(".")[0] in _NOT_HERS and not kind.__module__.startswith("checker.objects."):
-            return self._identity
+        if is_tool(kind):
+            return self._tool
+        holder = holder_of(kind)
+        if holder is not None:
+            return functools.partial(self._held, holder)
+        self.kinds.add(kind)
         return self._handler_for_object(thing, kind)
 
     def _handler_for_object(self, thing: Any, kind: type) -> Handler:
@@ -288,6 +284,8 @@ class Snapshotter:
             return functools.partial(self._frozen, AttributeLayout(kind, fields))
         if issubclass(kind, BaseException):
             return self._exception
+        if getattr(kind, "CANNOT_PUT_BACK", False):
+            return self._unrestorable
         if not is_python_class(kind, slots):
             return self._reduced
         return self._object if hasattr(thing, "__dict__") and not slots else functools.partial(self._slotted, slots)
@@ -389,6 +387,9 @@ class Snapshotter:
         if known is not None and known[0] is thing:
             self._out += known[1]
             return
+        if len(getattr(thing, "__dict__", ())) > len(layout.order):  # `__post_init__` has added attributes
+            self._slotted(slots_of(type(thing)), thing)
+            return
         can_repeat, self._walk.can_repeat = self._walk.can_repeat, False  # unless it is a constant
         start, before = len(self._out), len(self._numbers)
         self._out.append(layout)
@@ -411,18 +412,6 @@ class Snapshotter:
     def _class(self, thing: type) -> None:
         self._out += (CLASS, thing)
 
-    def _identity(self, thing: Any) -> None:
-        """Tell an object apart by its identity."""
-        self._out.append(self._mark(thing))
-
-    def _mark(self, thing: Any) -> Marker:
-        """Return the word for an object. It has a number, since addresses differ from process to process."""
-        known = self._identities.get(identity(thing))
-        if known is None:
-            name = f"{getattr(thing, '__name__', 'object')}#{len(self._identities)}"
-            known = self._identities[identity(thing)] = thing, Marker(name)
-        return known[1]
-
     # --- values -------------------------------------------------------------------------------------------------------
 
     def _bool(self, thing: bool) -> None:
@@ -433,6 +422,9 @@ class Snapshotter:
             self._out.append(NAN)
         else:
             self._out += (FLOAT, thing, math.copysign(1, thing) < 0)
+
+    def _value(self, thing: Any) -> None:
+        self._out += (VALUE, type(thing), str(thing), thing if thing == thing else None)
 
     def _instant(self, thing: Instant) -> None:
         self._walk.can_repeat = False
@@ -480,7 +472,7 @@ class Snapshotter:
         if not self._is_known(thing):
             copied = list(thing)
             self._others.append((put_deque, thing, copied))
-            self._out += (collections.deque, len(copied))
+            self._out += (collections.deque, thing.maxlen, len(copied))
             self._each(copied)
 
     def _bytearray(self, thing: bytearray) -> None:
@@ -561,7 +553,7 @@ class Snapshotter:
             self._walk.can_repeat &= walk.can_repeat and not walk.timed
 
     def _subclass_of_container(self, visit: Handler, slots: tuple[str, ...], thing: Any) -> None:
-        if identity(thing) in self._numbers:
+        if identity(thing) in self._numbers or identity(thing) in self.statics:
             self._is_known(thing)
             return
         self._out.append(type(thing))
@@ -626,59 +618,5 @@ class Snapshotter:
         self._out.append(functools.partial)
         self._each((thing.func, thing.args, tuple(thing.keywords.items())))
 
-    # --- things with a state of their own -----------------------------------------------------------------------------
 
-    def _lock(self, thing: Any) -> None:
-        if not self._is_known(thing):
-            locked = thing.locked()
-            self._others.append((put_lock, thing, locked))
-            self._out += (_LOCK, TRUE if locked else FALSE)
-
-    def _rlock(self, thing: Any) -> None:
-        if not self._is_known(thing):
-            owned = thing._is_owned()
-            self._others.append((put_rlock, thing, owned))
-            self._out += (_RLOCK, TRUE if owned else FALSE)
-
-    def _random(self, thing: random.Random) -> None:
-        if not self._is_known(thing):
-            state = thing.getstate()
-            self._others.append((random.Random.setstate, thing, state))
-            self._out += (random.Random, state)
-
-    # --- what can be read, but not put back ---------------------------------------------------------------------------
-
-    def _read_only(self, read: Callable[[Any], Contents], thing: Any) -> None:
-        """Visit what *read* returns of an object, and its attributes if its class has them."""
-        if self._is_known(thing):
-            return
-        parts, can_change, has_attributes = read(thing)
-        if can_change:
-            self._can_put_back = False
-        self._out += (type(thing), len(parts))
-        self._each(parts)
-        self._walk.can_repeat = False
-        if has_attributes and hasattr(thing, "__dict__"):
-            self._attributes(thing)
-
-    def _reduced(self, thing: Any) -> None:
-        """Visit an object of a class that is not written in Python by what pickle would save of it."""
-        if self._is_known(thing):
-            return
-        try:
-            saved = thing.__reduce_ex__(4)
-        except (TypeError, AttributeError) as error:
-            raise CannotSnapshot(thing) from error
-        self._can_put_back = False
-        self._out.append(type(thing))
-        self._each((saved if isinstance(saved, str) else saved[1:],))
-
-
-def ignored_names(kind: type, ignore: Iterable[str]) -> set[str]:
-    """Return the names of the attributes that *ignore* (`attribute`, or `Class.attribute`) means in a class."""
-    classes = {base.__name__ for base in kind.__mro__}
-    pairs = [name.rpartition(".") for name in ignore]
-    return {name for owner, _, name in pairs if not owner or owner in classes}
-
-
-__all__ = ["CannotSnapshot", "ObjectSnapshot", "Snapshotter", "ignored_names"]
+__all__ = ["CannotSnapshot", "ObjectSnapshot", "Snapshotter"]

@@ -16,9 +16,10 @@ from typing import Any, Final
 
 from checker.objects.choices import NodeEvent
 from checker.objects.key_parts import KeyPart, Marker
+from checker.objects.paths import ignored_names
 from checker.objects.runner import ObjectRunner
 from checker.objects.saved_contents import SavedContents
-from checker.objects.snapshots import Snapshotter, ignored_names
+from checker.objects.snapshots import Snapshotter
 from checker.objects.state import Record, record_of
 
 MAX_RECORDS: Final = 5_000

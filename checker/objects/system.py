@@ -10,36 +10,36 @@ from contextlib import suppress
 from types import MappingProxyType
 from typing import Any, Final
 
-from checker.errors import NondeterminismError, UsageError, did_you_mean
+from checker.errors import CannotCheckError, NondeterminismError, UsageError, did_you_mean
 from checker.model.description import describe_as_message, show
 from checker.model.properties import as_tuple
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import (
     ActorId,
     Bounds,
-    Deliver,
     Disconnected,
     Event,
     EventKind,
-    Local,
     Message,
     Step,
     Steps,
     as_result,
 )
-from checker.objects.choices import NodeEvent, next_choice, too_many_choices, without_options
+from checker.objects.choices import NodeEvent, next_choice, too_many_choices
 from checker.objects.differences import explain_difference
+from checker.objects.disk import read_files
 from checker.objects.event_loop import LOOP_TURN
 from checker.objects.guard import BlockingCallError
+from checker.objects.judge import Judge
 from checker.objects.messages import unpack
 from checker.objects.node import Node
-from checker.objects.runner import RESTART, START, TIMER, History, ObjectRunner
+from checker.objects.packets import describe_packet
+from checker.objects.runner import POWER_FAILURE, RESTART, START, TIMER, History, ObjectRunner, Program
 from checker.objects.state import NodeState, Outcome, RaisedError, Record, Result, record_of
 from checker.objects.superfluous import find_superfluous
 from checker.objects.time_jumps import CLOCK_GAP, TIME_JUMP, TIME_JUMPS
 
 MAX_REPEATED: Final = 1_000
-_RESTART: Final = Local(RESTART)
 _UNKNOWN: Final = RaisedError(Exception, "")  # in place of the outcome of a step that was not taken yet
 
 
@@ -53,9 +53,9 @@ class ObjectSystem:
     and spends the budget of its own name. It returns False if the event is impossible now. If it takes a second
     argument, that is the number of the event in its run, from 0. The events that *unbounded* names spend no budget:
     they happen as often as the object allows.
-    *control* names the packages whose clock, random numbers, files and global variables belong to the node; without it,
-    the modules that the functions above come from.
-    *ignore* names attributes that do not tell states apart (`hits`, or `Cache.hits`).
+    *control* names libraries whose global variables belong to each node, as those of the user's own modules do.
+    *ignore* names attributes and variables that do not tell states apart (`hits`, or `Cache.hits`).
+    *files* are on the disk of each node at its start: a list of real files and folders to copy, or contents by path.
 
     *timers* says in which order the pending timers of one node fire, such as those of `asyncio.sleep`: "in order" of
     their deadlines, or in "any order". They spend no budget, unless *timer_budget* names one.
@@ -65,14 +65,14 @@ class ObjectSystem:
 
     The event `time_jump` spends the budget `time_jumps`: it advances the clock of a node.
 
-    With *explore_random*, random numbers are chosen as by `node.choose`: all of them are tried. Otherwise they are the
+    With *explore_random*, random numbers are chosen as by `node.choose`, and each is tried. Otherwise they are the
     same in every step.
 
-    The event `restart` spends the budget `restarts`: the object is made anew, and finds its files.
+    The event `restart` spends the budget `restarts`: the object is made anew, and finds what it has flushed to its
+    files. After a `power_failure`, which spends `power_failures`, it is sure to find only what it has synced.
     """
 
     IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot that put it back would undo the search
-    HOLDS_SEARCH = True  # what it refers to is no part of a node's contents
     states_per_step = 256
 
     def __init__(
@@ -90,25 +90,35 @@ class ObjectSystem:
         on_disconnect: Callable[[Any, Any], Any] | None = None,
         explore_random: bool = False,
         interleave: str = "awaits",
+        files: Iterable[Any] | Mapping[Any, str | bytes] = (),
     ) -> None:
         self.actors: tuple[ActorId, ...] = as_tuple("names", names)
         if not isinstance(events, Mapping):
             raise UsageError(f"events is {show(events)}; write a dict, as in events={{'tick': Server.tick}}")
-        self._make, self._on_message, self._events = make, on_message or _refuse_message, dict(events)
+        self._events = dict(events)
         own = _event_kinds(self._events, as_tuple("unbounded", unbounded))
-        restart = [] if RESTART in self._events else [EventKind(RESTART, "restarts")]
-        self._kinds: tuple[EventKind, ...] = (*own, *restart, EventKind(TIME_JUMP, TIME_JUMPS))
-        functions = [make, *([] if on_message is None else [on_message]), *self._events.values()]
-        modules = [name for name in map(_module_of, functions) if name in sys.modules and name != "builtins"]
-        self._packages = modules if control is None else list(as_tuple("control", control))
+        crashes = [EventKind(name, f"{name}s") for name in (RESTART, POWER_FAILURE) if name not in self._events]
+        self._kinds: tuple[EventKind, ...] = (*own, *crashes, EventKind(TIME_JUMP, TIME_JUMPS))
         self.ignored = as_tuple("ignore", ignore)
-        self._on_disconnect, self._explore_random = on_disconnect, explore_random
         if timers not in ("in order", "any order"):
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
-        self._timers_in_order, self._timer_budget = timers == "in order", timer_budget
+        self._timer_budget = timer_budget
         if interleave not in ("awaits", "all"):
             raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits' or 'all'")
-        self._interleaves_all, self._allows_time_jumps = interleave == "all", False
+        self._allows_time_jumps = False
+        self._program = Program(
+            make,
+            on_message or _refuse_message,
+            on_disconnect,
+            self._events,
+            numbered=frozenset(kind.name for kind in own if kind.numbered),
+            packages=() if control is None else as_tuple("control", control),
+            ignore=self.ignored,
+            files=read_files(files),
+            explores_random=explore_random,
+            timers_in_order=timers == "in order",
+            interleaves_all=interleave == "all",
+        )
         self._forget()
         self.callers = _modules_below(sys._getframe(1))  # one of them gives this object its name
 
@@ -125,20 +135,8 @@ class ObjectSystem:
     def runner(self) -> ObjectRunner:
         """Return the runner of the objects. It is made for the first state, when the user's modules are complete."""
         if self._started_runner is None:
-            numbered = frozenset(kind.name for kind in self._kinds if kind.numbered)
-            self._started_runner = ObjectRunner(
-                self.actors,
-                self._make,
-                self._on_message,
-                self._events,
-                numbered,
-                self._packages,
-                self.ignored,
-                self._on_disconnect,
-                self._explore_random,
-                self._timers_in_order,
-                self._interleaves_all,
-            )
+            self._started_runner = ObjectRunner(self.actors, self._program)
+            self._judge = Judge(self._started_runner)
         return self._started_runner
 
     # --- what the checker calls ---------------------------------------------------------------------------------------
@@ -150,8 +148,8 @@ class ObjectSystem:
             with suppress(Exception):  # the search calls `initial` too, and reports it
                 self.initial(actor)
         start = [EventKind(START)] if self.runner.sends_at_start else []
-        timer = [EventKind(TIMER, self._timer_budget), EventKind(LOOP_TURN)] if self.runner.uses_asyncio else []
-        return (*self._kinds, *start, *timer)
+        timer = [EventKind(TIMER, self._timer_budget, is_expected=False), EventKind(LOOP_TURN, is_expected=False)]
+        return (*self._kinds, *start, *(timer if self.runner.uses_asyncio else ()))
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError if nodes listen for streams, and *network* would lose or reorder parts of them."""
@@ -169,7 +167,9 @@ class ObjectSystem:
         if self._started_runner is not None and self._started_runner.is_outdated:
             self._forget()
         if actor not in self._initial:
-            self._initial[actor] = self._state_of(self.runner.begin(actor))
+            runner = self.runner
+            self._judge.try_to_make(actor)
+            self._initial[actor] = self._state_of(runner.begin(actor))
         return self._initial[actor]
 
     def step(self, actor: ActorId, state: Any, event: Event) -> Step | Steps | None:
@@ -212,12 +212,12 @@ class ObjectSystem:
         if outcome is None:
             return None
         after, reaction = outcome
-        crashes = type(event) is not Deliver and without_options(event) == _RESTART and RESTART not in self._events
+        crashes = self.runner.is_crash(event)
         return Step(after, reaction.sends, reaction.marks, reaction.replies, reaction.choice, crashes)
 
     def describe_message(self, message: Message) -> str:
         """Return a message as one line, its type first."""
-        return describe_as_message(unpack(message))
+        return describe_packet(message) or describe_as_message(unpack(message))
 
     def states(self, actor: ActorId) -> tuple[NodeState, ...]:
         """Return all states of *actor* that are known so far."""
@@ -225,12 +225,13 @@ class ObjectSystem:
 
     def not_explored(self) -> str | None:
         """Return what the steps so far have left out, one line for each gap."""
-        gaps = self.runner.gaps
-        if self.runner.has_drawn_fixed_numbers:
-            gaps.append(
-                "random numbers were the same in every step, so not all that they can decide was tried: "
-                "ObjectSystem(..., explore_random=True) tries it"
-            )
+        gaps = [*self.runner.gaps, *self._judge.gaps]
+        gaps += [
+            f"a property reads {name}, which ignore= names, so it saw one value for all states that differ only there: "
+            f"take it out of ignore="
+            for name in self.ignored
+            if name.rpartition(".")[2] in self.read_names
+        ]
         if self.runner.has_read_clock and not self._allows_time_jumps:
             gaps.append(CLOCK_GAP)
         return "\n".join(gaps) or None
@@ -285,7 +286,7 @@ class ObjectSystem:
         """Return the outcome of *event*. If it is known already, compare it with that after the other history."""
         known, last = record.outcomes.get(event, _UNKNOWN), record.histories[-1]
         if known is _UNKNOWN:
-            outcome = self._run(record.histories[0], event)
+            outcome = self._run_judged(record, event)
             record.outcomes[event] = _without_frames(outcome)
             if self.runner.taken:
                 record.options[event] = self.runner.taken
@@ -324,10 +325,36 @@ class ObjectSystem:
             first.alike.add(second)
         return second in first.alike
 
+    def _run_judged(self, record: Record, event: NodeEvent) -> Result:
+        """Take a new step. Raise NondeterminismError if it has another result in a fresh process."""
+        history = record.histories[0]
+        try:
+            fresh = self._judge.replay(history, event)
+        except BlockingCallError as error:  # it must not happen in this process too
+            self.runner.taken = ()
+            return error
+        if fresh is None:
+            return self._run(history, event)
+        try:
+            result: Any = self.runner.run(history, event)
+        except CannotCheckError:
+            raise
+        except Exception as error:
+            result = error
+        taken = self.runner.taken
+        reason = self._judge.compare(history, event, fresh, result)
+        self.runner.taken = taken
+        if reason is not None:
+            record.conflicts[event] = reason
+            raise NondeterminismError(reason)
+        return (self._state_of(result[0]), result[1]) if isinstance(result, tuple) else result
+
     def _run(self, history: History, event: NodeEvent, turned: Iterable[set[Any]] = ()) -> Result:
         """Run the user's code, and return the outcome. An exception is one too."""
         try:
             result = self.runner.run(history, event, turned)
+        except CannotCheckError:
+            raise
         except Exception as error:
             return error
         return None if result is None else (self._state_of(result[0]), result[1])
@@ -378,10 +405,6 @@ def _takes_number(name: str, act: Callable[..., Any]) -> bool:
             f"events: the function of {name!r} takes {len(wanted)} arguments; write (object) or (object, number)"
         )
     return len(wanted) == 2
-
-
-def _module_of(function: Any) -> str:
-    return str(getattr(function, "__module__", None) or type(function).__module__)
 
 
 def _modules_below(frame: types.FrameType | None) -> tuple[str, ...]:

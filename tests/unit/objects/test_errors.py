@@ -184,7 +184,15 @@ def test_a_process_ends_without_a_signal() -> None:
     assert subprocess.run([sys.executable, "-c", program], capture_output=True, text=True).stdout == "(0.0, 0.0)\n"
 
 
-def test_a_coroutine_without_asyncio_under_control_is_named() -> None:
-    report = check(system_of(LoopsInTask), bounds=GO)
+class HandsOverCoroutine(Toy):
+    def go(self) -> object:
+        return self.work()
 
-    assert "go returned a coroutine, but no module under control imports asyncio" in report.violations[0].reason
+    async def work(self) -> None:
+        pass
+
+
+def test_a_coroutine_that_nobody_would_run_is_named() -> None:
+    report = check(system_of(HandsOverCoroutine), bounds=GO)
+
+    assert "go returned a coroutine, but its code does not use asyncio" in report.violations[0].reason

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import time
-from types import SimpleNamespace
+from types import ModuleType
 from typing import Any
 
 import pytest
@@ -14,7 +13,8 @@ from checker.objects import Node
 
 from .toys import Toy, system_of
 
-CLOCK = SimpleNamespace(read=time.perf_counter)  # hides the clock from the control over this module
+OUTSIDE: Any = ModuleType("outside")  # as a library: its variables are not put back
+OUTSIDE.calls = 0
 
 
 def reason_of(kind: type[Toy], *, ignore: tuple[str, ...] = (), steps: int = 3) -> str:
@@ -111,25 +111,16 @@ def test_an_attribute_that_a_property_reads_matters() -> None:
     assert system.advice() == ()
 
 
-class ReadsClock(Toy):
-    def go(self) -> None:
-        self.at = CLOCK.read()
-
-
-OUTSIDE = SimpleNamespace(calls=0)  # no variable of a controlled module, so it is not put back
-
-
 class CountsOutside(Toy):
     def go(self) -> None:
         OUTSIDE.calls += 1
         self.calls = OUTSIDE.calls
 
 
-@pytest.mark.parametrize(("kind", "attribute"), [(ReadsClock, "ReadsClock.at"), (CountsOutside, "CountsOutside.calls")])
-def test_what_is_read_from_outside_is_found_where_it_ends_up(kind: type[Toy], attribute: str) -> None:
-    reason = reason_of(kind)
+def test_what_is_read_from_outside_is_found_where_it_ends_up() -> None:
+    reason = reason_of(CountsOutside)
 
-    assert f"afterwards {attribute} (" in reason
+    assert "afterwards CountsOutside.calls (" in reason
     assert "outside of the modules under control" in reason
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from checker import Bounds, Full, check
-from checker.objects import Node, ObjectSystem, snapshots
+from checker.objects import Node, ObjectSystem, foreign, snapshots
 from checker.objects.snapshots import Snapshotter
 
 from .toys import Hoarder, Sharing, Slotted, system_of
@@ -41,7 +41,7 @@ def test_a_kind_of_object_that_is_not_visited_is_found(name: str, monkeypatch: p
 
 @pytest.mark.parametrize("name", ["put_deque", "put_set", "put_bytes", "put_slots", "put_cell", "put_lock"])
 def test_contents_that_are_not_put_back_are_found(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(snapshots, name, lambda *_given: None)
+    monkeypatch.setattr(foreign if name == "put_lock" else snapshots, name, lambda *_given: None)
 
     assert not is_right()
 

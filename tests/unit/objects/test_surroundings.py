@@ -61,7 +61,7 @@ class Drawing(Toy):
 
     def __init__(self, node: Node) -> None:
         super().__init__(node)
-        self.own = random.Random(node.name)
+        self.own = random.Random()
         self.drawn: list[float] = []
 
     def go(self) -> None:

@@ -1,0 +1,244 @@
+"""Redirects functions of Python itself to the node whose step runs.
+
+A function is changed in place, so every reference to it follows: a name in any module, a default argument, a callback
+that a C extension keeps. Setting attributes of modules would miss most of these, and Python announces neither clocks
+nor `os.stat` to audit hooks.
+
+A redirect lasts for the rest of the process. It acts only in the thread of a step, while the step runs. Every other
+caller gets the original function.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import gc
+import sys
+import sysconfig
+import types
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from threading import get_ident
+from typing import Any, Final
+
+from checker.errors import UsageError
+
+Function = Callable[..., Any]
+
+
+class Running:
+    """The step that runs now. `thread` is None between steps."""
+
+    __slots__ = ("node", "thread", "watch")
+    node: Any  # a Node, whose module needs this one
+    watch: Callable[[Any, str, Any], None]  # makes an object of Python itself part of each node: see `Variables.watch`
+
+    def __init__(self) -> None:
+        self.thread: int | None = None
+
+    @property
+    def is_here(self) -> bool:
+        """Check whether the caller is part of a step."""
+        return self.thread == get_ident()
+
+
+RUNNING: Final = Running()
+_ORIGINALS: Final[dict[int, tuple[Function, Function]]] = {}  # the redirected function and its original, by address
+_VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
+_WORD: Final = ctypes.c_void_p
+
+
+def expect_cpython() -> None:
+    """Raise UsageError on an interpreter whose objects have another layout than this module expects."""
+    if sys.implementation.name != "cpython" or sysconfig.get_config_var("Py_GIL_DISABLED"):
+        raise UsageError("ObjectSystem needs the standard build of CPython: it does not run on PyPy or without the GIL")
+
+
+@contextmanager
+def outside() -> Iterator[None]:
+    """Give the caller the real world, in the middle of a step."""
+    thread = RUNNING.thread
+    is_here = thread == get_ident()
+    if is_here:
+        RUNNING.thread = None
+    try:
+        yield
+    finally:
+        if is_here:
+            RUNNING.thread = thread
+
+
+def original(function: Function) -> Function:
+    """Return a function that does what *function* did before it was redirected."""
+    return _ORIGINALS.get(id(function), (function, function))[1]
+
+
+def redirect(function: Any, replacement: Function) -> Function:
+    """Make steps call *replacement* in place of *function*, which is written in C or in Python. Return the original.
+
+    If *function* is redirected twice, the later replacement counts.
+    """
+    real = original(function)
+    if isinstance(function, types.BuiltinFunctionType):
+        real = _redirect_builtin(function, real, replacement)
+    else:
+        real = _redirect_python(function, real, replacement)
+    _ORIGINALS[id(function)] = function, real
+    return real
+
+
+def redirect_method(kind: type, name: str, replacement: Function) -> Function:
+    """Redirect a method that the Python class *kind* may have inherited from a C class. Return the original."""
+    real: Function = getattr(kind, name)
+    setattr(kind, name, _switch(real, replacement))
+    return real
+
+
+def redirect_class_method(kind: type, name: str, replacement: Function) -> None:
+    """Redirect a class method of a C class. *replacement* gets the class first."""
+    namespace = namespace_of(kind)
+    namespace[name] = classmethod(_switch(namespace[name], replacement))
+    _c_function("PyType_Modified", None, ctypes.py_object)(kind)
+
+
+def namespace_of(kind: type) -> dict[str, Any]:
+    """Return the dict behind `vars(kind)`."""
+    namespace: dict[str, Any] = gc.get_referents(vars(kind))[0]
+    return namespace
+
+
+def referrers(*things: Any) -> list[Any]:
+    """Return the objects that refer to *things*, also those that `gc.freeze` has hidden."""
+    was_frozen = gc.get_freeze_count() > 0
+    gc.unfreeze()
+    try:
+        return gc.get_referrers(*things)
+    finally:
+        if was_frozen:
+            gc.freeze()
+
+
+def rehash_tables() -> None:
+    """Mend the sets and dicts that have a redirected C function as a key, such as `os.supports_fd`: its hash is new."""
+    for table in referrers(*(function for function, _ in _ORIGINALS.values())):
+        if type(table) in (set, dict) and any(type(key) is types.BuiltinFunctionType for key in table):
+            contents = list(table.items() if type(table) is dict else table)
+            table.clear()
+            table.update(contents)
+
+
+def _switch(real: Function, replacement: Function) -> Function:
+    running, thread = RUNNING, get_ident  # while Python ends, it clears the globals of modules
+
+    def switch(*given: Any, **named: Any) -> Any:
+        if running.thread is not None and running.thread == thread():
+            return replacement(*given, **named)
+        return real(*given, **named)
+
+    switch.__name__ = switch.__qualname__ = getattr(real, "__name__", "function")
+    return switch
+
+
+# --- functions that are written in Python -----------------------------------------------------------------------------
+
+_FORWARDER: Final = """
+def outer({free}):
+    def forward(*_given, **_named):
+        if False: [{free}]
+        _target = "target"
+        return _target(*_given, **_named)
+    return forward
+"""
+
+
+def _redirect_python(function: types.FunctionType, real: Function, replacement: Function) -> Function:
+    """Give *function* code that calls the switch. The code must have as many free variables as the old one."""
+    code = function.__code__
+    if real is function:
+        real = types.FunctionType(code, function.__globals__, None, function.__defaults__, function.__closure__)
+        real.__kwdefaults__ = function.__kwdefaults__
+    space: dict[str, Any] = {}
+    free = [f"_free{number}" for number in range(len(code.co_freevars))]
+    exec(compile(_FORWARDER.format(free=", ".join(free)), "<redirect>", "exec"), space)
+    forward = space["outer"](*free).__code__
+    constants = tuple(_switch(real, replacement) if one == "target" else one for one in forward.co_consts)
+    function.__code__ = forward.replace(co_consts=constants, co_name=code.co_name, co_qualname=code.co_qualname)
+    vars(function).setdefault("__wrapped__", real)  # for `inspect.signature`
+    return real
+
+
+# --- functions that are written in C ----------------------------------------------------------------------------------
+
+
+class _Definition(ctypes.Structure):
+    """CPython's `PyMethodDef`."""
+
+    _fields_ = (("name", _WORD), ("call", _WORD), ("flags", ctypes.c_int), ("doc", _WORD))
+
+
+class _Builtin(ctypes.Structure):
+    """CPython's `PyCFunctionObject`, behind the header that every object has."""
+
+    _fields_ = tuple((name, _WORD) for name in ("definition", "owner", "module", "weak_references", "vectorcall"))
+
+
+def _redirect_builtin(function: types.BuiltinFunctionType, real: Function, replacement: Function) -> Function:
+    """Make *function* call the switch.
+
+    CPython calls a C function as `call(owner, arguments, keywords)`. That is the signature of `PyObject_Call`, so the
+    new definition has this as its code, and something callable as its owner. The owner is a module, because `repr` and
+    pickle take a function with any other owner for a method.
+    """
+    fields = _Builtin.from_address(id(function) + object.__basicsize__)
+    if real is function:
+        copy = _c_function("PyCMethod_New", ctypes.py_object, _WORD, _WORD, _WORD, _WORD)
+        real = copy(fields.definition, fields.owner, fields.module, None)
+    methods = {"__call__": staticmethod(_switch(real, replacement))}
+    owner = type("module", (types.ModuleType,), methods)(function.__module__ or "builtins")
+    old = _Definition.from_address(fields.definition)
+    definition = _Definition(
+        old.name, ctypes.cast(ctypes.pythonapi.PyObject_Call, _WORD), _VARARGS_AND_KEYWORDS, old.doc
+    )
+    for kept in (function, owner, definition):  # they must outlive this module when Python ends
+        _c_function("Py_IncRef", None, ctypes.py_object)(kept)
+    new = _Builtin(ctypes.addressof(definition), id(owner), fields.module, fields.weak_references, None)
+    memoryview(fields).cast("B")[:] = bytes(new)  # in one go, since other threads may call the function
+    return real
+
+
+def _c_function(name: str, result: Any, *arguments: Any) -> Any:
+    """Return a function of CPython's C API."""
+    return ctypes.PYFUNCTYPE(result, *arguments)((name, ctypes.pythonapi))
+
+
+# --- other services of the C API --------------------------------------------------------------------------------------
+
+if sys.implementation.name == "cpython":
+    _read_memory: Final = _c_function("PyBytes_FromStringAndSize", ctypes.py_object, _WORD, ctypes.c_ssize_t)
+    _raise_in: Final = _c_function("PyThreadState_SetAsyncExc", ctypes.c_int, ctypes.c_ulong, _WORD)
+    set_handled_exception: Final = _c_function("PyErr_SetHandledException", None, ctypes.py_object)
+    run_finalizer: Final = _c_function("PyObject_CallFinalizer", None, ctypes.py_object)
+
+
+def addresses_in(things: tuple[Any, ...]) -> bytes:
+    """Return the addresses of *things*. Comparing these is the fastest way to compare many objects by identity."""
+    found: bytes = _read_memory(id(things) + tuple.__basicsize__, len(things) * tuple.__itemsize__)
+    return found
+
+
+def body_of(thing: Any) -> bytes:
+    """Return the fields of an object of a C class."""
+    found: bytes = _read_memory(id(thing) + object.__basicsize__, type(thing).__basicsize__ - object.__basicsize__)
+    return found
+
+
+def exchange_bodies(one: Any, other: Any, kind: type) -> None:
+    """Exchange the fields that two objects have from the C class *kind*. No field may point into its own object."""
+    size = kind.__basicsize__ - object.__basicsize__
+    first, second = body_of(one)[:size], body_of(other)[:size]
+    ctypes.memmove(id(one) + object.__basicsize__, second, size)
+    ctypes.memmove(id(other) + object.__basicsize__, first, size)
+
+
+def raise_in_thread(thread: int, kind: type[BaseException]) -> None:
+    """Make another thread raise an exception when it next runs Python code."""
+    _raise_in(thread, id(kind))
