@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import random
 from collections.abc import Callable
 from pathlib import Path
@@ -122,7 +123,7 @@ def random_system(seed: int) -> ObjectSystem:
 
     return ObjectSystem(
         ("a", "b"),
-        make=lambda _name, node: Scribbler(node, program),
+        make=lambda _name, node: Scribbler(node, copy.deepcopy(program)),
         on_message=Scribbler.on_message,
         events={"go": lambda thing: thing.run("go"), "tell": tell},
         control=[__name__],

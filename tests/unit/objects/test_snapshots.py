@@ -22,7 +22,9 @@ def is_right() -> bool:
     """Check whether the parts of an object are put back together, and each state is reached once."""
     system, bounds = system_of(Hoarder, "a", "b"), Bounds({"go": 4})
     report = check(system, properties=[every_part_tells_the_same], bounds=bounds, strategy=Full())
-    return (report.verdict, report.states) == ("pass", 15)
+    return (report.verdict, report.states) == ("pass", 15) and all(
+        len(set(system.read(state, Hoarder.counts))) == 1 for state in system.states("a")
+    )
 
 
 def test_every_part_of_an_object_is_put_back() -> None:
