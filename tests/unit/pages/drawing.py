@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
-from itertools import groupby
 from pathlib import Path
 
 from raftframe.marks import Mark
@@ -18,28 +17,29 @@ from scenarios.language.header import KEYS
 from scenarios.language.help_text import topics_of
 from scenarios.language.loaded import LoadedFile
 from scenarios.language.loader import load
-from scenarios.language.verbs import Verb
-from scenarios.language.vocabulary import MODES, SEARCH_LIMITS, STAGES
+from scenarios.language.verbs import GROUPS, Verb, by_name
+from scenarios.language.vocabulary import MODES, SEARCH_LIMITS, STAGES, Vocabulary
 from scenarios.raft import words as features
+from scenarios.raft.verb_table import RAFT_VERBS
 from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.repository import ROOT
 
-# --- docs/language.md -------------------------------------------------------------------------------------------------
+# --- docs/scenarios.md ------------------------------------------------------------------------------------------------
 
 
 def verbs() -> Iterator[str]:
     """Draw one table for each group of verbs."""
-    for group, rows in groupby(BUILT_IN_RAFT.verbs.values(), key=lambda verb: verb.group):
-        yield f"**{group}**"
-        yield ""
-        yield from table(("form", "effect", "example", "modes"), map(_verb_row, rows))
+    every = {**Vocabulary().verbs, **BUILT_IN_RAFT.verbs}.values()
+    for group in dict.fromkeys(verb.group for verb in BUILT_IN_RAFT.verbs.values()):
+        yield from table((group, "effect"), (_verb_row(verb) for verb in every if verb.group == group))
 
 
 def _verb_row(verb: Verb) -> tuple[str, ...]:
     possible = BUILT_IN_RAFT.verbs["explore"].modes if verb.place == "option" else verb.modes
-    modes = "all" if len(possible) == len(MODES) else ", ".join(possible)
-    example = next(line for line in verb.example.splitlines() if line.startswith(verb.name))
-    return f"`{verb.syntax}`", verb.help, f"`{example}`", modes
+    notes = [] if len(possible) == len(MODES) else list(possible)
+    if verb.name not in by_name(GROUPS):
+        notes.insert(0, "Raft" if verb.name in RAFT_VERBS else "built-in")
+    return f"`{verb.syntax}`", verb.help + (f" (*{', '.join(notes)}*)" if notes else "")
 
 
 def example_of(name: str) -> LoadedFile:
@@ -71,8 +71,10 @@ def lists() -> Iterator[str]:
     yield from table(("invariant", "it holds when"), ((f"`{k}`", text) for k, text in features.INVARIANTS.items()))
     rows = ((f"`{name}`", text) for name, text in features.FEATURES.items())
     yield from table(("feature (`requires:`)", "meaning"), rows)
-    settings = ((f"`{name}`", features.OPTION_VALUES.get(name, ("", "anything"))[1]) for name in features.OPTIONS)
-    yield from table(("option (`options:`)", "value"), settings)
+    settings: dict[str, list[str]] = {}
+    for name in features.OPTIONS:
+        settings.setdefault(features.OPTION_VALUES.get(name, ("", "anything"))[1], []).append(name)
+    yield from table(("options (`options:`)", "value"), ((_code(names), value) for value, names in settings.items()))
     words: tuple[tuple[str, Iterable[str]], ...] = (
         ("message types", features.MESSAGE_TYPES),
         ("roles", features.ROLES),
@@ -124,7 +126,7 @@ def _row(cells: Iterable[str]) -> str:
 
 
 PARTS: Mapping[str, Mapping[str, Callable[[], Iterator[str]]]] = {
-    "docs/language.md": {
+    "docs/scenarios.md": {
         "conditions": partial(topic, "conditions"),
         "patterns": partial(topic, "patterns"),
         "verbs": verbs,
