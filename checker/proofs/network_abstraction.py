@@ -98,6 +98,7 @@ class NetworkAbstraction(Search):
     why_open: str | None = None
     symmetry: Symmetry | None = None
     kept: set[int] = Factory(set)  # the messages that are kept exactly
+    refinements: int = 0
     pairs: AskedPairs = field(init=False)
     _forms: NormalForms = field(init=False)
     _image_checker: ImageChecker = field(init=False)
@@ -387,6 +388,7 @@ class NetworkAbstraction(Search):
             self.why_open = "an alarm needs a search"
             return
         self.kept |= blamed
+        self.refinements += 1
         self._look_ups += self._kernel_work
         self._begin()
 

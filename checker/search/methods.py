@@ -55,6 +55,11 @@ class Method(ABC):
         """Continue until about *work* is done in all, or the method has ended. Raises NotSymmetric."""
 
     @property
+    def work_after_turn(self) -> float:
+        """Return the work that the method will at least have done when it can pause again."""
+        return self.work
+
+    @property
     def share(self) -> float:
         """Return the work that this method may do for each unit of work of a search."""
         return 1
@@ -91,6 +96,13 @@ class FullMethod(Method):
         steps = self.search.tables.distinct_steps + self.search.states / self._states_per_step
         checks = WORK_OF_A_CHECK * self.search.property_checker.checked_rows
         return WORK_OF_A_STEP * (steps + STEPS_PER_LEVEL * self.search.store.depth) + checks
+
+    @property
+    def work_after_turn(self) -> float:
+        size, before = self.search.store.frontier[2], self.watch.level_sizes[-1:] or [1]
+        return (
+            self.work + WORK_OF_A_STEP * size * size / before[0] / self._states_per_step
+        )  # the next level grows alike
 
     @property
     def bytes(self) -> int:
@@ -187,7 +199,7 @@ class ProofMethod(Method):
 
     @property
     def share(self) -> float:
-        return 1 if self.search.kept else PROOF_SHARE
+        return max(1, PROOF_SHARE - self.search.refinements)
 
     @property
     def has_ended(self) -> bool:

@@ -6,7 +6,8 @@ No method is the fastest on every system, and none can tell early whether it wil
 2. It stays alone while it mostly runs the system's code, which the others would have to run too. The exception is a
    symmetry that spares them the images of each step.
 3. From then on, the method that is furthest below its share has the next turn. A turn doubles the work of its method,
-   up to `LONGEST_TURN`. The shares are equal, but a proof has `PROOF_SHARE` until its first false alarm.
+   up to `LONGEST_TURN`. The shares are equal, but a proof begins with `PROOF_SHARE`, and loses one for each
+   false alarm.
 4. A method that hits a limit on states, depth or memory drops out. If symmetry is refuted, the methods that used it
    start over without it.
 
@@ -53,7 +54,7 @@ class Portfolio:
             if report is None:
                 self._begin_others()
             while report is None and self._open:
-                method = min(self._open, key=lambda one: one.work / one.share)
+                method = min(self._open, key=lambda one: one.work_after_turn / one.share)
                 report = self._take_turn(method, min(max(method.work, SHORTEST_TURN), LONGEST_TURN))
             return report if report is not None or not self._cut else self._unknown()
         finally:

@@ -46,7 +46,7 @@ def turns(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Method, float]]:
 
     def noted(all_methods: portfolio.Portfolio, method: Method, work: float) -> Report | None:
         report = take(all_methods, method, work)
-        taken.append((method, method.work))
+        taken.append((method, method.work_after_turn))
         return report
 
     monkeypatch.setattr(portfolio.Portfolio, "_take_turn", noted)
