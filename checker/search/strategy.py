@@ -31,7 +31,7 @@ def _as_names(names: Iterable[str] | None) -> tuple[str, ...] | None:
 class Reduced:
     """Skip states that provably cannot change the verdict.
 
-    `reductions` names the reductions to use (docs/reductions.md); None uses all that are sound for the problem. Counts
+    `reductions` names the reductions to use (docs/search.md); None uses all that are sound for the problem. Counts
     are those of the reduced space. `workers` are threads.
     """
 
@@ -65,7 +65,7 @@ class Full:
 
 @frozen
 class Distributed:
-    """Search every state with `workers` processes of a Ray cluster (docs/scaling_out.md).
+    """Search every state with `workers` processes of a Ray cluster (docs/search.md).
 
     `address` is HOST:PORT of the cluster. Without it, the search uses the cluster that this process is connected to,
     else that of RAY_ADDRESS, else it starts one on this machine and ends it afterwards.

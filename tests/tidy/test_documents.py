@@ -11,13 +11,10 @@ from .pictures import refuse_old_pictures
 from .repository import ROOT, files, shown
 
 PAGES = [path for path in files() if path.suffix == ".md" and path.parent in {ROOT, ROOT / "docs"}]
-SLOW = {"scaling_out.md"}  # starts Ray
 NEEDS = {"pysyncobj.md": "pysyncobj"}  # packages that only the tests install
 
 
-@pytest.mark.parametrize(
-    "page", [pytest.param(page, id=shown(page), marks=pytest.mark.slow if page.name in SLOW else ()) for page in PAGES]
-)
+@pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES])
 def test_what_a_page_shows_is_what_happens(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The blocks of each page run in order and show what they show."""
     if page.name in NEEDS:
