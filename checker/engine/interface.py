@@ -7,14 +7,16 @@ of them and builds the report.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from typing import NamedTuple, Protocol
 
+import numpy as np
 from attrs import Factory, define
 
 from checker.engine.coverage import Coverage
 from checker.engine.discoveries import Discoveries, Discovery
 from checker.engine.graph import Graph
+from checker.engine.layout import IMPOSSIBLE
 from checker.engine.property_checks import PropertyChecker
 from checker.engine.tables.tables import Tables
 from checker.model.state_space import Action
@@ -91,6 +93,13 @@ class Search(Protocol):
     def observations(self) -> Sequence[Sequence[Hashable]]:
         """What each monitor has observed in these steps."""
         return self.tables.observations
+
+    @property
+    def handled(self) -> Iterable[tuple[int, int]]:
+        """The actor and the event column of each event that was possible in one of these steps."""
+        states, columns, numbers = self.tables.sparse[0].known_cells()
+        actors = np.array([actor for actor, _state in self.tables.states], np.int64)[states]
+        return (divmod(key, 1 << 32) for key in np.unique((actors << 32 | columns)[numbers != IMPOSSIBLE]).tolist())
 
     @property
     def shortest(self) -> bool:

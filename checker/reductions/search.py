@@ -13,7 +13,7 @@ within the limit. A counterexample needs no claims, because it is a run of the f
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Generator, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Generator, Hashable, Iterable, Iterator, Mapping, Sequence
 
 import numpy as np
 from attrs import Factory, define, evolve, field
@@ -176,6 +176,11 @@ class ReducedSearch(Search):
             [known[number] for number in sorted({observed[monitor] for observed in seen} - {-1})]
             for monitor, known in enumerate(tables.observations)
         ]
+
+    @property
+    def handled(self) -> Iterable[tuple[int, int]]:
+        met = self._met_steps()
+        return sorted({(self.tables.states[state][0], column) for state, column, step in met if step != IMPOSSIBLE})
 
     def _met_steps(self) -> Iterator[tuple[int, int, int]]:
         """Yield the local state, the event column and the first transition of each event that was offered."""

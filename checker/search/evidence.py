@@ -7,7 +7,7 @@ a *witness*: a step of another search, of an abstract path that was replayed, or
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from functools import reduce
 from typing import Any
@@ -21,10 +21,13 @@ from checker.engine.watchdog import Limits
 from checker.model.reachable_code import origin_of
 from checker.model.real_types import without_real_types
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, StateSpace, event_of
+from checker.model.system import Deliver, Event, System
 from checker.proofs.network_abstraction import NetworkAbstraction
 from checker.reductions.search import WORK_OF_A_STEP
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
+from checker.traces.lines import kind_of
+from checker.traces.recording import describe_message
 from checker.traces.replay import Execution
 
 FAULT_EVENTS = {DROPS: "drop", DUPLICATES: "duplicate", DISCONNECTS: "disconnect"}
@@ -43,6 +46,7 @@ class Evidence:
     first_depth: Mapping[str, int]
     observations: tuple[Sequence[Hashable], ...]  # by monitor
     has_messages: bool
+    shown: frozenset[str]  # the events of `enabled`, as traces name them
 
     @classmethod
     def of(cls, search: Search) -> Evidence:
@@ -54,13 +58,15 @@ class Evidence:
             coverage.first_depth,
             tuple(search.observations),
             bool(search.tables.messages),
+            _as_shown(search.tables.system, (search.tables.columns[actor][column] for actor, column in search.handled)),
         )
 
     @classmethod
     def of_run(cls, run: Execution, space: StateSpace) -> Evidence:
         """Return the evidence of a single run, in which each event and mark counts once."""
         handled = (event_of(space.system, *pair) for pair in zip(run.states, run.schedule, strict=False))
-        events = {event_name(event) for _actor, event in filter(None, handled)}
+        taken = [event for _actor, event in filter(None, handled)]
+        events = {*map(event_name, taken)}
         steps = [transition for transition in run.transitions if transition.step is not None]
         marks = {mark for transition in steps if transition.step for mark in transition.step.marks}
         observations = tuple(
@@ -68,7 +74,15 @@ class Evidence:
             for monitor in range(len(space.monitors))
         )
         has_messages = any(state.channels for state in run.states)
-        return cls(Counter(events), frozenset(events), Counter(marks), {}, observations, has_messages)
+        return cls(
+            Counter(events),
+            frozenset(events),
+            Counter(marks),
+            {},
+            observations,
+            has_messages,
+            _as_shown(space.system, taken),
+        )
 
     def __or__(self, other: Evidence) -> Evidence:
         """Return the evidence of both searches. Depths are those of the first."""
@@ -79,6 +93,7 @@ class Evidence:
             self.first_depth,
             tuple([*one, *more] for one, more in zip(self.observations, other.observations, strict=True)),
             self.has_messages or other.has_messages,
+            self.shown | other.shown,
         )
 
     @property
@@ -92,7 +107,7 @@ class Evidence:
             "marks": Counter(dict(sorted(self.marks.items()))),
             "events": Counter(dict(sorted(self.events.items()))),
             "first_depth": dict(sorted(self.first_depth.items())),
-            "happened": (*sorted(self.enabled), *self._faults(space)),
+            "happened": (*sorted(self.shown), *self._faults(space)),
             "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in self.enabled),
             "vacuous": tuple(self._idle_monitors(space)),
         }
@@ -119,6 +134,22 @@ class Evidence:
                 why = "its monitor has observed nothing"
             if why is not None:
                 yield f"{monitor.name} was never at risk: {why}"
+
+
+def _as_shown(system: System, events: Iterable[Event]) -> frozenset[str]:
+    """Return the names of *events*. If one class has messages of several types, their first words in a trace count."""
+    names: set[str] = set()
+    plain: set[str] = set()  # the classes whose messages begin with their name, which need no further description
+    for event in events:
+        name = event_name(event)
+        if isinstance(event, Deliver) and name not in plain:
+            word = kind_of(describe_message(system, event.message))
+            if not word or name == f"deliver {word}":
+                plain.add(name)
+            else:
+                name = f"deliver {word}"
+        names.add(name)
+    return frozenset(names)
 
 
 def _allowed_kinds(space: StateSpace) -> Iterator[str]:

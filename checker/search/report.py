@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
 Verdict = Literal["pass", "fail", "unknown"]
 
+MOST_TYPES = 20  # of messages, in the text of a report
 _LESS_MEMORY = "lower a --bound, or keep the states on disk with --spill FOLDER"
 NEXT_STEPS = {
     "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
@@ -225,7 +226,7 @@ class Report:
         return {
             "checked": [*self.properties],
             "happened": [*(name for name in self.happened if not name.startswith("deliver ")), *self.exercised],
-            "delivered": messages,
+            "delivered": messages if len(messages) <= MOST_TYPES else [*messages[:MOST_TYPES], "..."],
             "possible in the proof, but found in no run": [*self.unconfirmed],
             "never exercised": missed,
         }

@@ -193,6 +193,7 @@ def test_steps_derived_by_symmetry_are_those_of_the_code(
     """The proof runs the code for one image of each step. Run it for all that the kernel asked for, and compare."""
     monkeypatch.setattr(sample, "FIRST", 0)  # test none of them during the proof
     monkeypatch.setattr(sample, "EVERY", 1 << 40)
+    monkeypatch.setattr("checker.reductions.symmetry.may_derive_images", lambda *_: True)
     if servers:
         space = Space(bounds=bounds, servers=servers, options=Options())
         system = space.cluster()

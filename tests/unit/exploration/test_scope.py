@@ -70,7 +70,7 @@ def test_a_pass_lists_properties_events_and_the_flags_for_the_rest(search) -> No
     report = search(Commit(needed=3))
 
     assert (report.properties, report.warnings) == (("holds",), ())
-    assert report.happened == ("begin", "deliver str", "publish", "drop")
+    assert report.happened == ("begin", "deliver prepare", "deliver yes", "publish", "drop")
     assert report.not_exercised == {"crash": "--bound crashes=1", "duplicate": "--bound duplicates=1"}
     assert report.marks["committed"]
     assert "never exercised: crash (--bound crashes=1), duplicate (--bound duplicates=1)" in str(report)
