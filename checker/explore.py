@@ -172,7 +172,7 @@ def _sample_of(system: System, *, test_every_step: bool) -> Sample:
 def _explore_with_cache(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
     """Return the report of an earlier run if its certificate holds. Else search, beginning with the known steps."""
     try:
-        digest = digest_of_system(problem.space.system)
+        digest = digest_of_system(problem.space)
     except NoDigestError as why:
         return evolve(_explore_and_compare(problem, strategy, reductions), not_reused=str(why))
     cache, question = SystemCache(problem.space.system, digest), _describe_question(problem, strategy)

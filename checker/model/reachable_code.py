@@ -55,7 +55,9 @@ _IGNORED: Final = frozenset(
     | {"__slotnames__", "__firstlineno__", "_abc_impl", "_attrs_cached_hash", "__builtins__", "__spec__", "__loader__"}
     | {"__file__", "__cached__", "__path__", "__orig_bases__", "__parameters__", "__type_params__"}
 )
-_BY_COMPUTED_NAME: Final = frozenset({"getattr", "vars", "__dict__", "attrgetter", "getmembers", "globals"})
+_BY_COMPUTED_NAME: Final = frozenset(
+    {"getattr", "vars", "__dict__", "attrgetter", "methodcaller", "getmembers", "globals"}
+)
 _READS_OUTSIDE: Final = {
     "builtins": ("open", "eval", "exec", "__import__"),
     "io": ("open",),
@@ -256,6 +258,7 @@ class ReachableCode:
                 for name in self._foreign_names.intersection(_READS_OUTSIDE.get(thing.__name__, ())):
                     self._give_up(f"its code uses {thing.__name__}.{name}")
                 names = known.keys() if is_computed and origin == "foreign" else known.keys() & self._names
+                names = names | (known.keys() & {"__getattr__"}) if origin == "foreign" else names
                 for name in sorted(names - _IGNORED):
                     matters = _may_be_a_patch(known[name]) if origin == "standard" else True
                     if matters and not _is_cache(origin, name, known[name]) and self._is_new(number, name):

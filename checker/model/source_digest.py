@@ -15,16 +15,18 @@ import attrs
 from checker.errors import CheckerError
 from checker.model.reachable_code import PACKAGES, ROOT, ReachableCode, origin_of
 from checker.model.second_process import user_files
-from checker.model.system import System
+from checker.model.state_space import GlobalState, StateSpace
 
 
 class NoDigestError(CheckerError):
     """The steps may depend on something that no hash covers. The message says what."""
 
 
-def digest_of_system(system: System) -> str:
-    """Return a hash of everything that the steps of *system* depend on. Raise NoDigestError if that is not known."""
-    code = ReachableCode(system)
+def digest_of_system(space: StateSpace) -> str:
+    """Return a hash of everything that the steps in *space* depend on. Raise NoDigestError if that is not known."""
+    start = space.start or GlobalState(())
+    given = (*start.states, *(message for _channel, content in start.channels for message in content.messages()))
+    code = ReachableCode(space.system, given)  # a given state may have code that the system never names
     if code.unknown is not None:
         raise NoDigestError(code.unknown)
     digest = hashlib.sha256(repr((code.digest, sys.version, sys.platform, attrs.__version__)).encode())

@@ -27,6 +27,7 @@ CHANGES = {
     "computed attribute": ("def step(): return getattr(own_helper, 'LIM' + 'it'.upper())", "own_helper.LIMIT = 2"),
     "computed global": ("X1 = 1\ndef step(): return globals()[f'X{1}']", "X1 = 2"),
     "import in a function": ("def step():\n from own_helper import LIMIT\n return LIMIT", "own_helper.LIMIT = 2"),
+    "lazy attribute": ("N = 1\nown_helper.__getattr__ = lambda name: N\ndef step(): return own_helper.lazy", "N = 2"),
     "registry": ("HANDLERS = {}\ndef step(): return len(HANDLERS)", "HANDLERS['a'] = lambda: 1"),
     "bound method of a dict": ("H = {}\nget = H.get\ndel H\ndef step(): return get(1)", "get.__self__[1] = 2"),
     "singledispatch": (
