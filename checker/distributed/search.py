@@ -62,7 +62,7 @@ class DistributedSearch(Search):
 
     def compile(self) -> None:
         """Start the owners and compile every loop."""
-        row = self.tables.row(self.tables.rules.initial())
+        row = self.tables.row(self.tables.space.initial())
         fingerprint = self.tables.fingerprint(row)
         self._root = row.reshape(1, -1)
         self._sizes[fingerprint & SHARDS - 1] = 1
@@ -217,7 +217,7 @@ def shape_of(tables: Tables, property_checker: PropertyChecker) -> Shape:
     """Return the layout of rows and properties, which owners must know first."""
     return Shape(
         len(tables.actors),
-        len(tables.rules.monitors),
+        len(tables.space.monitors),
         tuple(GroupShape(*shape) for shape in property_checker.group_shapes()),
     )
 

@@ -225,7 +225,7 @@ class PropertyChecker:
     def _history_slot(self, group: ViewGroup) -> int:
         if group.monitor is None:
             return -1
-        names = [monitor.name for monitor in self.tables.rules.monitors]
+        names = [monitor.name for monitor in self.tables.space.monitors]
         return len(self.tables.actors) + 1 + names.index(group.monitor.name)
 
     def _view_keys(self, number: int, group: ViewGroup, rows: Int32s) -> NDArray[np.uint64]:

@@ -149,7 +149,7 @@ class FullSearch(Search):
         if self.checkpoint_writer is not None and self.checkpoint_writer.is_due():
             assert isinstance(self.store, HashStore)
             learnt: dict[str, Any] = {
-                "begins": self.tables.rules.initial(),
+                "begins": self.tables.space.initial(),
                 "tables": self.tables.to_checkpoint(),
                 "properties": self.property_checker.to_checkpoint(),
                 "counts": self.counts,
@@ -170,7 +170,7 @@ class FullSearch(Search):
             self.store.links.truncate(1)
             return False
         try:
-            if learnt["begins"] != self.tables.rules.initial():
+            if learnt["begins"] != self.tables.space.initial():
                 raise StaleCheckpointError("its search began in another state, or the code has changed")
             self.tables.restore(learnt["tables"])
             self.property_checker.restore(learnt["properties"])

@@ -25,7 +25,7 @@ def states_where(graph: Graph, condition: Predicate) -> Mask:
     slots = [numbers[rows[:, actor]] for actor in range(len(tables.actors)) if np.ptp(numbers[owners == actor])]
     history = None
     if condition.monitor is not None:
-        names = [monitor.name for monitor in tables.rules.monitors]
+        names = [monitor.name for monitor in tables.space.monitors]
         history = rows[:, len(tables.actors) + 1 + names.index(condition.monitor.name)]
         slots.append(history.astype(np.int64))
     keys, count = _numbered(slots, len(rows))

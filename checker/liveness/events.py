@@ -100,7 +100,7 @@ def _cut_events(events: GraphEvents) -> Iterator[tuple[Int64s, int]]:
     budgets = tables.lookup.kind_column[rows[:, len(tables.actors)]] if local.any() else None
     for actor, name in enumerate(tables.actors):
         for kind, one in enumerate(tables.kinds):
-            if budgets is not None and tables.rules.allow.allows(one.name, name):
+            if budgets is not None and tables.space.allow.allows(one.name, name):
                 column = budgets[:, kind]
                 states = np.flatnonzero((column != IMPOSSIBLE) & local[rows[:, actor], column])
                 if len(states):
@@ -118,7 +118,7 @@ def _cut_steps(tables: Tables) -> tuple[Mask, dict[int, Mask]]:
     """
     local = np.zeros((len(tables.states), max(1, tables.local_columns)), np.bool_)
     messages: dict[int, Mask] = {}
-    if tables.rules.state_constraint is None:
+    if tables.space.state_constraint is None:
         return local, messages
     runner = StepRunner(tables.system, StepObservers())
     for state, column, number in zip(*(each.tolist() for each in tables.sparse[0].known_cells()), strict=True):

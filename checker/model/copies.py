@@ -216,6 +216,7 @@ _STATE: Final = ("__getstate__", "__setstate__")
 _SINGLETONS: Final[set[type]] = {NoneType, bool}  # enums join them
 _REBUILDERS: Final[dict[type, Rebuild]] = {
     tuple: _rebuild_tuple,
-    int: lambda number, _copies: number + 1 - 1,  # an equal number, but a new object
+    # Arithmetic makes an equal value at a new address, as pickle does. So code that compares with `is` shows up.
+    int: lambda number, _copies: number + 1 - 1,
     str: lambda text, _copies: (text + " ")[:-1],
 }

@@ -36,7 +36,7 @@ class AskedPairs(PairTables):
         self._watch = watch
         self._places: dict[Pair, int] = {}  # where the step of a least image is in the next four, or NOT_DERIVED
         self._least_after = Column(np.int32)
-        self._least_observed = Column(np.int32, width=len(tables.rules.monitors))
+        self._least_observed = Column(np.int32, width=len(tables.space.monitors))
         self._least_start, self._least_send = Column(np.int64, [0]), Column(np.int32)
 
     def fill(self, misses: Iterable[tuple[int, int, int]]) -> None:

@@ -253,7 +253,7 @@ class NetworkAbstraction(Search):
         return self.visited_bytes + bytes_of_tables(self.tables) + bytes_of(self.pairs) + images
 
     def _initial(self) -> ReducedState:
-        return reduced_state(self.tables, self.tables.rules.initial())
+        return reduced_state(self.tables, self.tables.space.initial())
 
     # --- memory -------------------------------------------------------------------------------------------------------
 

@@ -48,7 +48,7 @@ class Ample:
         events = self.tables.columns[0][: self.tables.local_columns]
         self._kinds = {column: kinds[event.kind] for column, event in enumerate(events) if isinstance(event, Local)}
         numbered = {str(kind.budget) for kind in kinds.values() if kind.numbered}
-        budgets = [name for name in self.tables.rules.budgets if self._left(name)]
+        budgets = [name for name in self.tables.space.budgets if self._left(name)]
         self._sources = {name: set() for name in budgets if name not in numbered | {DROPS, DUPLICATES, DISCONNECTS}}
 
     @property
@@ -110,7 +110,7 @@ class Ample:
         return self._open_at_first[budget] + sum(map(self._left, self._sources[budget]))
 
     def _left(self, budget: str) -> int:
-        return self.first.left[self.tables.rules.budgets.index(budget)]
+        return self.first.left[self.tables.space.budgets.index(budget)]
 
     def _is_open(self, state: int, budget: str) -> bool:
         """Check whether an event of *budget* is possible in *state*."""
@@ -123,7 +123,7 @@ class Ample:
         actor = self.tables.actors[self.tables.states[state][0]]
         return any(
             kind.budget == budget
-            and self.tables.rules.allow.allows(kind.name, actor)
+            and self.tables.space.allow.allows(kind.name, actor)
             and self.steps.of(state, column) is not None
             for column, kind in self._kinds.items()
         )

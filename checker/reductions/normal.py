@@ -183,15 +183,15 @@ class NormalForms:
         yield from self._lost_connections(global_state)
 
     def _lost_connections(self, global_state: ReducedState) -> Iterator[tuple[int, ReducedState]]:
-        if self.tables.rules.network == "tcp" and self._left(global_state, DISCONNECTS):
+        if self.tables.space.network == "tcp" and self._left(global_state, DISCONNECTS):
             left = self._spend(global_state.left, DISCONNECTS)
             for option in (option for parcel in global_state.flight for option in self.tables.options(parcel)):
                 if self.tables.is_loss(option):
                     yield DISCONNECT << CODE_BITS | option, self._after_fault(global_state, option)._replace(left=left)
 
     def _faults(self, global_state: ReducedState, option: int) -> Iterator[tuple[int, ReducedState]]:
-        allowed = self.tables.rules.allow
-        if self.tables.rules.network == "tcp":
+        allowed = self.tables.space.allow
+        if self.tables.space.network == "tcp":
             return
         if allowed.drop and self._left(global_state, DROPS):
             left = self._spend(global_state.left, DROPS)
@@ -205,16 +205,16 @@ class NormalForms:
         for kind, local in enumerate(self.tables.kinds):
             column = self.tables.column_of(kind, global_state.left)
             for number, actor in enumerate(self.tables.actors):
-                if column != IMPOSSIBLE and self.tables.rules.allow.allows(local.name, actor):
+                if column != IMPOSSIBLE and self.tables.space.allow.allows(local.name, actor):
                     yield local.budget, number, column
 
     def _left(self, global_state: ReducedState, budget: str) -> int:
-        return global_state.left[self.tables.rules.budgets.index(budget)]
+        return global_state.left[self.tables.space.budgets.index(budget)]
 
     def _spend(self, left: tuple[int, ...], budget: str | None) -> tuple[int, ...]:
         if budget is None:
             return left
-        place = self.tables.rules.budgets.index(budget)
+        place = self.tables.space.budgets.index(budget)
         return (*left[:place], left[place] - 1, *left[place + 1 :])
 
     def _target(self, message: int) -> int:
@@ -249,7 +249,7 @@ class NormalForms:
     def _without_message(self, global_state: ReducedState, option: int) -> ReducedState:
         if self.tables.has_queues:
             return self._with_queue(global_state, option, self.tables.content_after(option))
-        if self.tables.rules.network == "ever-sent":
+        if self.tables.space.network == "ever-sent":
             return global_state
         place = global_state.flight.index(option)
         return global_state._replace(flight=global_state.flight[:place] + global_state.flight[place + 1 :])
@@ -279,7 +279,7 @@ class NormalForms:
                 global_state = self._enqueue(global_state, message)
             return global_state
         both = (*global_state.flight, *messages)
-        stays = self.tables.rules.network == "ever-sent"
+        stays = self.tables.space.network == "ever-sent"
         return global_state._replace(flight=tuple(sorted(set(both) if stays else both)))
 
     def _monitors_after(self, global_state: ReducedState, step: LocalStep) -> tuple[int, ...]:

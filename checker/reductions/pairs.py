@@ -70,8 +70,8 @@ class PairTables:
         self._orbits: list[Orbit] = []  # by pair
         self._pair = Sparse(64, 64)
         self._after, self._flags = Column(np.int32), Column(np.uint8)
-        self._observed = Column(np.int32, width=len(tables.rules.monitors))
-        self._blind = (-1,) * len(tables.rules.monitors)
+        self._observed = Column(np.int32, width=len(tables.space.monitors))
+        self._blind = (-1,) * len(tables.space.monitors)
         self._send_start, self._send = Column(np.int64, [0]), Column(np.int32)
         self._target, self._column, self._is_open = Column(np.int32), Column(np.int32), Column(np.uint8)
         self._message_at, self._parcel_slot = Column(np.int32, width=3), Column(np.int32)
@@ -202,8 +202,8 @@ class PairTables:
         event = tables.columns[actor][column]
         if not isinstance(event, Deliver):
             return True
-        blocked = (event.source, tables.actors[actor]) in tables.rules.blocked
-        return tables.rules.allow.deliver and not blocked
+        blocked = (event.source, tables.actors[actor]) in tables.space.blocked
+        return tables.space.allow.deliver and not blocked
 
     def _use_at_once(self, state: int, column: int) -> bool:
         """Check whether the event of a pair may be the only one explored, and rely on a positive answer."""
@@ -302,7 +302,7 @@ class PairTables:
             monitor_image=monitor_image,
             parcel_image=parcel_image,
             local_columns=tables.local_columns,
-            stays=tables.rules.network == "ever-sent",
+            stays=tables.space.network == "ever-sent",
             queues=tables.has_queues,
             fuses=self.claims.ample is not None and self.claims.ample.hopeful,
         )

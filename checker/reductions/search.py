@@ -110,7 +110,7 @@ class ReducedSearch(Search):
     _images: dict[str, list[int]] = Factory(dict)  # in which images of its state a property was found broken
 
     def __attrs_post_init__(self) -> None:
-        rules = self.tables.rules
+        rules = self.tables.space
         self.symmetry = Symmetry(self.tables, self.initial()) if SYMMETRY in self.kinds else None
         steps = LocalSteps(self.tables, self.symmetry)
         ample = Ample(self.tables, steps, self.initial()) if FUSED in self.kinds else None
@@ -381,7 +381,7 @@ class ReducedSearch(Search):
 
     def initial(self) -> ReducedState:
         """Return the initial state in numbers."""
-        return reduced_state(self.tables, self.tables.rules.initial())
+        return reduced_state(self.tables, self.tables.space.initial())
 
     def _is_finished(self) -> bool:
         if self.discoveries.has_answer:

@@ -87,7 +87,7 @@ class Subsumption:
 
     def _compared(self) -> UInt8s:
         """Return a matrix over numbers of budgets: 1 if the first leaves at least as much as the second."""
-        budgets, rules = self._tables.budgets, self._tables.rules
+        budgets, rules = self._tables.budgets, self._tables.space
         if len(self._as_much) != len(budgets):
             numbered = {kind.budget for kind in self._tables.kinds if kind.numbered}
             left = np.array(budgets, np.int64).reshape(len(budgets), len(rules.budgets))

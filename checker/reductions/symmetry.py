@@ -74,7 +74,7 @@ class ReducedState(NamedTuple):
 
 def reduced_state(tables: Tables, global_state: GlobalState) -> ReducedState:
     """Return *global_state* in the numbers of *tables*."""
-    rules = tables.rules
+    rules = tables.space
     contents = tables.row(global_state)[tables.first_channel :].tolist()
     return ReducedState(
         states=tuple(tables.state_id(number, state) for number, state in enumerate(global_state.states)),
@@ -228,7 +228,7 @@ class Symmetry:
             for renaming in self.group
             if sum(at != place for at, place in enumerate(renaming.places)) == 2
         ]
-        self.runs_every_image = not may_derive_images(self.tables.rules, self.tables.sample)
+        self.runs_every_image = not may_derive_images(self.tables.space, self.tables.sample)
         self.compares_all = self.runs_every_image or len(self.group) <= ALL or not swaps
         self._compared = list(range(len(self.group))) if self.compares_all else [0, *swaps]
         self._turns = cycle(range(1, len(self.group)))
@@ -247,7 +247,7 @@ class Symmetry:
         return group
 
     def _keeps_rules(self, renaming: Permutation) -> bool:
-        rules, names = self.tables.rules, renaming.names
+        rules, names = self.tables.space, renaming.names
         blocked = {(names[source], names[target]) for source, target in rules.blocked}
         local = rules.allow.local
         return (
@@ -528,7 +528,7 @@ class Symmetry:
             after = self.monitors[BROKEN - next_state if next_state <= BROKEN else next_state][permutation]
             expected = BROKEN - after if next_state <= BROKEN else after
             if self.tables.monitor_move(self.monitors[state][permutation], image) != expected:
-                raise NotSymmetric(f"the monitor {self.tables.rules.monitors[monitor].name} treats actors differently")
+                raise NotSymmetric(f"the monitor {self.tables.space.monitors[monitor].name} treats actors differently")
 
     # --- permutations -------------------------------------------------------------------------------------------------
 

@@ -110,7 +110,7 @@ def _calls_of(property_checker: PropertyChecker) -> PropertyCalls:
         steps=list(_answered_steps(tables)),
         group_shapes=property_checker.group_shapes(),
         checked_rows=property_checker.log,
-        is_slice=tables.rules.state_constraint is not None,
+        is_slice=tables.space.state_constraint is not None,
     )
 
 

@@ -41,7 +41,7 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
     """Return what *search* has found so far, without times. Each violation was replayed with the system's own code."""
     predicates = problem.predicates
     tables, counts = search.tables, search.counts
-    replay = CounterexampleReplay(tables.rules, problem.properties)
+    replay = CounterexampleReplay(tables.space, problem.properties)
     violations = search.discoveries.violations
     goal = search.discoveries.by_name.get(predicates.goal.name) if predicates.goal is not None else None
     matches = search.property_checker.match_counts
@@ -64,14 +64,14 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
             predicate.name: SometimesResult(matches[predicate.name], _depth(search, predicate.name))
             for predicate in predicates.sometimes
         },
-        not_covered=() if counts.transitions or violations or not search.complete else _without_budget(tables.rules),
+        not_covered=() if counts.transitions or violations or not search.complete else _without_budget(tables.space),
         visited_bytes=search.visited_bytes,
         disk_bytes=search.disk_bytes,
         collision_probability=0.0 if search.exact else collision_probability(search.states),
         graph=search.graph,
         worker_stats=search.worker_stats,
         shortest=search.shortest or not (violations or goal),
-        **Evidence.of(search).as_fields(tables.rules),
+        **Evidence.of(search).as_fields(tables.space),
     )
 
 

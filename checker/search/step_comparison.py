@@ -76,7 +76,7 @@ def _steps_of(tables: Tables, most: int) -> list[RecordedStep]:
 
 def _may_lack_outcomes(tables: Tables, number: int) -> bool:
     """Check whether a constraint may have refused an outcome of the event whose first transition is *number*."""
-    if tables.rules.state_constraint is None:
+    if tables.space.state_constraint is None:
         return False
     return number == IMPOSSIBLE or tables.transitions[number].choice != ""
 

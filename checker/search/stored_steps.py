@@ -143,7 +143,7 @@ class StoredSteps:
         self.recalled += 1
         actor, value = tables.states[state]
         event = tables.columns[actor][column]
-        return observe_steps(tables.actors[actor], value, event, steps, tables.rules.observers)
+        return observe_steps(tables.actors[actor], value, event, steps, tables.space.observers)
 
     def _key(self, tables: Tables, state: int, column: int) -> StepKey:
         actor, number = tables.state_keys[state]

@@ -155,7 +155,7 @@ class Explored:
 
 
 def explore_plainly(rules: StateSpace, properties: Properties, max_depth: int) -> Explored:
-    """Breadth first through `state.py`, levels counted from 1."""
+    """Breadth first through `state_space.py`, levels counted from 1."""
     first = rules.initial()
     found = Explored({first}, Counter(), 1, 0, {})
     _judge(rules, properties, first, 1, found)

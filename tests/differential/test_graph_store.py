@@ -14,7 +14,7 @@ from checker.search.strategy import EveryTransition
 from tests.example_counts import examples
 
 from .random_systems import draw_rules
-from .test_kernel_is_world import explore_fast
+from .test_kernel_is_state_space import explore_fast
 
 
 def _edges(graph: Graph | None) -> Counter[object]:

@@ -19,7 +19,7 @@ from tests.example_counts import examples
 
 from .plain_liveness import PlainGraph
 from .random_systems import draw_rules
-from .test_kernel_is_world import explore_fast
+from .test_kernel_is_state_space import explore_fast
 
 STATES, EVENTS = 6, 4
 

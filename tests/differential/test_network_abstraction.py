@@ -100,7 +100,7 @@ def test_the_kernel_computes_the_definition(first: int, end: int, least: int) ->
 
 
 @pytest.mark.parametrize(("first", "end"), [(0, 60), pytest.param(60, 2000, marks=pytest.mark.slow)])
-def test_what_is_proven_holds(first: int, end: int) -> None:
+def test_the_full_search_passes_wherever_a_proof_does(first: int, end: int) -> None:
     """On random systems, the full search passes wherever there is a proof."""
     proven = open_ones = 0
     for rules, properties in _random_systems(first, end):
@@ -272,7 +272,7 @@ def _assert_contains(proof: NetworkAbstraction, states: Iterable[GlobalState]) -
 
 def _without_faults(proof: NetworkAbstraction, state: ReducedState) -> Hashable:
     """Return everything in *state* but its messages, and how many faults are left."""
-    budgets = zip(proof.tables.rules.budgets, state.left, strict=True)
+    budgets = zip(proof.tables.space.budgets, state.left, strict=True)
     left = tuple(amount for name, amount in budgets if name not in (DROPS, DUPLICATES))
     return state.states, left, state.monitors
 

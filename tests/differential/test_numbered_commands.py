@@ -56,7 +56,7 @@ def test_one_order_of_issue_stands_for_all(commands: int, numbered: int, named: 
     assert (by_number.states, by_name.states) == (numbered, named)
 
 
-def test_what_breaks_breaks_as_soon() -> None:
+def test_numbered_commands_keep_the_length_of_the_shortest_run() -> None:
     """The shortest run with two commands is as long, whichever way they are told apart."""
     by_number = search(raft_core(), {"commands": 2}, [nobody_commits_two], strategy=Full())
     by_name = search(Named(), dict.fromkeys(NAMES[:2], 1), [nobody_commits_two], strategy=Full())

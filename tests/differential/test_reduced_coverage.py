@@ -42,7 +42,7 @@ class Marked:
 
 
 @pytest.mark.parametrize(("first", "end"), [(0, 9), pytest.param(9, 300, marks=pytest.mark.slow)])
-def test_what_is_reported_can_happen(first: int, end: int) -> None:
+def test_a_reduced_search_reports_only_real_marks_and_events(first: int, end: int) -> None:
     """No mark is made up, and events and what never happened are those of the full search."""
     complete = 0
     for seed in range(first, end):

@@ -10,7 +10,7 @@ from tests.example_counts import examples
 from tests.unit.distributed.shares import check_in_shares, everything, summary
 
 from .random_systems import draw_rules
-from .test_kernel_is_world import DEPTH, explore_fast
+from .test_kernel_is_state_space import DEPTH, explore_fast
 
 
 @settings(max_examples=examples(10), deadline=None, derandomize=True)

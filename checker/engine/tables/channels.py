@@ -61,7 +61,7 @@ class QueueLookup(NamedTuple):
 class ChannelTables:
     """Messages, channels and their contents, by number. `Tables` inherits from it."""
 
-    rules: StateSpace
+    space: StateSpace
     interner: Interner
     actors: tuple[ActorId, ...]
     columns: list[list[Event]]
@@ -69,7 +69,7 @@ class ChannelTables:
     _actor_index: Mapping[ActorId, int]
 
     def _start_channels(self) -> None:
-        self.first_channel = len(self.actors) + 1 + len(self.rules.monitors)
+        self.first_channel = len(self.actors) + 1 + len(self.space.monitors)
         self.width = self.first_channel
         self.channels: list[Ends] = []  # by slot - first_channel; of a connection, in the order of the actors
         self.empty: list[int] = []  # the number of the empty content, likewise
@@ -101,10 +101,10 @@ class ChannelTables:
         self._option_after, self._option_fault = Column(np.int32), Column(np.int32)
         self._option_hash = Column(np.uint64)
         self._option_open = Column(np.uint8)
-        self._connects = self.rules.network == "tcp"
-        self._nothing: SlotContent = Connection() if self._connects else empty_content(self.rules.network)
-        self._sums = self.rules.network == "unordered"
-        self._disconnects = self._connects and self.rules.bounds.of(DISCONNECTS) > 0
+        self._connects = self.space.network == "tcp"
+        self._nothing: SlotContent = Connection() if self._connects else empty_content(self.space.network)
+        self._sums = self.space.network == "unordered"
+        self._disconnects = self._connects and self.space.bounds.of(DISCONNECTS) > 0
         self.may_lose_connections = self._disconnects  # or since a step has disconnected its actor
         if self._disconnects:  # a connection can be lost before anything was sent on it
             for source, target in ((a, b) for b in range(len(self.actors)) for a in range(b)):
@@ -133,7 +133,7 @@ class ChannelTables:
 
     def _is_open(self, ends: Ends) -> bool:
         source, target = ends
-        return self.rules.allow.deliver and (self.actors[source], self.actors[target]) not in self.rules.blocked
+        return self.space.allow.deliver and (self.actors[source], self.actors[target]) not in self.space.blocked
 
     def may_arrive(self, message: int) -> bool:
         """Check whether a message can be delivered. Nothing arrives on a blocked channel, except for a notice."""
@@ -381,7 +381,7 @@ class ChannelTables:
                 if queue:
                     yield pair, Fifo(tuple([self.messages[message][1] for message in queue]))
         elif held:
-            value = empty_content(self.rules.network)
+            value = empty_content(self.space.network)
             for message in held.messages():
                 assert isinstance(message, int)
                 value = value.add(self.messages[message][1])

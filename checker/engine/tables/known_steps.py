@@ -50,7 +50,7 @@ class OtherSearches:
 
 def _is_allowed(outcome: StepOutcome, own: Tables, state: int) -> bool:
     """Check whether the state constraint of *own* allows an outcome in *state*."""
-    within = own.rules.state_constraint
+    within = own.space.state_constraint
     return within is None or within(own.actors[own.states[state][0]], outcome.step.state)
 
 

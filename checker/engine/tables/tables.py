@@ -120,22 +120,22 @@ class Tables(ChannelTables):
 
     def __init__(
         self,
-        rules: StateSpace,
+        space: StateSpace,
         views: Sequence[View] = (),
         find_known_step: FindKnownStep | None = None,
         interner: Interner | None = None,
         sample: Sample | None = None,
         find_known_move: FindKnownMove | None = None,
     ) -> None:
-        self.rules = rules
+        self.space = space
         self.interner = interner or Interner()  # searches of one problem share it, and the sample
         self.sample = sample or Sample()
         self.find_known_step = find_known_step  # looks a step up in the tables of another search (`known_steps.py`)
         self.find_known_move = find_known_move  # the same for a move of a monitor
-        self.system = rules.system
-        self._histories = rules.system if isinstance(rules.system, SupportsHistories) else None
-        self.actors = rules.system.actors
-        self.kinds = rules.system.local_kinds
+        self.system = space.system
+        self._histories = space.system if isinstance(space.system, SupportsHistories) else None
+        self.actors = space.system.actors
+        self.kinds = space.system.local_kinds
         self.distinct_steps = 0
         self.coverage = Coverage()
         self.depth = 1  # of the level that is expanded; the search updates it, for `coverage`
@@ -209,26 +209,26 @@ class Tables(ChannelTables):
             self._first_column.append(len(events))
             numbers = range(1)
             if kind.numbered and kind.budget is not None:
-                begun = self.rules.start.used_of(kind.budget) if self.rules.start is not None else 0
-                numbers = range(begun, begun + self.rules.bounds.of(kind.budget))
+                begun = self.space.start.used_of(kind.budget) if self.space.start is not None else 0
+                numbers = range(begun, begun + self.space.bounds.of(kind.budget))
             events += [Local(kind.name, number) for number in numbers]
         self.local_columns = len(events)
         self.columns: list[list[Event]] = [list(events) for _ in self.actors]
         self._event_names: dict[tuple[int, int], str] = {}  # by actor and column
         self._step = Sparse(64, 64)
         self._pending_steps: dict[tuple[int, int], int] = {}  # not in `_step` yet: many are written together
-        pairs = [[self.rules.allow.allows(kind.name, actor) for actor in self.actors] for kind in self.kinds]
+        pairs = [[self.space.allow.allows(kind.name, actor) for actor in self.actors] for kind in self.kinds]
         self._allowed = np.array(pairs, np.uint8).reshape(len(self.kinds), len(self.actors))
 
     # --- transitions --------------------------------------------------------------------------------------------------
 
     def _start_transitions(self) -> None:
-        self._step_runner = StepRunner(self.system, self.rules.observers, self.interner.number)
+        self._step_runner = StepRunner(self.system, self.space.observers, self.interner.number)
         self.transitions: list[InternedStep] = []
         self.violations: dict[int, tuple[StepViolation, ...]] = {}
         self.has_choices = False
-        self._unobserved = (-1,) * len(self.rules.monitors)  # most transitions share this
-        self._arrays = TransitionArrays(len(self.rules.monitors))
+        self._unobserved = (-1,) * len(self.space.monitors)  # most transitions share this
+        self._arrays = TransitionArrays(len(self.space.monitors))
 
     def step(self, state: int, column: int, *, once: bool = False) -> int:
         """Return the first transition of a local state on an event column, or IMPOSSIBLE.
@@ -365,7 +365,7 @@ class Tables(ChannelTables):
         """List the budgets of the local kinds in order, then those of the faults. An event without a budget is free. A
         fault without one cannot happen here.
         """
-        vary, connects = self.rules.allow, self._connects
+        vary, connects = self.space.allow, self._connects
         may_happen = {
             DROPS: vary.drop and not connects,
             DUPLICATES: vary.duplicate and not connects,
@@ -373,8 +373,8 @@ class Tables(ChannelTables):
         }
         faults = [name if may else None for name, may in may_happen.items()]
         self._spent_by: tuple[str | None, ...] = (*(kind.budget for kind in self.kinds), *faults)
-        self._budget_names = self.rules.budgets
-        self.budgets: list[tuple[int, ...]] = []  # what is left, in the order of `Rules.budgets`
+        self._budget_names = self.space.budgets
+        self.budgets: list[tuple[int, ...]] = []  # what is left, in the order of `StateSpace.budgets`
         self._budget_ids: dict[tuple[int, ...], int] = {}
         self._budget_hash = Column(np.uint64)
         self._spend = Grid(UNKNOWN, 16, len(self._spent_by))
@@ -392,7 +392,7 @@ class Tables(ChannelTables):
             column = self._first_column[index]
             if kind.budget is not None:
                 remain = left[self._budget_names.index(kind.budget)]
-                past = self.rules.bounds.of(kind.budget) - remain if kind.numbered else 0
+                past = self.space.bounds.of(kind.budget) - remain if kind.numbered else 0
                 column = column + past if remain else IMPOSSIBLE
             self._kind_column.values[number, index] = column
         return number
@@ -416,8 +416,8 @@ class Tables(ChannelTables):
         self.monitor_states: list[tuple[int, Hashable]] = []
         self.monitor_ids: dict[tuple[int, int], int] = {}
         self._monitor_hash = Column(np.uint64)
-        self.observations: list[list[Hashable]] = [[] for _ in self.rules.monitors]
-        self.observation_ids: list[dict[int, int]] = [{} for _ in self.rules.monitors]
+        self.observations: list[list[Hashable]] = [[] for _ in self.space.monitors]
+        self.observation_ids: list[dict[int, int]] = [{} for _ in self.space.monitors]
         self._move = Sparse()
 
     def monitor_id(self, monitor: int, state: Hashable) -> int:
@@ -445,7 +445,7 @@ class Tables(ChannelTables):
         monitor, value = self.monitor_states[state]
         known = None if self.find_known_move is None else self.find_known_move(state, observation)
         if known is None:
-            went = advance_monitor(self.rules.monitors[monitor], value, self.observations[monitor][observation])
+            went = advance_monitor(self.space.monitors[monitor], value, self.observations[monitor][observation])
             known = went.state, went.broken is not None
         number = self.monitor_id(monitor, known[0])
         self._move[state, observation] = BROKEN - number if known[1] else number
@@ -550,9 +550,9 @@ class Tables(ChannelTables):
     # --- kept for another process -------------------------------------------------------------------------------------
 
     def to_checkpoint(self) -> dict[str, Any]:
-        """Return everything that was learnt, to be pickled, without what follows from the rules."""
+        """Return everything that was learnt, to be pickled, without what follows from the state space."""
         self._store_pending_steps()
-        return {name: value for name, value in vars(self).items() if name not in _MADE_OF_RULES}
+        return {name: value for name, value in vars(self).items() if name not in _MADE_OF_THE_SPACE}
 
     def restore(self, kept: Mapping[str, Any]) -> None:
         """Restore what `to_checkpoint` returned. Raises StaleCheckpointError if the code now answers differently."""
@@ -593,7 +593,7 @@ class Tables(ChannelTables):
     def row(self, global_state: GlobalState) -> NDArray[np.int32]:
         """Return *global_state* as the kernel sees it: one number for each slot."""
         states = [self.state_id(index, state) for index, state in enumerate(global_state.states)]
-        budget = self.budget_id(tuple(self.rules.remaining(global_state, name) for name in self._budget_names))
+        budget = self.budget_id(tuple(self.space.remaining(global_state, name) for name in self._budget_names))
         monitors = [self.monitor_id(index, state) for index, (_name, state) in enumerate(global_state.monitors)]
         held = self._contents_of(global_state.channels)
         channels = [held.get(self.first_channel + index, empty) for index, empty in enumerate(self.empty)]
@@ -613,9 +613,9 @@ class Tables(ChannelTables):
         """Return the global state that *row* stands for. A row may lack the slots of channels that came later."""
         actors = len(self.actors)
         left = self.budgets[row[actors]]
-        begun = self.rules.start.used_of if self.rules.start is not None else lambda _name: 0
+        begun = self.space.start.used_of if self.space.start is not None else lambda _name: 0
         used = [
-            (name, self.rules.bounds.of(name) + begun(name) - rest)
+            (name, self.space.bounds.of(name) + begun(name) - rest)
             for name, rest in zip(self._budget_names, left, strict=True)
         ]
         monitors = (self.monitor_states[number] for number in row[actors + 1 : self.first_channel])
@@ -625,12 +625,12 @@ class Tables(ChannelTables):
             states=tuple(self.states[number][1] for number in row[:actors]),
             channels=tuple((pair, channels[pair]) for pair in order),
             used=tuple(sorted((name, count) for name, count in used if count)),
-            monitors=tuple((self.rules.monitors[index].name, state) for index, state in monitors),
+            monitors=tuple((self.space.monitors[index].name, state) for index, state in monitors),
         )
 
     def schedule(self, codes: Iterable[int]) -> list[Action]:
         """Return the actions that a path of action codes from the initial state stands for."""
-        states = [self.state_id(index, state) for index, state in enumerate(self.rules.initial().states)]
+        states = [self.state_id(index, state) for index, state in enumerate(self.space.initial().states)]
         actions = []
         for code in codes:
             actions.append(self.action(states, code))
@@ -678,15 +678,15 @@ class Tables(ChannelTables):
         for index, observation in enumerate(self.transitions[transition].observed):
             state = row[len(self.actors) + 1 + index]
             if observation >= 0 and self.monitor_move(state, observation) <= BROKEN:
-                monitor = self.rules.monitors[index]
+                monitor = self.space.monitors[index]
                 value = self.monitor_states[state][1]
                 yield StepViolation(
                     monitor.name, str(advance_monitor(monitor, value, self.observations[index][observation]).broken)
                 )
 
 
-_MADE_OF_RULES = frozenset(
-    {"rules", "system", "actors", "kinds", "find_known_step", "find_known_move"}
+_MADE_OF_THE_SPACE = frozenset(
+    {"space", "system", "actors", "kinds", "find_known_step", "find_known_move"}
     | {"_step_runner", "_histories", "_views", "_allowed", "_lookup", "_unobserved"}
 )
 

@@ -42,7 +42,7 @@ def test_nothing_is_sent_before_it_is_stored() -> None:
     assert after(standing, "store").receipts == (standing.stores[0].completion,)
 
 
-def test_what_is_not_there_cannot_happen() -> None:
+def test_a_completion_needs_a_deferred_effect() -> None:
     """No completion without something that was left for later."""
     server = SYSTEM.initial("s1")
 
@@ -67,7 +67,7 @@ def test_a_torn_crash_leaves_the_first_writes() -> None:
     assert step_of(standing, TORN[1]) is None
 
 
-def test_what_waits_only_goes_with_the_last_write() -> None:
+def test_deferred_messages_without_a_write_join_the_last_one() -> None:
     """Heartbeats do not make the queue of the disk longer."""
     standing = after(SYSTEM.initial("s1"), "timeout")
     waiting = evolve(standing.stores[0], writes=(), messages=standing.stores[0].messages[:1])

@@ -107,7 +107,7 @@ def test_a_limit_may_be_raised(tmp_path: Path) -> None:
     assert without_times(report) == without_times(exploring())
 
 
-def test_what_was_left_of_a_search_without_a_checkpoint_does_no_harm(tmp_path: Path) -> None:
+def test_a_search_without_a_checkpoint_begins_anew_in_its_folder(tmp_path: Path) -> None:
     """Killed before its first checkpoint, it begins anew in the same folder."""
     killed(tmp_path / "kept", 1)
 

@@ -112,7 +112,7 @@ def test_machine_code_does_what_the_function_says() -> None:
     assert total(PAIR._replace(line=np.empty(0, np.int64)), False) == 15 + 100 + STEP
 
 
-def test_what_is_packed_is_handed_over_as_it_was() -> None:
+def test_a_packed_tuple_shows_the_current_content_of_its_arrays() -> None:
     """Several times, and what is in its arrays by then is what counts."""
     grid = PAIR.grid.copy()
     pair = packed(PAIR._replace(grid=grid))
@@ -177,7 +177,7 @@ print(explore(TlaSpace(3, 1, 0, 0, 0), 1).states, "numba" in sys.modules, "check
 
 
 @pytest.mark.slow
-def test_what_is_on_disk_is_used(tmp_path: Path) -> None:
+def test_a_second_process_loads_the_cached_code(tmp_path: Path) -> None:
     """The first process compiles; the next one finds the same, and does not even load what compiles. Neither loads what
     a search in one process and in memory has no use for."""
     environment = {**os.environ, FOLDER: str(tmp_path), KERNELS: "native"}
@@ -196,7 +196,7 @@ def test_kernels_stay_within_their_arrays(tmp_path: Path) -> None:
     """Compiled code reads array[-1] before the array, not at its end. With numba's checks, the first such index ends
     the process.
     """
-    tests = ["test_kernel_is_world.py", "test_reduced_kernel_is_plain.py"]
+    tests = ["test_kernel_is_state_space.py", "test_reduced_kernel_is_plain.py"]
     folder = Path(__file__).parents[2] / "differential"
 
     ended = subprocess.run(
@@ -276,7 +276,9 @@ def test_a_named_folder_that_is_not_used_is_told(tmp_path: Path, monkeypatch: py
         (0o1777, os.getuid() + 1, 0, True, False),
     ],
 )
-def test_what_only_the_user_can_change(mode: int, owner: int, group: int, *, sticky: bool, private: bool) -> None:
+def test_a_file_is_private_if_only_the_user_and_root_can_change_it(
+    mode: int, owner: int, group: int, *, sticky: bool, private: bool
+) -> None:
     """Root can change all there is."""
     about = os.stat_result((mode, 0, 0, 1, owner, group, 0, 0, 0, 0))
 

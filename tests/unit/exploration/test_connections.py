@@ -56,7 +56,7 @@ def test_messages_arrive_in_order_or_not_at_all() -> None:
     assert heard(*lost) == [("lost",), ("lost", 3)]
 
 
-def test_what_is_sent_before_the_news_is_lost() -> None:
+def test_a_message_sent_before_the_notice_of_a_disconnect_is_lost() -> None:
     """It went to the old connection."""
     assert heard(LOSE, SAY_A, TELL_A, SAY_A, TELL_B, Delivery("a", "b", 2)) == [("lost",), ("lost", 2)]
 

@@ -334,7 +334,7 @@ def test_usage(options: dict[str, object], text: str) -> None:
         (Counters, r"the system is the class Counters; make one: Counters\(\)"),
     ],
 )
-def test_what_is_no_system_is_refused(system: Any, text: str) -> None:
+def test_an_object_that_is_no_system_is_refused(system: Any, text: str) -> None:
     """It is said what it lacks."""
     with pytest.raises(UsageError, match=text):
         check(system)

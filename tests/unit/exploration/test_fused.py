@@ -71,7 +71,7 @@ def test_a_restart_that_nobody_sees_comes_at_once() -> None:
     assert (fused.verdict, fused.states, fused.reduced_by, dict(fused.not_reduced)) == ("pass", 2, ("fused",), {})
 
 
-def test_what_is_fused_may_send() -> None:
+def test_a_fused_event_may_send() -> None:
     """A restart that sends comes at once too; what it leads to is found."""
     script = {**CRASHES, ("a", "down", "restart"): Step("again", (Send("b", "hello"),))}
     report = search(Scripted({**script, ("b", "up", "hello"): Step("greeted")}), ONE_CRASH)
@@ -127,7 +127,9 @@ def test_a_run_that_may_be_longer_than_need_be_is_told_as_such() -> None:
         pytest.param({**CRASHES, **REBORN}, {"crashes": 2, "restarts": 1}, id="fewer restarts than crashes"),
     ],
 )
-def test_what_is_not_fused(script: Mapping[tuple[str, str, str], Step], budgets: Mapping[str, int]) -> None:
+def test_a_restart_that_can_be_observed_is_not_fused(
+    script: Mapping[tuple[str, str, str], Step], budgets: Mapping[str, int]
+) -> None:
     """Something shows that would not if the restart came at once."""
     report = search(Scripted(script), budgets)
 

@@ -120,7 +120,7 @@ def test_the_numbers_of_inner_parts_do_not_depend_on_their_addresses() -> None:
     assert [interner.number(point) for point in inner] == known * 100
 
 
-def test_what_cannot_be_hashed_is_named() -> None:
+def test_an_unhashable_part_is_named() -> None:
     with pytest.raises(TypeError, match="list"):
         Interner().number((1, Point([1])))
 

@@ -60,7 +60,7 @@ def shopping(ticks: int = 20, **options: Any) -> Report:
 
 
 @pytest.mark.parametrize("reduce", [None, (), ("dead",), ("covered",), ("dead", "covered")])
-def test_what_breaks_within_the_depth_is_found(reduce: tuple[str, ...] | None) -> None:
+def test_a_violation_within_the_limit_on_depth_is_found(reduce: tuple[str, ...] | None) -> None:
     """The message `confirm` does nothing when it is sent, and matters later. The limit must not hide that."""
     reports = [shopping(limits=Limits(depth=depth), strategy=Reduced(reduce)) for depth in (5, 6, 10)]
 

@@ -34,7 +34,7 @@ def test_all_that_is_sound() -> None:
     assert report.reduced_by == ("dead", "confluent", "symmetry", "covered")
 
 
-def test_what_is_found_is_told_by_a_shortest_run() -> None:
+def test_the_default_search_reports_a_shortest_run() -> None:
     """Deliveries that are taken at once make runs longer: by default it is searched again; if asked for, it is said."""
 
     def nobody_leads(states: Mapping[ActorId, Any]) -> str | None:
@@ -60,7 +60,7 @@ def test_what_is_found_is_told_by_a_shortest_run() -> None:
         ({"prune": [lambda _states: False]}, {"symmetry"}, "pruned"),
     ],
 )
-def test_what_is_refused_is_said(options: dict[str, Any], refused: set[str], reason: str) -> None:
+def test_the_report_says_why_a_reduction_is_refused(options: dict[str, Any], refused: set[str], reason: str) -> None:
     """A reduction that could change what is asked for is not used, and the report says why."""
     report = explore(stop_at_first=False, **options)
 
@@ -242,7 +242,7 @@ def test_a_loss_is_covered_by_what_never_arrives(network: str) -> None:
     assert (lossy.verdict, lossy.states) == ("pass", lossless.states)
 
 
-def test_how_much_is_covered() -> None:
+def test_subsumption_leaves_a_third_of_the_states() -> None:
     """Of 3,378,034 states a thousand are kept, a third of what is left without this reduction."""
     report = check(
         raft_core(),

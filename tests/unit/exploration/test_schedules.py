@@ -171,7 +171,7 @@ def test_a_test_imports_from_the_module_that_defines_the_system(monkeypatch: pyt
     assert ImportableName.find("the system", mutexes).module == "examples.mutex"
 
 
-def test_what_a_test_cannot_import_is_refused() -> None:
+def test_a_system_that_a_test_cannot_import_is_refused() -> None:
     """The error says what to do."""
     failure = violation_of(Postman(), in_order, bounds=Bounds({"letters": 2}))
 

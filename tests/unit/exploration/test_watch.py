@@ -130,7 +130,7 @@ def test_tables_take_memory(reduce: tuple[str, ...], states: int, limit: int) ->
     assert free.visited_bytes < limit / 3
 
 
-def test_what_tables_take_is_counted_as_they_fill() -> None:
+def test_the_memory_of_tables_is_counted_as_they_fill() -> None:
     """Arrays to the byte, a column's list too, and so much for each distinct step."""
     tables = Tables(StateSpace(system=raft_core(3), bounds=Bounds({"timeouts": 1})))
     before = bytes_of_tables(tables)
@@ -143,7 +143,7 @@ def test_what_tables_take_is_counted_as_they_fill() -> None:
     assert arrays > 0
 
 
-def test_how_soon() -> None:
+def test_first_depth_is_the_length_of_the_shortest_run() -> None:
     """For each event and mark, the report has the length of the shortest run to it."""
     report = check(raft_core(3), bounds=Bounds({"timeouts": 1, "commands": 1}), strategy=Full())
 
@@ -153,7 +153,7 @@ def test_how_soon() -> None:
     assert report.never_enabled == ()
 
 
-def test_what_never_happens_is_told() -> None:
+def test_an_allowed_event_that_never_happens_is_reported() -> None:
     """A budget that cannot be spent is no silent nothing: without an election, no command is ever taken."""
     report = check(raft_core(3), bounds=Bounds({"commands": 1, "heartbeats": 1}))
 

@@ -166,7 +166,7 @@ def test_each_does_all_of_them_in_order() -> None:
     workers.close()
 
 
-def test_what_a_worker_raises_is_raised() -> None:
+def test_an_exception_of_a_worker_reaches_the_caller() -> None:
     """An exception on any thread reaches the caller, and the workers go on."""
     workers = Workers(2)
     caller, together = current_thread(), Barrier(2)

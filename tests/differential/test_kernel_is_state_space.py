@@ -1,4 +1,4 @@
-"""The kernel explores exactly the graph that `state.py` defines."""
+"""The kernel explores exactly the graph that `state_space.py` defines."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Steps are run on copies that serve again: what that must not cost."""
+"""The step runner reuses its copies of states. That must not hide a step that changes its arguments."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def found_at(tables: Tables, number: int) -> list[str]:
     return [finding.property for finding in tables.violations.get(number, ())]
 
 
-def test_what_is_known_is_not_spoilt_by_a_later_step() -> None:
+def test_a_later_step_does_not_change_a_stored_state() -> None:
     """A state that shares a part with what its step was given stays as it was when another step changes that part."""
     tables = Tables(StateSpace(system=Sharers(), bounds=Bounds({"events": 2})))
     first = tables.state_id(0, (0, Shelf([0])))
@@ -130,7 +130,7 @@ class Counters:
         return Step(Counted(state.number + state.steps - 1))
 
 
-def test_what_a_step_leaves_behind_unseen_shows_in_the_next_one() -> None:
+def test_data_that_equality_ignores_show_in_the_next_step() -> None:
     """Data that `==` ignores are found by the first step that depends on them, and no result relies on them."""
     tables = Tables(StateSpace(system=Counters(), bounds=Bounds({"events": 2})))
     first = tables.state_id(0, Counted(0))
