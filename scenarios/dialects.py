@@ -15,10 +15,14 @@ STANDARD_VOCABULARY: Final = "scenarios.raft.vocabulary:BUILT_IN_RAFT"
 STANDARD_DIALECT: Final = "scenarios.raft.builtin.dialect:BuiltInRaft"
 """The dialect of a scenario without `system:`."""
 
-DIALECTS: Final[Mapping[str, str]] = {}
+DIALECTS: Final[Mapping[str, str]] = {
+    "checker.raft.adapter.system:RaftAdapter": "scenarios.adapted.dialect:AdaptedRaft"
+}
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 
-NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {}
+NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {
+    "raft": ("scenarios.adapted.vocabulary:ADAPTED_RAFT", "checker.raft.adapter.builtin:raft"),
+}
 """The bare names that `system:` takes: the vocabulary of such a file, and the system that runs it without `--system`.
 """
 

@@ -47,6 +47,8 @@ class NumberList:
 class _Cluster:
     """The servers of `RaftSystem`, with the numbered events that an adapter expects."""
 
+    states_per_step = 96  # as for any system; with it, scenarios share their steps
+
     def __init__(self, states: StandardStateMap, names: Sequence[str]) -> None:
         self._raft = RaftSystem(states, servers=len(names))
         self.actors: tuple[ActorId, ...] = tuple(names)

@@ -227,8 +227,7 @@ def _persistence(move: ServerStep) -> Reason:
     acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant and view.term in current]
     if "restart" not in move.stepper.events or not (votes or any(acknowledged)):
         return None
-    for step in move.stepper.recovered(move.name, server_of(move.step.state)):
-        stored = move.stepper.reader.server(step.state)
+    for stored in move.stepper.stored(move.name, server_of(move.step.state)):
         if stored.term < after.term:
             return f"spoke in term {after.term}, and a restart takes it back to term {stored.term} (figure 2)"
         if votes and stored.term == after.term and stored.vote != after.vote:

@@ -37,6 +37,7 @@ class Stepper:
         self.timer = find_timer(system, events)
         self._features, self._has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
+        self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self._targeted = {
             f"{words} {name}": Local(events[event], position)
             for event, words in TARGETED.items()
@@ -181,7 +182,14 @@ class Stepper:
 
     # --- crashes ------------------------------------------------------------------------------------------------------
 
-    def recovered(self, name: str, server: AdaptedServer) -> Steps:
+    def stored(self, name: str, server: AdaptedServer) -> tuple[ServerView, ...]:
+        """Return the views that *server* can have after a crash and a restart."""
+        key = name, server.state
+        if key not in self._stored:
+            self._stored[key] = tuple(self.reader.server(step.state) for step in self._recovered(name, server))
+        return self._stored[key]
+
+    def _recovered(self, name: str, server: AdaptedServer) -> Steps:
         """Return the steps of the user's system in which the running *server* crashes and restarts."""
         crashes = self._own(name, server.state, Local(self.events["crash"])) if "crash" in self.events else ()
         return tuple(
@@ -194,7 +202,7 @@ class Stepper:
         """Stop the server. It recovers at once, so that its view shows what is on its disk, but it stays silent."""
         if not server.is_up:
             return ()
-        steps = self.recovered(name, server) if "restart" in self.events else (Step(server.state),)
+        steps = self._recovered(name, server) if "restart" in self.events else (Step(server.state),)
         return tuple(
             Step(
                 AdaptedServer(step.state, self.reader.server(step.state), False, greetings=self._sends(step)),

@@ -1,0 +1,256 @@
+"""A cluster of an adapted Raft, and its fair scheduler.
+
+The adapter does not know when a timer is due. So timers fire only when no message can move: first the servers' own
+work, then heartbeats as long as they achieve something, and then the election timer of a server that hears no leader.
+
+A link that is healed has lost its messages, and on the network `tcp` its connection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from functools import partial
+from typing import Any, Final, TypeAlias
+from weakref import WeakKeyDictionary
+
+from checker.model.properties import Property
+from checker.model.step_runner import Outcomes, StepObservers, StepRunner
+from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
+from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.properties import server_of
+from checker.raft.adapter.views import FOLLOWER, Confirmation, ServerView
+from raftframe import Entry
+from raftframe import effects as fx
+from raftframe.effects import Timer
+from scenarios.raft.clients import Operation
+from scenarios.raft.cluster import TIMER_VERBS, RaftCluster
+from scenarios.raft.elections import likely_winners
+from scenarios.raft.setup import RaftSetup
+from scenarios.runner.cluster.controlled import Link, Scheduled, StepCause
+from scenarios.runner.cluster.messages import Envelope
+
+Action: TypeAlias = Callable[[], object]
+
+READ: Final = "read"
+ROUND_MS: Final = 50
+"""The time between two timers of the scheduler."""
+PATIENCE: Final = 3
+"""The rounds of heartbeats without progress after which a server that hears no leader times out."""
+
+_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[str, State, Event], Outcomes]] = WeakKeyDictionary()
+"""The steps of slow systems, which guard their states themselves. Scenarios begin alike, and share many steps."""
+
+
+class AdaptedCluster(RaftCluster):
+    """The servers of a `RaftAdapter`.
+
+    `entries` has the index and the entry of each operation that a leader has appended. `idle_rounds` counts the rounds
+    of heartbeats since a server last changed or said something new.
+    """
+
+    system: RaftAdapter
+    late_properties = ()
+
+    def __init__(self, setup: RaftSetup, *, title: str = "", properties: Iterable[Property] | None = None) -> None:
+        super().__init__(setup, title=title, properties=properties)
+        self.entries: dict[str, tuple[int, Entry]] = {}
+        self.idle_rounds = 0
+        self._numbers: dict[tuple[str, int], str] = {}  # the name of each command and read, by its number
+        self._said: set[tuple[str, object, object]] = set()
+        self._timeouts = 0
+
+    # Reading the cluster
+
+    def view(self, name: str) -> ServerView:
+        """Return the fields of *name*."""
+        return server_of(self.servers[name]).view
+
+    @property
+    def outsiders(self) -> tuple[str, ...]:
+        """Nobody: a client reaches a server that is cut off from the others."""
+        return ()
+
+    @property
+    def own_fields(self) -> dict[str, Any]:
+        return {}
+
+    def outcomes(self, name: str, event: Event) -> Outcomes:
+        if not isinstance(self.system, SupportsStepCost):
+            return super().outcomes(name, event)
+        known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
+        if key not in known:
+            known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
+        return known[key]
+
+    def can(self, name: str, kind: str) -> bool:
+        """Check whether *name* is running, and an event of *kind* would do something there."""
+        steps = (
+            self.outcomes(name, self.local_event(kind)) if self.is_running(name) and kind in self.setup.kinds else ()
+        )
+        return any(
+            one.violations or one.step.sends or one.step.outputs or one.step.state != self.servers[name]
+            for one in steps
+        )
+
+    def peers_of(self, name: str, group: Collection[str]) -> list[str]:
+        """Return the running members of *name* in *group* with which it can talk in both directions."""
+        members = self.view(name).members or self.names
+        linked = (peer for peer in group if not {(name, peer), (peer, name)} & self.cut)
+        return [peer for peer in linked if peer != name and peer in members and self.is_running(peer)]
+
+    def leaders(self, group: Collection[str]) -> list[str]:
+        """Return the running leaders in *group*, the one of the latest term first."""
+        running = (name for name in group if self.is_running(name) and self.leads(name))
+        return sorted(running, key=lambda name: -self.view(name).term)
+
+    def has_majority(self, leader: str, peers: Collection[str]) -> bool:
+        """Check whether *leader* and *peers* are a majority of its members."""
+        members = self.view(leader).members or self.names
+        return 2 * (len(peers) + (leader in members)) > len(members)
+
+    def stable_leader(self) -> str | None:
+        """Return the leader that a majority follows, and that nobody whom it reaches will depose."""
+        for leader in self.leaders(self.names)[:1]:
+            peers, term = self.peers_of(leader, self.names), self.view(leader).term
+            if self.has_majority(leader, peers) and all(
+                (self.view(peer).role, self.view(peer).term) == (FOLLOWER, term) for peer in peers
+            ):
+                return leader
+        return None
+
+    def has_work(self, leader: str, group: Collection[str]) -> bool:
+        """Check whether further heartbeats of *leader* could bring a server in *group* up to date."""
+        mine, peers = self.view(leader), self.peers_of(leader, group)
+        is_open = mine.log.last_term == mine.term and mine.commit < mine.log.last_index
+        is_asked = any(each.operation == READ and each.server in (leader, *peers) for each in self.clients.pending())
+        if (is_open or is_asked) and self.has_majority(leader, peers):
+            return True
+        for view in map(self.view, (leader, *peers)):
+            done = view.commit if view.applied is None else view.applied
+            if view.term != mine.term or done < mine.commit or not view.log.starts_with(mine.log):
+                return True
+        return any(self.view(peer).role != FOLLOWER for peer in peers)
+
+    # The scheduler
+
+    def own_work(self, group: Collection[str]) -> Action | None:
+        """Return an event without a budget that would do something at a server in *group*."""
+        free = self.system.stepper.free_kinds
+        return next((partial(self.work, name, kind) for kind in free for name in group if self.can(name, kind)), None)
+
+    def work(self, name: str, kind: str) -> None:
+        """Let a local event happen, and send its messages."""
+        self.local(name, kind)
+        self.flush(name)
+
+    def beat(self, group: Collection[str]) -> None:
+        """Let every leader in *group* send a heartbeat."""
+        self.idle_rounds += 1
+        for leader in self.leaders(group):
+            self.fire(leader, Timer.HEARTBEAT)
+            self.flush(leader)
+
+    def expire(self, servers: Iterable[str]) -> None:
+        """Let an election timeout pass at *servers*, so that they no longer stick to a leader."""
+        for name in servers:
+            if self.can(name, "expire"):
+                self.work(name, "expire")
+
+    def next_own_event(self) -> Scheduled | None:
+        if any(self.may_move(envelope) for envelope in self.messages.live):
+            return None
+        work = self.own_work(self.names)
+        if work is not None:
+            return self.clock.now + 1, work
+        leaders = self.leaders(self.names)
+        lonely = [] if leaders and self.idle_rounds < PATIENCE else self._without_leader(leaders)
+        timer = partial(self._time_out, lonely) if lonely else partial(self.beat, self.names) if leaders else None
+        retry = self.next_retry() if self.stable_leader() is not None else None
+        return retry or (None if timer is None else (self.clock.now + ROUND_MS, timer))
+
+    def _without_leader(self, leaders: Collection[str]) -> list[str]:
+        """Return the servers whose election timer would fire, the likeliest winner first."""
+
+        def hears(name: str, leader: str) -> bool:
+            return (leader, name) not in self.cut and self.view(leader).term >= self.view(name).term
+
+        deaf = (name for name in likely_winners(self) if not any(hears(name, leader) for leader in leaders))
+        return [name for name in deaf if self.can(name, "timeout")]
+
+    def _time_out(self, lonely: list[str]) -> None:
+        """Fire the election timer of one of *lonely*. They take turns, and the likeliest winner has every other one."""
+        self._timeouts += 1
+        name = lonely[0 if self._timeouts % 2 else self._timeouts // 2 % len(lonely)]
+        self.expire(other for other in lonely if other != name)
+        self.fire(name, Timer.ELECTION)
+
+    # Actions
+
+    def _fire(self, name: str, timer: Timer) -> None:
+        kind = TIMER_VERBS[timer]
+        if kind in self.setup.kinds and self.outcomes(name, Local(kind)):
+            self.take(name, StepCause(Local(kind), kind))
+
+    def accepts(self, name: str, operation: object) -> bool:
+        """Check whether *name* would take a read, or a command."""
+        return bool(self.outcomes(name, self.local_event(READ if operation == READ else "command")))
+
+    def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
+        if not self.accepts(name, operation.operation):
+            leader = next((other for other in self.leaders(self.names) if other != name), None)
+            outcome = fx.Refused("the leader takes no command now") if self.leads(name) else fx.Redirected(leader)
+            self._deliver_replies(name, [fx.Reply(operation.client, operation.serial, outcome)])
+            return False
+        event = self.local_event(READ if operation.operation == READ else "command")
+        self._numbers[event.kind, event.number] = operation.name
+        for outcome in self.outcomes(name, event)[:1] if event.kind != READ else ():
+            log = server_of(outcome.step.state).view.log
+            if not outcome.violations and log.last_index in log:
+                self.entries[operation.name] = log.last_index, log.at(log.last_index)
+        self.take(name, StepCause(event, cause.label))
+        return True
+
+    def _carry_out(self, name: str, before: State, step: Step) -> list[fx.Reply]:
+        said = {(name, send.target, self.system.read_message(send.message)) for send in step.sends}
+        if server_of(step.state).view != server_of(before).view or not said <= self._said:
+            self.idle_rounds = 0
+        self._said |= said
+        replies = []
+        for output in step.outputs:
+            if isinstance(output, Confirmation) and (output.kind, output.number) in self._numbers:
+                operation = self.clients.operations[self._numbers[output.kind, output.number]]
+                value = (
+                    "nothing" if output.value is None else self._numbers.get(("command", output.value), output.value)
+                )
+                answer = f"ok {value}" if output.kind == READ else "ok"
+                replies.append(fx.Reply(operation.client, operation.serial, fx.Done(answer)))
+        return replies
+
+    def change_links(self, cut: Collection[Link], text: str) -> None:
+        healed = self.cut - set(cut)
+        lost = [envelope for envelope in self.messages.live if (envelope.source, envelope.target) in healed]
+        if self.setup.network == "tcp":
+            for first, second in sorted({tuple(sorted((each.source, each.target))) for each in lost}):
+                self._reconnect(first, second)
+        else:
+            for envelope in lost:
+                self.drop(envelope)
+        super().change_links(cut, text)
+        self.idle_rounds = 0
+
+    def _reconnect(self, first: str, second: str) -> None:
+        """Lose the connection between two servers, and tell them at once."""
+        self.disconnect(first, second)
+        for envelope in list(self.messages.live):
+            is_notice = isinstance(envelope.message, Disconnected) and {envelope.source, envelope.target} == {
+                first,
+                second,
+            }
+            if is_notice and self.may_move(envelope):
+                self.deliver(envelope)
+
+    def next_message(self, fits: Callable[[Envelope], bool]) -> Envelope | None:
+        """Return the oldest message that *fits* and can be delivered."""
+        return next(
+            (one for one in self.messages.live if fits(one) and not one.held_by and not self.obstacle(one)), None
+        )

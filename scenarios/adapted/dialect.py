@@ -1,0 +1,131 @@
+"""The dialect of a `RaftAdapter`: how scenarios read its servers and messages."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from importlib import import_module
+from typing import Any, ClassVar, cast
+
+from attrs import evolve, frozen
+
+from checker.model.properties import Property
+from checker.model.system import Disconnected, Message, State, System
+from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.properties import may_hold, server_of, state_machine_safety
+from raftframe import Command, Log
+from scenarios.adapted import verbs
+from scenarios.adapted.cluster import AdaptedCluster
+from scenarios.adapted.vocabulary import ADAPTED_RAFT, Has
+from scenarios.language import terms
+from scenarios.language.vocabulary import Vocabulary
+from scenarios.raft.conditions import RaftConditions
+from scenarios.raft.dialect import RaftDialect
+from scenarios.runner.cluster.controlled import Cluster
+from scenarios.runner.cluster.values import MISSING, Plain
+from scenarios.runner.dialect import Handlers
+
+
+@frozen
+class AdaptedConditions(RaftConditions):
+    """Evaluates `has` and `lacks` too."""
+
+    @property
+    def _cluster(self) -> AdaptedCluster:
+        return cast(AdaptedCluster, self.context.cluster("the commands of clients"))
+
+    def _index_in(self, log: Log, operation: str) -> int | None:
+        """Return the index of *operation* in *log*, or in its snapshot, or None."""
+        if operation not in self._cluster.entries:
+            return None
+        index, entry = self._cluster.entries[operation]
+        if index > log.base_index:
+            return index if may_hold(log, index, entry) else None
+        commits: Any = self._cluster.watch.memory.get(state_machine_safety.name, ())
+        return index if any((commit.index, commit.entry) == (index, entry) for commit in commits) else None
+
+    def _on_Has(self, atom: Has) -> str | None:
+        for name in self.resolver.servers(atom.servers):
+            for operation in atom.operations:
+                index = self._index_in(self.state.read(name, "log"), operation)
+                if (index is None) != (atom.stage == "lacking"):
+                    return f"{name} {'lacks' if index is None else 'has'} {operation}"
+                field = {"committed": "commit", "applied": "applied"}.get(atom.stage)
+                if index is not None and field is not None and (last := self.state.read(name, field)) < index:
+                    return f"{name} has {operation} at index {index}, and has {atom.stage} only up to {last}"
+        return None
+
+    def _contains(self, atom: terms.Contains, actual: Plain, value: Plain) -> bool:
+        if not isinstance(actual, Log) or not isinstance(value, Command):
+            return super()._contains(atom, actual, value)
+        operations = self._cluster.clients.operations.values()
+        return any(self._index_in(actual, each.name) for each in operations if each.command == value)
+
+
+class AdaptedRaft(RaftDialect):
+    """A `RaftAdapter` in scenarios. Raft's properties and figure 2 are checked after every step."""
+
+    system: RaftAdapter
+    handlers: ClassVar[Handlers] = verbs.HANDLERS
+    conditions_class = AdaptedConditions
+
+    @classmethod
+    def vocabulary_of(cls, system: System) -> Vocabulary:
+        assert isinstance(system, RaftAdapter)
+        own = super().vocabulary_of(system)
+        events = dict.fromkeys(
+            (*ADAPTED_RAFT.events, *(kind for kind in own.events if " " not in kind and kind != "expire"))
+        )
+        return evolve(ADAPTED_RAFT, actors=own.actors, events=(*events,), budgets=own.budgets, built=system.features)
+
+    @property
+    def standard_properties(self) -> tuple[Property, ...]:
+        return (*self.system.properties, *self.system.rules)
+
+    def problem_in(self, mode: str) -> str | None:
+        reason = super().problem_in(mode)
+        return reason and f"{reason}; give RaftAdapter a function of the names" if mode == "sim" else reason
+
+    def new_cluster(self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None) -> Cluster:
+        cluster = AdaptedCluster(self, title=title, properties=properties)
+        cluster.check_states()
+        return cluster
+
+    def plan_class(self) -> type[Any]:
+        plan: type[Any] = import_module("scenarios.adapted.search").AdaptedPlan
+        return plan
+
+    def field(self, name: str, state: State, field: str) -> Plain:
+        view = server_of(state).view
+        if field == "applied" and view.applied is None:
+            return view.commit
+        if field == "learners":
+            return ()
+        return super().field(name, state, {"voted_for": "vote", "config": "members"}.get(field, field))
+
+    def is_down(self, name: str, state: State) -> bool:
+        return not server_of(state).is_up
+
+    def message_type(self, message: Message) -> str:
+        return (
+            super().message_type(message)
+            if isinstance(message, Disconnected)
+            else self.system.read_message(message).type
+        )
+
+    def message_field(self, message: Message, name: str) -> Plain:
+        if isinstance(message, Disconnected):
+            return MISSING
+        value = getattr(self.system.read_message(message), name, None)
+        return super().message_field(message, name) if value is None else value
+
+    def answer_of(self, message: Message) -> str | None:
+        grant = None if isinstance(message, Disconnected) else self.system.read_message(message).grant
+        return None if grant is None else "grant" if grant else "reject"
+
+    def _facet(self, cluster: Cluster, name: str, facet: str) -> Iterator[str]:
+        if facet != "log":
+            yield from super()._facet(cluster, name, facet)
+            return
+        log = self.system.log_of(name, cluster.servers[name])
+        words = [f"{index}:{one.term} {one.text}" for index, one in enumerate(log.entries, log.snapshot_index + 1)]
+        yield f"{name} log " + ("; ".join(words) or "empty")

@@ -1,0 +1,256 @@
+"""The verbs of an adapted Raft. Each does what it takes, whether or not the servers use pre-votes, stick to their
+leader, answer a refusal, or send entries before the next heartbeat.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import Final, TypeAlias
+
+from checker.model.system import Disconnected
+from checker.raft.adapter.views import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
+from raftframe.effects import Timer
+from scenarios.adapted import vocabulary as adapted
+from scenarios.adapted.cluster import READ, AdaptedCluster
+from scenarios.language import tree
+from scenarios.language.terms import Selectors
+from scenarios.raft import tree as raft
+from scenarios.raft import verbs as any_raft
+from scenarios.raft.elections import likely_winners
+from scenarios.runner.cluster.messages import Envelope
+from scenarios.runner.cluster.scheduler import FOREVER_MS, MOST_STEPS
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.run import Run
+from scenarios.runner.verbs.acting import acting, not_running
+
+AdaptedRun: TypeAlias = Run[AdaptedCluster]
+
+MOST_ELECTIONS: Final = 8
+REFUSALS: Final = 3
+"""The elections that a refused server must lose. It may lose the first ones only because its term is old."""
+MOST_IDLE_ROUNDS: Final = 12
+"""The heartbeats without progress after which `exchange` gives up on a server that lags behind."""
+
+
+def _move(
+    cluster: AdaptedCluster, group: Collection[str], fits: Callable[[Envelope], bool], done: Callable[[], bool]
+) -> None:
+    """Deliver the messages that *fits* accepts, and let *group* do its own work, until *done* or until none is left."""
+    for _ in range(MOST_STEPS):
+        if done():
+            return
+        envelope = cluster.next_message(fits)
+        work = None if envelope is not None else cluster.own_work(group)
+        if envelope is not None:
+            cluster.deliver(envelope)
+        elif work is not None:
+            work()
+        else:
+            return
+    raise ActionError(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")
+
+
+# Elections
+
+
+def _stand(
+    cluster: AdaptedCluster, name: str, voters: Collection[str], types: Collection[str], done: Callable[[], bool]
+) -> None:
+    """Fire the election timer of *name*, and deliver the messages of *types* between it and *voters*, until *done*."""
+
+    def is_wanted(envelope: Envelope) -> bool:
+        is_notice = isinstance(envelope.message, Disconnected)
+        return is_notice or cluster.system.read_message(envelope.message).type in (*types, OTHER)
+
+    def fits(envelope: Envelope) -> bool:
+        ends = (envelope.source, envelope.target)
+        if name not in ends or not {*ends} <= {name, *voters}:
+            return False
+        behind = cluster.messages.live if cluster.setup.has_queues else (envelope,)
+        return any(is_wanted(other) for other in behind if (other.source, other.target) == ends)
+
+    _move(cluster, (), lambda envelope: isinstance(envelope.message, Disconnected) and fits(envelope), lambda: False)
+    cluster.expire(voter for voter in voters if not cluster.leads(voter))
+    cluster.fire(name, Timer.ELECTION)
+    cluster.flush(name)
+    _move(cluster, (name, *voters), fits, done)
+
+
+def _voters(run: AdaptedRun, name: str, named: Selectors) -> list[str]:
+    voters = run.resolver().servers(named) if named else run.cluster.names
+    return [voter for voter in voters if voter != name and (name, voter) not in run.cluster.cut]
+
+
+def _is_elected(cluster: AdaptedCluster, name: str, voters: Collection[str], rounds: int) -> bool:
+    for number in range(rounds):
+        if number >= REFUSALS - 1 and "check_quorum" in cluster.system.features:
+            cluster.expire(cluster.leaders(voters))  # a leader ignores candidates until it misses its quorum
+        _stand(cluster, name, voters, VOTE_TYPES, lambda: cluster.leads(name))
+        if cluster.leads(name):
+            return True
+    return False
+
+
+def elect(run: AdaptedRun, statement: adapted.ElectBy) -> None:
+    """Elect each server, delivering only messages about votes, or check that it is not elected."""
+    cluster = run.cluster
+    names = (
+        acting(run, statement, statement.servers, not_running(run))
+        if statement.servers
+        else likely_winners(cluster)[:1]
+    )
+    if not names:
+        raise NothingToActOn("no server can stand for election: each leads, is paused or is down")
+    for name in names:
+        if cluster.leads(name):
+            raise NothingToActOn(f"{name} leads already, term {cluster.view(name).term}")
+        voters = _voters(run, name, statement.voters)
+        if not statement.refused and not _is_elected(cluster, name, voters, MOST_ELECTIONS):
+            view = cluster.view(name)
+            raise NothingToActOn(
+                f"{name} was not elected in {MOST_ELECTIONS} rounds: it is {view.role} in term {view.term}"
+            )
+        if statement.refused and _is_elected(cluster, name, voters, REFUSALS):
+            run.fail("elect", f"{name} leads, term {cluster.view(name).term}", statement)
+
+
+def campaign(run: AdaptedRun, statement: adapted.Campaign) -> None:
+    """Make the server a candidate of a new term. If it needs pre-votes for that, deliver them."""
+    cluster = run.cluster
+    (name,) = acting(run, statement, (statement.server,), not_running(run))
+    if cluster.leads(name):
+        raise NothingToActOn(f"{name} leads already, term {cluster.view(name).term}")
+    term, voters = cluster.view(name).term, _voters(run, name, statement.voters)
+
+    def stands() -> bool:
+        return cluster.leads(name) or (cluster.view(name).role == CANDIDATE and cluster.view(name).term > term)
+
+    for _ in range(REFUSALS):
+        _stand(cluster, name, voters, (PRE_VOTE, PRE_VOTE_RESPONSE), stands)
+        if stands():
+            _move(cluster, (name,), lambda _envelope: False, lambda: False)
+            return
+    raise NothingToActOn(f"{name} does not become a candidate: it is {cluster.view(name).role}")
+
+
+def expire(run: AdaptedRun, statement: raft.Expire) -> None:
+    """Let a follower forget its leader, or a leader miss its quorum."""
+
+    def objection(name: str) -> str | None:
+        return None if run.cluster.can(name, "expire") else f"{name} has no lease that could expire"
+
+    run.cluster.expire(acting(run, statement, statement.servers, objection))
+
+
+# Messages
+
+
+def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
+    """Deliver the messages among the servers, and let their leaders send heartbeats as long as that may help."""
+    cluster = run.cluster
+    group = run.resolver(statement).servers(statement.servers) if statement.servers else cluster.names
+    done = (lambda: False) if statement.until is None else run.test(statement.until)
+    cluster.idle_rounds = 0
+    for rounds in range(MOST_STEPS):
+        _move(cluster, group, lambda envelope: envelope.source in group and envelope.target in group, done)
+        leaders = cluster.leaders(group)
+        is_needed = not rounds or statement.until is not None or any(cluster.has_work(one, group) for one in leaders)
+        if done() or not leaders or not is_needed or cluster.idle_rounds >= MOST_IDLE_ROUNDS:
+            break
+        cluster.beat(group)
+    failed = None if statement.until is None else run.failed_part(statement.until)
+    if failed is not None:
+        raise NothingToActOn(f"the servers have nothing new to say, and {failed.label}")
+
+
+def resend(run: AdaptedRun, statement: adapted.Resend) -> None:
+    """Deliver each distinct message that matches and was ever sent, unless its link is cut or its target is paused."""
+    cluster, matcher = run.cluster, run.resolver(statement).matcher(statement.pattern)
+    if run.setup.has_queues:
+        raise NothingToActOn(f"the network {run.setup.network} repeats no message; write `requires: reordering`")
+    sent = {(one.source, one.target, one.message): one for one in cluster.messages.everything if matcher.matches(one)}
+    chosen = [one for one in sent.values() if not cluster.is_cut_off(one) and one.target not in cluster.pauses.paused]
+    if not chosen:
+        raise NothingToActOn(f"no message matches `{matcher.text}` on a link that works")
+    for envelope in reversed(chosen) if statement.is_reversed else chosen:
+        cluster.deliver(envelope)
+
+
+# Clients and operators
+
+
+def client(run: AdaptedRun, statement: raft.Client) -> None:
+    """Give a command or a read to the chosen server. Without one, run until there is a stable leader first."""
+    cluster, text = run.cluster, any_raft.text_in(run, statement.words)
+    if statement.repeats:
+        raise ActionError("an adapter cannot repeat a command: each one gets a number of its own")
+    if text == READ and READ not in run.setup.kinds:
+        raise ActionError("this Raft has no reads; write `requires: reads`, and add 'reads' to the adapter's features")
+    if statement.target is not None:
+        (name,) = acting(run, statement, (statement.target,), not_running(run))
+    else:
+        cluster.run_until(lambda: cluster.stable_leader() is not None, milliseconds=FOREVER_MS)
+        name = cluster.stable_leader() or ""
+        if not name:
+            raise NothingToActOn(f"no leader has a majority behind it after {FOREVER_MS / 1000:g} s")
+    is_refusal_wanted = statement.outcome is not None and statement.outcome.word != "ok"
+    if not (cluster.accepts(name, text) or statement.via or is_refusal_wanted or text == READ):
+        raise NothingToActOn(f"{name} takes no command: it is {cluster.view(name).role}")
+    operation = cluster.clients.begin(statement.client, text, text, statement.name, statement.via)
+    cluster.ask(operation, name)
+    cluster.flush(name)
+    if statement.outcome is not None:
+        any_raft.wait(run, statement, operation, statement.outcome)
+
+
+def _order(run: AdaptedRun, leader: str, kind: str) -> None:
+    if not run.cluster.is_running(leader) or not run.cluster.leads(leader):
+        raise NothingToActOn(f"{leader} does not lead")
+    run.cluster.work(leader, kind)
+
+
+def transfer(run: AdaptedRun, statement: raft.Transfer) -> None:
+    """Ask the leader to hand its leadership over."""
+    if statement.target is None:
+        raise ActionError("name the successor, as in `transfer s1 -> s2`")
+    source, target = map(run.resolver(statement).server, (statement.source, statement.target))
+    _order(run, source, f"transfer to {target}")
+
+
+def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
+    """Ask the leader to add or remove one server."""
+    resolver = run.resolver(statement)
+    changes = [f"{change.action} {name}" for change in statement.changes for name in resolver.servers(change.servers)]
+    if len(changes) != 1 or changes[0] not in run.setup.kinds or statement.style or statement.outcome:
+        raise ActionError("an adapter adds or removes one of its servers: write `reconfigure add s4 to s1`")
+    leaders = (
+        run.cluster.leaders(run.cluster.names) if statement.target is None else [resolver.server(statement.target)]
+    )
+    if not leaders:
+        raise NothingToActOn("nobody leads")
+    _order(run, leaders[0], changes[0])
+
+
+def restart(run: AdaptedRun, statement: tree.Restart) -> None:
+    """Start servers that are down. One that is running crashes first."""
+    if "restart" not in run.setup.kinds:
+        raise ActionError("this Raft keeps nothing on disk; write `requires: persistence`")
+    for name in run.resolver(statement).servers(statement.servers):
+        if run.cluster.is_up(name):
+            run.cluster.crash(name)
+        run.cluster.start(name, choice=statement.choice)
+
+
+HANDLERS: Handlers = {
+    **any_raft.HANDLERS,
+    adapted.ElectBy: elect,
+    adapted.Campaign: campaign,
+    adapted.Exchange: exchange,
+    adapted.Resend: resend,
+    raft.Expire: expire,
+    raft.Client: client,
+    raft.Transfer: transfer,
+    raft.Reconfigure: reconfigure,
+    tree.Restart: restart,
+}

@@ -1,0 +1,205 @@
+"""The words of an adapted Raft: those of any Raft, and the verbs and conditions that the portable suite needs."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from attrs import evolve, frozen
+from lark import Token
+
+from scenarios.language.assembler import AssembledStatement
+from scenarios.language.checks import own_nodes
+from scenarios.language.diagnostics import suggest
+from scenarios.language.loaded import Header
+from scenarios.language.reader import Parts
+from scenarios.language.terms import Condition, Pattern, Selector, Selectors, Span
+from scenarios.language.tree import ServersStatement, Statement
+from scenarios.language.verbs import Verb, by_name
+from scenarios.raft import tree as raft
+from scenarios.raft.reader import RaftReader
+from scenarios.raft.vocabulary import ANY_RAFT
+
+FEATURES: Final[Mapping[str, str]] = {
+    "persistence": "servers restart from their disks",
+    "reordering": "the network may reorder and duplicate messages",
+    "prevote": "a server asks for pre-votes before it starts an election",
+    "check_quorum": "a leader that cannot reach a quorum steps down",
+    "snapshots": "log compaction and InstallSnapshot",
+    "reads": "linearizable reads",
+    "transfer": "a leader hands its leadership to another server",
+    "membership": "servers join and leave a running cluster, one at a time",
+}
+_GRAMMAR: Final = """
+%extend atom: selector+ "has" NAME+   -> has
+     | selector+ "lacks" NAME+        -> lacks
+
+elect_by: selector* [voters] [outcome]
+campaign: selector [voters]
+voters: "by" selector+
+exchange: selector* ["until" cond]
+resend: pattern
+"""
+
+
+@frozen
+class ElectBy(raft.Elect):
+    """Elect with the votes of *voters*; of everybody, if there are none."""
+
+    voters: Selectors = ()
+
+
+@frozen
+class Campaign(Statement):
+    """Make *server* a candidate whose requests for votes are on their way. *voters* give it their pre-votes."""
+
+    server: Selector
+    voters: Selectors = ()
+
+
+@frozen
+class Exchange(ServersStatement):
+    """Deliver the messages among the servers, and let their leaders send heartbeats."""
+
+    until: Condition | None = None
+
+
+@frozen
+class Resend(Statement):
+    """Deliver every message that matches, whether it is on its way, was handled, or was lost."""
+
+    pattern: Pattern
+    is_reversed: bool = False
+
+
+@frozen
+class Has(Condition):
+    """`s1 has [committed|applied] x y`, or `s1 lacks x y`. *stage* is `stored`, `committed`, `applied` or `lacking`."""
+
+    servers: Selectors
+    stage: str
+    operations: tuple[str, ...]
+
+
+class AdaptedReader(RaftReader):
+    """Reads one line of a scenario about an adapted Raft."""
+
+    def _voters(self, _span: Span, *servers: Selector) -> Selectors:
+        return self._servers_only(servers)
+
+    def _elect_by(self, span: Span, *parts: Any) -> Parts:
+        *servers, voters, outcome = parts
+        return {**self._elect(span, *servers, outcome), "voters": voters or ()}
+
+    def _campaign(self, _span: Span, server: Selector, voters: Selectors | None) -> Parts:
+        return {"server": self._one_server(server), "voters": voters or ()}
+
+    def _exchange(self, _span: Span, *parts: Any) -> Parts:
+        return {"servers": self._servers_only(parts[:-1]), "until": parts[-1]}
+
+    def _resend(self, _span: Span, pattern: Pattern) -> Parts:
+        is_reversed = pattern.words[-1:] == ("reversed",)
+        words = pattern.words[: len(pattern.words) - is_reversed]
+        return {"pattern": evolve(pattern, words=words), "is_reversed": is_reversed}
+
+    def _has(self, span: Span, *parts: Any) -> Has:
+        names = [str(part) for part in parts if isinstance(part, Token)]
+        stage = names.pop(0) if len(names) > 1 and names[0] in ("committed", "applied") else "stored"
+        return Has(
+            self._servers_only([part for part in parts if isinstance(part, Selector)]), stage, (*names,), span=span
+        )
+
+    def _lacks(self, span: Span, *parts: Any) -> Has:
+        found = self._has(span, *parts)
+        if found.stage != "stored":
+            self.error(f"`lacks` takes no `{found.stage}`", span, f"write: not s1 has {found.stage} x")
+        return evolve(found, stage="lacking")
+
+
+def _check_names(entries: Sequence[AssembledStatement], _header: Header) -> None:
+    """Report names behind `has` and `lacks` that no `client` statement defines."""
+    statements = (getattr(entry.statement, "statement", entry.statement) for entry in entries)
+    known = {each.name for each in statements if isinstance(each, raft.Client) and each.name}
+    for entry in entries:
+        for node in own_nodes(entry.statement):
+            for name in node.operations if isinstance(node, Has) else ():
+                if name not in known:
+                    hint = suggest(name, known) if known else "name one: client c1 write as x"
+                    entry.reader.error(f"no client statement is named `{name}`", node.span, hint)
+
+
+_VERBS: Final = {
+    "events, time": (
+        Verb(
+            "elect [n] [by servers] [=> refused]",
+            ElectBy,
+            "elect s1 by s2",
+            "let n stand for election, and deliver only vote traffic, until n leads; with => n must lose",
+            rule="elect_by",
+        ),
+        Verb("campaign n [by servers]", Campaign, "campaign s1", "make n a candidate; its RequestVotes stay in flight"),
+        Verb(
+            "expire n",
+            raft.Expire,
+            "expire s2",
+            "let an election timeout pass at n, but start no election",
+            rule="servers",
+        ),
+    ),
+    "messages": (
+        Verb(
+            "exchange [servers] [until C]",
+            Exchange,
+            "exchange s1 s2",
+            "deliver messages among the servers, with heartbeats and no elections, until nothing changes or C holds",
+        ),
+        Verb(
+            "resend P [reversed]",
+            Resend,
+            "resend AppendEntries s1 -> s2",
+            "deliver every matching message that was ever sent, the oldest or the newest first",
+        ),
+    ),
+    "clients": (
+        Verb(
+            "client c1 write|read [to n] [as x] [=> ok]",
+            raft.Client,
+            "client c1 write to s1 as x => ok",
+            "give a new command or a read to n, or to the leader once there is one; with => wait for the outcome",
+        ),
+    ),
+    "members, snapshots": (
+        Verb("transfer n -> m", raft.Transfer, "transfer s1 -> s2", "transfer leadership", feature="transfer"),
+        Verb(
+            "reconfigure add|remove n [to m]",
+            raft.Reconfigure,
+            "reconfigure remove s3 to s1",
+            "ask the leader to add or remove one server",
+            feature="membership",
+        ),
+    ),
+}
+RULE_NAMES: Final = (
+    *("current_term", "one_vote", "election_restriction", "majority_of_votes", "consistency_check", "truncation"),
+    *("follower_commit", "leader_commit", "applying", "persistence"),
+)
+"""The step rules of figure 2. `lint` imports no adapter, so they are spelled out."""
+
+ADAPTED_RAFT: Final = evolve(
+    ANY_RAFT,
+    verbs={**{name: verb for name, verb in ANY_RAFT.verbs.items() if name != "tick"}, **by_name(_VERBS)},
+    grammar=ANY_RAFT.grammar + _GRAMMAR,
+    reader=AdaptedReader,
+    checks=(*ANY_RAFT.checks, _check_names),
+    default_servers=3,
+    events=("command", "read", "compact", "timer"),
+    invariants=(*ANY_RAFT.invariants, *RULE_NAMES),
+    facets=("state", "log", "messages", "clients"),
+    headers=(*ANY_RAFT.headers, "section", "source"),
+    features=FEATURES,
+    built=frozenset(FEATURES),
+    conditions={
+        **ANY_RAFT.conditions,
+        ("s1 has x y", "s1 has committed x", "s1 has applied x", "s1 lacks x"): "where the commands of clients are",
+    },
+)
