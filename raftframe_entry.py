@@ -71,8 +71,18 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Draw the runs that break a property in failed tests, and show the warnings of checks that pass."""
+    """Find the portable suite, draw the runs that break a property, and show the warnings of checks that pass."""
     import pytest  # not needed by the command
+
+    if config.getoption("--scenario-system") and any(Path(arg).parts[:1] == ("portable",) for arg in config.args):
+        from checker.errors import UsageError
+        from scenarios.adapted.portable import place_in_suite
+
+        try:
+            system = config.getoption("--scenario-system")
+            config.args[:] = [str(place_in_suite(arg, system) or arg) for arg in config.args]
+        except UsageError as error:
+            raise pytest.UsageError(str(error)) from error
 
     # A general filter `error` must not turn a warning about a pass into a failure. One that names the class may.
     if not any("EmptyPassWarning" in line for line in config.getini("filterwarnings")):

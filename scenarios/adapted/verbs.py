@@ -146,6 +146,12 @@ def expire(run: AdaptedRun, statement: raft.Expire) -> None:
 # Messages
 
 
+def settle(run: AdaptedRun, statement: tree.Settle) -> None:
+    """Deliver the messages to the servers, and let them do their own work, until none is left. No timer fires."""
+    group = run.resolver(statement).servers(statement.servers) if statement.servers else run.cluster.names
+    _move(run.cluster, group, lambda envelope: envelope.target in group, lambda: False)
+
+
 def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
     """Deliver the messages among the servers, and let their leaders send heartbeats as long as that may help."""
     cluster = run.cluster
@@ -253,4 +259,5 @@ HANDLERS: Handlers = {
     raft.Transfer: transfer,
     raft.Reconfigure: reconfigure,
     tree.Restart: restart,
+    tree.Settle: settle,
 }

@@ -38,6 +38,7 @@ def load_all(
 
     *system* replaces that of the headers. Without *imports*, no system is imported, and only its syntax is checked.
     """
+    from scenarios.adapted.portable import place_in_suite
     from scenarios.language.loader import load, load_if_fit, vocabulary_without_import
     from scenarios.runner.setting_up import vocabulary_by_import
 
@@ -45,7 +46,7 @@ def load_all(
     selections: list[FileSelection] = []
     for text in paths:
         name, bracket, binding = text.partition("[")
-        place = Path(name)
+        place = place_in_suite(name, system if imports else None) or Path(name)
         if not place.exists():
             raise UsageError(f"there is no file or folder {name}")
         files = sorted(place.rglob("*.scenario")) if place.is_dir() else [place]

@@ -128,6 +128,8 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
     """Return raftframe's Raft with *options*. The methods of *mixin*, such as a mutant, replace its rules."""
     states = StandardStateMap(NumberList(), options or Options(), mixin=mixin)
     features = [feature for option, feature in _FEATURES.items() if getattr(states.options, option)]
+    if states.options.catch_up and "membership" in features:
+        features.remove("membership")  # a server must be a learner first, and an adapter has no event for that
     return RaftAdapter(
         lambda names: _Cluster(states, names), server=_server, message=_message, reply=_reply, features=features
     )

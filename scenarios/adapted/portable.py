@@ -1,0 +1,71 @@
+"""Finds the portable suite, and reports its results by topic."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from checker.errors import UsageError
+
+if TYPE_CHECKING:
+    from scenarios.runner.results import FileResult
+
+NAME: Final = "portable"
+FOLDER: Final = Path(__file__).resolve().parents[1] / "library" / NAME
+TOPICS: Final = (
+    *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients"),
+    *("prevote", "snapshots", "reads", "transfer", "membership"),
+)
+_COLUMNS: Final = {"pass": "passed", "fail": "failed", "skip": "skipped"}
+
+
+def place_in_suite(name: str, system: str | None) -> Path | None:
+    """Return the part of the suite that *name* means, such as `portable` or `portable/commit`, or None.
+
+    A file or folder of the user's with that name comes first. Raise UsageError unless *system* is an adapter that
+    passes its trial: one error says more than the same error in every scenario.
+    """
+    first, *rest = Path(name).parts or ("",)
+    if first != NAME or Path(name).exists():
+        return None
+    if system is not None:
+        _check_adapter(system)
+    place = FOLDER.joinpath(*rest)
+    place = place if place.exists() else place.with_suffix(".scenario")
+    if not place.exists():
+        raise UsageError(f"the portable suite has no {'/'.join(rest)}; its topics are {', '.join(TOPICS)}")
+    return place.relative_to(Path.cwd()) if place.is_relative_to(Path.cwd()) else place
+
+
+def _check_adapter(reference: str) -> None:
+    from checker.raft.adapter import RaftAdapter
+    from scenarios.runner.importing import importing_from
+    from scenarios.runner.user_code import folders_of_files, load_name, load_system
+
+    with importing_from(folders_of_files([reference])):
+        named = load_name(reference, "a RaftAdapter")
+        adapter = named if isinstance(named, RaftAdapter) else load_system(reference, None)
+        if not isinstance(adapter, RaftAdapter):
+            raise UsageError(f"{reference} is no RaftAdapter, which the portable suite needs; see docs/your_raft.md")
+        adapter.validate()
+
+
+def table_of(results: Iterable[FileResult]) -> list[str]:
+    """Return the lines of a table of those *results* that belong to the suite, with the reason for each skip."""
+    counts: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
+    reasons: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
+    for result in results:
+        folder = Path(result.path).resolve().parent
+        for instance in result.instances if folder.parent == FOLDER and folder.name in counts else ():
+            counts[folder.name][str(instance.verdict) if instance.ok else "fail"] += 1
+            reasons[folder.name].update([instance.reason] if instance.verdict == "skip" else [])
+    rows = {topic: count for topic, count in counts.items() if count}
+    if sum(count.total() for count in rows.values()) < 2:
+        return []
+    lines = [f"{'topic':12}" + "".join(f"{title:>9}" for title in _COLUMNS.values())]
+    for topic, count in (rows | {"all": sum(rows.values(), Counter())}).items():
+        why = "; ".join(f"{reason} ({number})" for reason, number in reasons.get(topic, Counter()).items())
+        lines.append(f"{topic:12}{''.join(f'{count[verdict]:9}' for verdict in _COLUMNS)}  {why}".rstrip())
+    return lines
