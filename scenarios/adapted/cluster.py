@@ -55,6 +55,7 @@ class AdaptedCluster(RaftCluster):
         super().__init__(setup, title=title, properties=properties)
         self.entries: dict[str, tuple[int, Entry]] = {}
         self.idle_rounds = 0
+        self.slow_disks: set[str] = set()  # these servers do no work in the background
         self._numbers: dict[tuple[str, int], str] = {}  # the name of each command and read, by its number
         self._said: set[tuple[str, object, object]] = set()
         self._timeouts = 0
@@ -136,7 +137,15 @@ class AdaptedCluster(RaftCluster):
     def own_work(self, group: Collection[str]) -> Action | None:
         """Return an event without a budget that would do something at a server in *group*."""
         free = self.system.stepper.free_kinds
-        return next((partial(self.work, name, kind) for kind in free for name in group if self.can(name, kind)), None)
+        return next(
+            (
+                partial(self.work, name, kind)
+                for kind in free
+                for name in group
+                if (kind == "timer" or name not in self.slow_disks) and self.can(name, kind)
+            ),
+            None,
+        )
 
     def work(self, name: str, kind: str) -> None:
         """Let a local event happen, and send its messages."""

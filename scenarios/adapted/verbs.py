@@ -238,6 +238,14 @@ def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
     _order(run, leaders[0], changes[0])
 
 
+def disk(run: AdaptedRun, statement: raft.Disk) -> None:
+    """Hold or release the background work of servers. This changes nothing for a Raft that has none."""
+    if statement.action not in ("hold", "release") or statement.kind is not None or statement.count is not None:
+        raise ActionError("an adapter has no faults of disks; write `disk s1 hold` or `disk s1 release`")
+    names, slow = set(run.resolver(statement).servers(statement.servers)), run.cluster.slow_disks
+    run.cluster.slow_disks = slow | names if statement.action == "hold" else slow - names
+
+
 def restart(run: AdaptedRun, statement: tree.Restart) -> None:
     """Start servers that are down. One that is running crashes first."""
     if "restart" not in run.setup.kinds:
@@ -258,6 +266,7 @@ HANDLERS: Handlers = {
     raft.Client: client,
     raft.Transfer: transfer,
     raft.Reconfigure: reconfigure,
+    raft.Disk: disk,
     tree.Restart: restart,
     tree.Settle: settle,
 }

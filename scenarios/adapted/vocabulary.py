@@ -160,6 +160,14 @@ _VERBS: Final = {
             "deliver every matching message that was ever sent, the oldest or the newest first",
         ),
     ),
+    "faults": (
+        Verb(
+            "disk n hold|release",
+            raft.Disk,
+            "disk s1 hold",
+            "stop the work that n does in the background, or let it go on",
+        ),
+    ),
     "clients": (
         Verb(
             "client c1 write|read [to n] [as x] [=> ok]",
@@ -191,6 +199,7 @@ ADAPTED_RAFT: Final = evolve(
     grammar=ANY_RAFT.grammar + _GRAMMAR,
     reader=AdaptedReader,
     checks=(*ANY_RAFT.checks, _check_names),
+    needs_of=lambda node: () if isinstance(node, raft.Disk) else ANY_RAFT.needs_of(node),
     default_servers=3,
     events=("command", "read", "compact", "timer"),
     invariants=(*ANY_RAFT.invariants, *RULE_NAMES),

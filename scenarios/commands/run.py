@@ -95,6 +95,7 @@ def command(
 
     \b
     raftframe run vote.scenario
+    raftframe run portable --system adapter.py:raft
     raftframe run scenarios/library -m 'crash and not slow'
     raftframe run vote.scenario --mutant forgets_vote_on_restart
     """
@@ -140,7 +141,9 @@ def _print_summary(form: OutputFormat, summary: dict[str, Any], results: Sequenc
         print_json({**summary, "results": [result.as_json() for result in results]})
         return
     if form.is_text:
-        click.echo(_summary_line(summary))
+        from scenarios.adapted.portable import table_of
+
+        click.echo("\n".join([*table_of(results), _summary_line(summary)]))
     verdict = "fail" if summary["wrong_files"] or summary["failed"] else "unknown" if summary["unknown"] else "pass"
     _print_annotations(form, verdict, _summary_line(summary), results)
 

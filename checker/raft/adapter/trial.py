@@ -1,13 +1,14 @@
 """Tests an adapter on a run without faults: an election, two commands, a restart, and a second election.
 
-Any Raft gets through this run. So if the views do not show it, the adapter is to blame, and the error says which of
-its parts.
+Even a Raft with bugs gets through this run. So if the views do not show it, the adapter is most likely to blame, and
+the error says which of its parts.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection
+from contextlib import suppress
 from operator import attrgetter
 from typing import Final
 
@@ -41,14 +42,20 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> None:
     trial = _Trial(stepper, features)
     trial.check_start()
     trial.check_election()
-    trial.check_commands()
-    if len(trial.servers) > 1:
-        trial.check_messages()
-    trial.check_features()
-    if len(trial.servers) > 2:
-        trial.check_second_election()
-    if "persistence" in features:
-        trial.check_restart()
+    trial.has_elected = True
+    with suppress(_RaftRaised):
+        trial.check_commands()
+        if len(trial.servers) > 1:
+            trial.check_messages()
+        trial.check_features()
+        if len(trial.servers) > 2:
+            trial.check_second_election()
+        if "persistence" in features:
+            trial.check_restart()
+
+
+class _RaftRaised(Exception):
+    """A server raised after the first election. That is a finding: the search or the scenario reports it."""
 
 
 class _Trial:
@@ -65,7 +72,7 @@ class _Trial:
         self.wire: deque[tuple[str, str, Message]] = deque()
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
         self.answers: list[Confirmation] = []
-        self.cut_off = ""
+        self.cut_off, self.has_elected = "", False
 
     # --- the run ------------------------------------------------------------------------------------------------------
 
@@ -79,6 +86,8 @@ class _Trial:
         except UsageError:
             raise
         except Exception as error:
+            if self.has_elected:
+                raise _RaftRaised from error
             what = event.kind if isinstance(event, Local) else self.stepper.reader.describe(event.message)
             raise self.wrong(f"{name} raised {describe_error(error)} on {what}") from error
         for step in steps[:1]:
@@ -119,7 +128,9 @@ class _Trial:
         ]
         last = "".join(f"\n  {text}" for text in [*dict.fromkeys(str(view) for view, _, _ in self.sent)][-6:])
         messages = f"\nthe last messages:{last}" if last else ""
-        return AdapterError(f"the adapter fails a run without faults: {what}\nthe servers:{''.join(rows)}{messages}")
+        return AdapterError(
+            f"the adapter, or else the Raft itself, fails a run without faults: {what}\nthe servers:{''.join(rows)}{messages}"
+        )
 
     def expect(self, holds: object, otherwise: str) -> None:
         if not holds:
