@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
-from typing import Any, Final, TypeAlias
+from typing import Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
 from checker.model.properties import Property
@@ -49,7 +49,7 @@ class AdaptedCluster(RaftCluster):
     """
 
     system: RaftAdapter
-    late_properties = ()
+    late_properties: ClassVar[tuple[str, ...]] = ()  # the adapter has a monitor `linearizable`
 
     def __init__(self, setup: RaftSetup, *, title: str = "", properties: Iterable[Property] | None = None) -> None:
         super().__init__(setup, title=title, properties=properties)
@@ -207,8 +207,8 @@ class AdaptedCluster(RaftCluster):
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
         if not self.accepts(name, operation.operation):
             leader = next((other for other in self.leaders(self.names) if other != name), None)
-            outcome = fx.Refused("the leader takes no command now") if self.leads(name) else fx.Redirected(leader)
-            self._deliver_replies(name, [fx.Reply(operation.client, operation.serial, outcome)])
+            answer = fx.Refused("the leader takes no command now") if self.leads(name) else fx.Redirected(leader)
+            self._deliver_replies(name, [fx.Reply(operation.client, operation.serial, answer)])
             return False
         event = self.local_event(READ if operation.operation == READ else "command")
         self._numbers[event.kind, event.number] = operation.name

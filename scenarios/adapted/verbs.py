@@ -156,7 +156,7 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
     """Deliver the messages among the servers, and let their leaders send heartbeats as long as that may help."""
     cluster = run.cluster
     group = run.resolver(statement).servers(statement.servers) if statement.servers else cluster.names
-    done = (lambda: False) if statement.until is None else run.test(statement.until)
+    done: Callable[[], bool] = (lambda: False) if statement.until is None else run.test(statement.until)
     cluster.idle_rounds = 0
     for rounds in range(MOST_STEPS):
         _move(cluster, group, lambda envelope: envelope.source in group and envelope.target in group, done)
@@ -188,7 +188,7 @@ def resend(run: AdaptedRun, statement: adapted.Resend) -> None:
 
 def client(run: AdaptedRun, statement: raft.Client) -> None:
     """Give a command or a read to the chosen server. Without one, run until there is a stable leader first."""
-    cluster, text = run.cluster, any_raft.text_in(run, statement.words)
+    cluster, text = run.cluster, run.resolver().text(statement.words)
     if statement.repeats:
         raise ActionError("an adapter cannot repeat a command: each one gets a number of its own")
     if text == READ and READ not in run.setup.kinds:

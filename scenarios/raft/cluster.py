@@ -9,7 +9,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Final
+from typing import ClassVar, Final
 
 from attrs import evolve
 
@@ -38,7 +38,7 @@ class RaftCluster(Cluster, ABC):
 
     setup: RaftSetup
     clock: RaftClock
-    late_properties = (LINEARIZABLE,)
+    late_properties: ClassVar[tuple[str, ...]] = (LINEARIZABLE,)
 
     def __init__(
         self,

@@ -128,9 +128,8 @@ class _Trial:
         ]
         last = "".join(f"\n  {text}" for text in [*dict.fromkeys(str(view) for view, _, _ in self.sent)][-6:])
         messages = f"\nthe last messages:{last}" if last else ""
-        return AdapterError(
-            f"the adapter, or else the Raft itself, fails a run without faults: {what}\nthe servers:{''.join(rows)}{messages}"
-        )
+        headline = f"the adapter, or else the Raft itself, fails a run without faults: {what}"
+        return AdapterError(f"{headline}\nthe servers:{''.join(rows)}{messages}")
 
     def expect(self, holds: object, otherwise: str) -> None:
         if not holds:

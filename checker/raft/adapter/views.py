@@ -317,7 +317,8 @@ class Reader:
 
 def _named(thing: Any) -> str:
     """Return *thing* as text, without the address that Python's default has."""
-    return f"<{type(thing).__name__}>" if type(thing).__repr__ is object.__repr__ else show(thing)
+    kind: Any = type(thing)
+    return f"<{kind.__name__}>" if kind.__repr__ is object.__repr__ else show(thing)
 
 
 def _word(value: Any) -> str:
