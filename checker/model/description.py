@@ -25,6 +25,14 @@ _WORD: Final = re.compile(r"[^\W\d][\w.-]*")
 _NOT_WORDS: Final = frozenset({"None", "True", "False", ABSENT})
 _ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
 _TYPE_KEYS: Final = ("type", "kind", "op", "cmd", "command", "action", "method", "event", "name")
+# Packages that implement HTTP and WebSocket. Their global variables are caches, and traces omit their insides.
+LIBRARIES: Final = frozenset(
+    {
+        *("aiohappyeyeballs", "aiohttp", "aiosignal", "frozenlist", "multidict", "propcache", "yarl"),
+        *("anyio", "certifi", "h11", "httpcore", "httpx", "idna", "sniffio"),
+        *("uvicorn", "websockets"),
+    }
+)
 
 
 def show(thing: object) -> str:
@@ -153,7 +161,13 @@ def _text_of_atom(thing: Any) -> str:
         return f"now{wait_s:+g} s" if wait_s else "now"
     if type(thing).__module__ == "asyncio.streams":  # a reader or writer is known by its connection
         thing = getattr(thing, "_transport", None) or "no connection"
+    if _is_library_object(thing) and not isinstance(thing, BaseException) and type(thing).__name__ != "URL":
+        return f"<{type(thing).__name__}>"
     return _ADDRESS.sub("", show(thing))
+
+
+def _is_library_object(thing: Any) -> bool:
+    return type(thing).__module__.partition(".")[0] in LIBRARIES
 
 
 def _wait_of(thing: Any) -> float | None:
@@ -202,7 +216,7 @@ class _Describer:
 def _fields_of(thing: Any, *, opened: bool, ignore: Collection[str] = ()) -> dict[str, Any] | None:
     """Return the fields of an object by name, or None if its text says more than its fields."""
     kind: Any = type(thing)
-    if isinstance(thing, type | Enum) or kind.__module__ == "builtins":
+    if isinstance(thing, type | Enum) or kind.__module__ == "builtins" or _is_library_object(thing):
         return None
     if isinstance(thing, tuple):
         return dict(zip(thing._fields, thing, strict=True)) if hasattr(thing, "_fields") else None

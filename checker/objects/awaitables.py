@@ -64,6 +64,8 @@ def _read_suspended(thing: Any) -> Contents:
     variables = frame.f_locals
     outside = {id(code), id(frame.f_globals), id(frame.f_builtins), id(frame), id(variables)}
     held = [one for one in gc.get_referents(thing) if id(one) not in outside]
+    if prefix == "cr" and thing.cr_await is not None and held[-1] is None:
+        held.pop()  # the handled exception: None if it has ever caught one, and else missing
     return Contents((code, frame.f_lasti, tuple(variables), *held))
 
 
@@ -101,9 +103,11 @@ def _read_settings(*names: str, can_change: bool = True) -> Callable[[Any], Cont
 
 
 _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
+    "builtins.getset_descriptor": _read_settings("__qualname__", can_change=False),
     "checker.objects.stand_ins.RecordedStream": _read_settings("digest"),
     "concurrent.futures.thread.ThreadPoolExecutor": _read_settings("_max_workers", "_shutdown"),
     "concurrent.futures.process.ProcessPoolExecutor": _read_settings("_max_workers"),
+    "frozenlist._frozenlist.FrozenList": lambda items: Contents((items.frozen, *items)),
     "logging.LoggerAdapter": _read_settings("logger", can_change=False),
     "multidict._multidict.MultiDict": _read_items,
     "multidict._multidict.MultiDictProxy": _read_items,

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import asyncio
 import bisect
-import contextvars
 import gc
 import itertools
+import logging
 import sys
 import types
 from collections import deque
@@ -31,7 +31,6 @@ from checker.objects.node import Node
 from checker.objects.replacements import LoopTimer
 from checker.objects.sockets import SPLIT_GAP, Sockets
 from checker.objects.stand_ins import STAND_INS
-from checker.objects.time_jumps import note_plain_times
 from checker.objects.turns import STEP, Unfinished, is_service_callback, name_of, place_of, position_of, task_of
 
 _CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
@@ -124,7 +123,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         self.node.numbers = itertools.count()
         STEP.begin()
         with self._running():
-            result = contextvars.Context().run(self._run_step, act)
+            result = self._run_step(act)
         self._is_made = True
         if STEP.has_read_unframed:
             self.node.gaps.add(SPLIT_GAP)
@@ -230,13 +229,16 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if not self.timers:
             return False
         STEP.has_run_service = False
-        note_plain_times(self.node)
         possible = self.timers[:1] if in_order else self.timers
         chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
         timer = self.timers.pop(chosen.place)
         self.node.now = max(self.node.now, float(timer.when()))
         self._ready.append(timer)
         return True
+
+    def has_unfinished_work(self) -> bool:
+        """Check whether `proceed` has something to do."""
+        return bool(self._ready or self._due or [*self._threads.unfinished(), *self.sockets.unfinished()])
 
     def proceed(self) -> bool:
         """Continue what an earlier step has left unfinished. Return False if there is nothing."""
@@ -265,7 +267,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             self.sockets.forget()
             return False
         self.sockets.forget()
-        with self._running():
+        with self._running(), _without_logs():
+            STEP.is_over = True
             while self.tasks:
                 tasks, self.tasks = self.tasks, set()
                 for task in tasks:
@@ -443,6 +446,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         error, message = context.get("exception"), str(context.get("message"))
         if isinstance(error, asyncio.CancelledError) or message.endswith(_SAID_BY_GARBAGE):
             return
+        if error is None and message.startswith("Unclosed "):  # a warning of aiohttp
+            return
         if self._exception_handler is not None and isinstance(error, Exception | None):
             self._exception_handler(self, context)
         elif not (isinstance(error, ConnectionError) and "client_connected_cb" in message):  # a client may go away
@@ -495,6 +500,21 @@ for _name in dir(asyncio.AbstractEventLoop):
         setattr(VirtualLoop, _name, _refuse(f"loop.{_name}()"))
 
 
+@contextmanager
+def _without_logs() -> Iterator[None]:
+    """Discard what tasks log when they are closed: no real process would say it."""
+    real = logging.Logger.callHandlers
+    logging.Logger.callHandlers = _discard  # type: ignore[method-assign]
+    try:
+        yield
+    finally:
+        logging.Logger.callHandlers = real  # type: ignore[method-assign]
+
+
+def _discard(self: logging.Logger, record: logging.LogRecord) -> None:
+    pass
+
+
 def _continue() -> None:
     STEP.is_continued = True
 
@@ -519,6 +539,8 @@ def _name_of(timer: asyncio.TimerHandle) -> str:
     name = getattr(callback, "__qualname__", type(callback).__name__)
     if isinstance(owner, asyncio.Timeout):
         return f"timeout in {place_of(owner._task)}"  # type: ignore[attr-defined]  # private to asyncio
+    if type(owner).__name__ == "CancelScope" and getattr(owner, "_host_task", None) is not None:  # of anyio
+        return f"timeout in {place_of(getattr(owner, '_host_task', None))}"
     if isinstance(owner, LoopTimer):
         return str(getattr(owner.function, "__qualname__", "timer"))
     if getattr(callback, "__module__", "").partition(".")[0] != "asyncio":

@@ -28,6 +28,7 @@ class Viewer:
     read: Read
     root: ObjectView
     is_slow: bool
+    copying: dict[int, Any]
 
     def ask(self, views: tuple[ObjectView, ...], question: Callable[..., Any], *, copies: bool = True) -> Any:
         """Return question(the real object of each view), as a frozen copy if *copies*."""
@@ -51,7 +52,7 @@ class KeptObjects(Viewer):
     is_slow = False
 
     def __init__(self, read: Read, state: Any) -> None:
-        self.read = read
+        self.read, self.copying = read, {}
         self._views: dict[int, Any] = {}
         thing = read(lambda root: [root, type(root)])
         self.root = ObjectView(self, thing[1], thing[:1])
@@ -62,14 +63,19 @@ class KeptObjects(Viewer):
 
         def answer(_root: Any) -> Any:
             result = question(*(parts_of(view).place[0] for view in views))
-            return _copy_answer(result, self._view_of) if copies else result
+            try:
+                return _copy_answer(result, self._view_of) if copies else result
+            finally:
+                self.copying.clear()
 
         return self.read(answer)
 
     def _view_of(self, thing: Any) -> Any:
         if identity(thing) not in self._views:
             self._views[identity(thing)] = ObjectView(self, type(thing), [thing])
-        return self._views[identity(thing)]
+        view = self._views[identity(thing)]
+        self.copying[identity(view)] = thing
+        return view
 
 
 class ViewMaker:
@@ -92,6 +98,7 @@ class ViewMaker:
             )
             self.things.append(thing)
             self.views.append(view)
+        self._viewer.copying[identity(view)] = thing
         return view
 
     def finish(self) -> None:
@@ -103,6 +110,7 @@ class ViewMaker:
             else:
                 self._done += 1
                 self._fill(self.views[self._done - 1], self.things[self._done - 1])
+        self._viewer.copying.clear()
 
     def _fill(self, view: ObjectView, thing: Any) -> None:
         kind = type(thing)
@@ -149,6 +157,7 @@ class Picture(Viewer):
     is_slow = True
 
     def __init__(self, root: Any) -> None:
+        self.copying = {}
         walk = self._walk_from(root)
         self.root, self._views = walk.views[0], walk.views
 

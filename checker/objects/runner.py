@@ -33,7 +33,8 @@ from checker.objects.restoring import turn_set
 from checker.objects.saved_contents import PRESENT, ObjectSnapshot, SavedContents
 from checker.objects.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.sockets import Datagram, Segment, Sockets
-from checker.objects.time_jumps import TIME_JUMP, jump
+from checker.objects.stand_ins import redirect_loops
+from checker.objects.time_jumps import TIME_JUMP, jump, note_plain_times
 from checker.objects.variables import IgnoredChanges
 
 RESTART: Final = "restart"
@@ -61,6 +62,7 @@ class History:
     before: History | None = None
     event: NodeEvent | None = None
     picture: Any = None  # the data of the object, if it takes long to read them later
+    idle_kinds: tuple[str, ...] = ()  # events of the loop that are impossible, which saves a replay to find out
 
     @property
     def events(self) -> tuple[NodeEvent, ...]:
@@ -132,6 +134,7 @@ class ObjectRunner:
         self._strong = lifetimes.StrongReferences(self.ignore)
         self._strong.statics = self._control.finder.statics
         self.uses_asyncio = self._control.uses_asyncio or any(map(inspect.iscoroutinefunction, functions))
+        redirect_loops()
         self.sends_at_start = self.listens_at_start = False
         self.addresses = self._addresses = AddressBook(self._nodes)
         self._deliveries = Deliveries()
@@ -202,15 +205,26 @@ class ObjectRunner:
                     filter(None, [self._control.sharing.check(node.name, variables, node.memory["variables"])])
                 )
             picture = self.pictures.after_step(node.memory["object"], snapshot)
-            return History(before.actor, snapshot, before, event, picture), self._reaction(node)
+            if node.now != before.snapshot.now and self.uses_asyncio:
+                note_plain_times(node)
+            return History(before.actor, snapshot, before, event, picture, self._idle_kinds(node)), self._reaction(node)
 
         self.taken = ()
+        if before.idle_kinds and type(event) is Local and event.kind in before.idle_kinds:
+            return None
         try:
             result: tuple[History, Reaction] | None = self._continue(before, act, turned)
         except _ObjectOutlived:
             self.always_replays = True
             result = self._continue(before, act, turned)
         return result
+
+    def _idle_kinds(self, node: Node) -> tuple[str, ...]:
+        loop = node.memory.get("loop")
+        if loop is None:
+            return ()
+        possible = {TIMER: loop.timers, LOOP_TURN: loop.has_unfinished_work()}
+        return tuple([kind for kind, work in possible.items() if not work and kind not in self._events])
 
     def replay(self, actor: ActorId, events: Sequence[NodeEvent], look: Callable[[Node, Reaction | None], Any]) -> Any:
         """Make the object of *actor*, let it handle *events*, and return what *look* says. No snapshot is taken.

@@ -12,16 +12,18 @@ import socket
 import sys
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import closing
-from functools import partial
+from contextlib import closing, suppress
+from functools import cache, partial
+from importlib import import_module
 from typing import Any, Final
 
 from checker.objects.raw_sockets import VirtualSocket
+from checker.objects.redirects import original, redirect
 from checker.objects.turns import STEP
 
 _ABSENT: Final = object()
+_LOOP_MODULE: Final = "checker.objects.event_loop"
 _TASK: Final = asyncio.Task
-_RUN, _NEW_LOOP, _SET_LOOP = asyncio.run, asyncio.new_event_loop, asyncio.set_event_loop
 _READ: Final = asyncio.StreamReader.read
 Patch = tuple[Any, str, Any]  # the owner of a name, the name, and its stand-in
 
@@ -29,7 +31,7 @@ Patch = tuple[Any, str, Any]  # the owner of a name, the name, and its stand-in
 def _node_loop() -> Any:
     """Return the loop of the node that takes a step in this thread, or None."""
     loop = asyncio._get_running_loop()
-    return loop if type(loop).__module__ == "checker.objects.event_loop" else None
+    return loop if type(loop).__module__ == _LOOP_MODULE else None
 
 
 def _new_socket(kind: Any, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> Any:
@@ -66,19 +68,27 @@ def _run(main: Any, **named: Any) -> Any:
     """Do what `asyncio.run` does. A plain function may call it, although the loop of its node runs."""
     own = _node_loop()
     if own is None or asyncio.current_task(own) is not None:
-        return _RUN(main, **named)
+        return original(asyncio.run)(main, **named)
     with closing(own.make_inner_loop()) as loop:
         return loop.run_until_complete(main)
 
 
 def _new_event_loop() -> Any:
     own = _node_loop()
-    return _NEW_LOOP() if own is None else own.make_inner_loop()
+    return original(asyncio.new_event_loop)() if own is None else own.make_inner_loop()
 
 
 def _set_event_loop(loop: Any) -> None:
     if _node_loop() is None:
-        _SET_LOOP(loop)
+        original(asyncio.set_event_loop)(loop)
+
+
+@cache
+def redirect_loops() -> None:
+    """Give a step that makes an event loop of its own an inner loop of its node."""
+    redirect(asyncio.run, _run)
+    redirect(asyncio.new_event_loop, _new_event_loop)
+    redirect(asyncio.set_event_loop, _set_event_loop)
 
 
 class RecordedStream:
@@ -133,9 +143,6 @@ _ALWAYS: Final[tuple[Patch, ...]] = (
     (socket.socket, "__new__", staticmethod(_new_socket)),
     (asyncio.StreamReader, "read", _read),
     (asyncio, "Task", _LoopTask),
-    (asyncio, "run", _run),
-    (asyncio, "new_event_loop", _new_event_loop),
-    (asyncio, "set_event_loop", _set_event_loop),
     (zlib, "compressobj", _recorded(zlib.compressobj)),
     (zlib, "decompressobj", _recorded(zlib.decompressobj)),
 )
@@ -143,10 +150,30 @@ _ALWAYS: Final[tuple[Patch, ...]] = (
 _TWINS: Final = (
     ("aiohttp.web_protocol", "HttpRequestParser", "aiohttp.http_parser", "HttpRequestParserPy"),
     ("aiohttp.client_proto", "HttpResponseParser", "aiohttp.http_parser", "HttpResponseParserPy"),
-    ("aiohttp.client", "WebSocketReader", "aiohttp._websocket.reader", "WebSocketReaderPython"),
-    ("aiohttp.web_ws", "WebSocketReader", "aiohttp._websocket.reader", "WebSocketReaderPython"),
+    *(
+        (user, name, "aiohttp._websocket.reader_py", name)
+        for user in ("aiohttp.client", "aiohttp.web_ws")
+        for name in ("WebSocketReader", "WebSocketDataQueue")
+    ),
     ("aiohttp.connector", "DefaultResolver", "aiohttp.resolver", "ThreadedResolver"),
 )
+
+
+@cache
+def _quieten_aiohttp() -> None:
+    """Keep sessions and connections from warning that they are open when the search abandons their run. This lasts."""
+
+    def quiet(finalize: Callable[[Any], None]) -> Callable[[Any], None]:
+        def finalize_in_own_step(thing: Any) -> None:
+            loop = getattr(thing, "_loop", None)
+            if type(loop).__module__ != _LOOP_MODULE or (loop is _node_loop() and not STEP.is_over):
+                finalize(thing)
+
+        return finalize_in_own_step
+
+    aiohttp = sys.modules["aiohttp"]
+    for kind in (aiohttp.ClientSession, aiohttp.ClientResponse, aiohttp.BaseConnector, aiohttp.connector.Connection):
+        kind.__del__ = quiet(kind.__del__)
 
 
 def _patches() -> Iterator[Patch]:
@@ -157,6 +184,10 @@ def _patches() -> Iterator[Patch]:
         context = modules["ssl"].SSLContext
         for name in ("load_verify_locations", "load_cert_chain", "set_default_verify_paths"):
             yield context, name, _skipped(getattr(context, name))
+    if hasattr(modules.get("aiohttp"), "ClientSession"):
+        _quieten_aiohttp()
+        with suppress(ImportError):  # an old version has only one reader
+            import_module("aiohttp._websocket.reader_py")
     for user, name, home, twin in _TWINS:
         if hasattr(modules.get(user), name) and hasattr(modules.get(home), twin):
             yield modules[user], name, getattr(modules[home], twin)

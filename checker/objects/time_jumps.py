@@ -88,8 +88,8 @@ def jump(node: NodeWithClock) -> None:
 
 
 def note_plain_times(node: NodeWithClock) -> None:
-    """Name the gap if a node whose timer fires keeps a time that is no `Instant`."""
-    if node.has_read_clock and PLAIN_TIME_GAP not in node.gaps:
+    """Name the gap if a node whose timer has fired keeps a time that is no `Instant`."""
+    if node.has_read_clock and "jumped to" not in node.memory and PLAIN_TIME_GAP not in node.gaps:
         things = _reachable([node.memory["object"], node.memory.get("variables")])
         if any(_is_plain_time(thing, node.now) for thing in things):
             node.gaps.add(PLAIN_TIME_GAP)

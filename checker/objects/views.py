@@ -38,6 +38,8 @@ class ObjectReader(Protocol):
     def is_slow(self) -> bool:
         """Check whether each reading repeats the events of the node."""
 
+    copying: dict[int, Any]  # while data is copied: the real object of each view, by the identity of the view
+
     def ask(self, views: tuple[ObjectView, ...], question: Callable[..., Any], *, copies: bool = True) -> Any:
         """Return question(the real object of each view), as a frozen copy if *copies*."""
 
@@ -45,11 +47,12 @@ class ObjectReader(Protocol):
 class ViewParts:
     """What a view knows of its object. `place` tells the reader which object it is."""
 
-    __slots__ = ("answers", "base", "kind", "place", "reader")
+    __slots__ = ("answers", "base", "hash", "kind", "place", "reader")
 
     def __init__(self, reader: ObjectReader, kind: type, place: Any) -> None:
         self.reader, self.kind, self.place = reader, kind, place
         self.base: Any = None  # a frozen copy of its items, if the class is derived from a collection
+        self.hash: int | None = None
         self.answers: dict[Any, Any] = {}
 
 
@@ -93,6 +96,8 @@ class ObjectView(_View):
         self.__setattr__(name, None)
 
     def __eq__(self, other: object) -> Any:
+        if self._view_parts.reader.copying:  # two members of one set have the same hash
+            return self is other
         return _operate(self, "__eq__", other)
 
     def __hash__(self) -> int:
@@ -102,7 +107,10 @@ class ObjectView(_View):
             return hash(parts.place) if type(parts.place) is int else identity(self)
         if compute is None:
             return hash(parts.kind)
-        return int(_operate(self, "__hash__"))
+        if parts.hash is None:
+            real = parts.reader.copying.get(identity(self), ABSENT)
+            parts.hash = hash(_operate(self, "__hash__") if real is ABSENT else real)
+        return parts.hash
 
     def __bool__(self) -> bool:
         kind = self._view_parts.kind

@@ -51,6 +51,19 @@ class OtherVersion(Version):
     pass
 
 
+class Member:
+    """All members have the same hash."""
+
+    def __init__(self, name):
+        self.name = name
+
+    def __eq__(self, other):
+        return self.name == other.name
+
+    def __hash__(self):
+        return len(self.name)
+
+
 class Mode(enum.Enum):
     ON = 1
 
@@ -92,6 +105,7 @@ class Replica:
         self.queue, self.peers, self.data = collections.deque([1], 5), {1, size}, bytearray(b"ab")
         self.store, self.counts = collections.defaultdict(list, x=[1]), collections.Counter("x" * size)
         self.ordered, self.space = collections.OrderedDict(b=1, a=2), types.SimpleNamespace(on=True)
+        self.members = {Member("x"): {Member("y"), Member("z")}, Member("y"): set()}
         self.role = Leader(self) if size == 2 else Role(self)
         self.roles, self.by_role, self.until = {self.role, Role(None)}, {self.role: 1}, time.monotonic() + 60
 
@@ -147,6 +161,7 @@ a.role in a.roles, a.role in b.roles, a.role is next(iter(a.by_role)), a.by_role
 a.plays(a.role), a.plays(b.role), sorted(role.server is None for role in a.roles)
 not a, bool(b), len(b), a == b, a != b, a == Replica(1), a.limit, hasattr(a, "nothing"), "role" in vars(a)
 a.scaled(3), b.scaled(3), a.is_on(), a.is_valid(), b.top, a.fresh() == b.ballot, list(a.words()), list(a.words())
+a.members == b.members, Member("z") in a.members[Member("x")], Member("x") in a.members[Member("x")]
 a.grow(), sorted(vars(a.version).items())
 """.strip().splitlines()
 
