@@ -18,7 +18,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import cast
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
@@ -26,7 +26,7 @@ from scenarios.language.diagnostics import Via, suggest
 from scenarios.language.hints import suggest_line
 from scenarios.language.layout import Block, CodeLine, SourceLine, variables
 from scenarios.language.reader import LineContext, LineReader, Parts
-from scenarios.language.terms import Node
+from scenarios.language.terms import Node, children
 from scenarios.language.text import unquoted, words_in
 from scenarios.language.tree import Statement
 from scenarios.language.verbs import Verb
@@ -48,10 +48,19 @@ class Define:
 
 @frozen
 class AssembledStatement:
-    """A statement with the reader of its line."""
+    """A statement with the reader of its line. *nodes* are those of this line, without its block, outermost first."""
 
     statement: Statement
     reader: LineReader
+    nodes: tuple[Node, ...] = field(init=False, eq=False, repr=False)
+
+    @nodes.default
+    def _own_nodes(self) -> tuple[Node, ...]:
+        found, pending = list[Node](), list[Node]([self.statement])
+        while pending:
+            found.append(pending.pop())
+            pending += [child for child in children(found[-1]) if not isinstance(child, Statement)][::-1]
+        return tuple(found)
 
     @property
     def verb(self) -> Verb:

@@ -5,7 +5,7 @@ Each check reads the flat list of statements that the assembler kept, and report
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.diagnostics import suggest
@@ -13,25 +13,12 @@ from scenarios.language.loaded import Header
 from scenarios.language.terms import (
     Amount,
     FieldRef,
-    Node,
     Pattern,
     RoleIs,
     Selector,
-    children,
 )
-from scenarios.language.tree import Cut, For, Heal, Hold, Isolate, Let, Partition, Release, Statement
+from scenarios.language.tree import Cut, For, Heal, Hold, Isolate, Let, Partition, Release
 from scenarios.language.vocabulary import MODES, Vocabulary
-
-
-def own_nodes(statement: Statement) -> Iterator[Node]:
-    """Yield the nodes of the statement's own line, without its block."""
-    yield statement
-    pending = list(children(statement))
-    while pending:
-        node = pending.pop(0)
-        if not isinstance(node, Statement):
-            yield node
-            pending = [*children(node), *pending]
 
 
 def check(
@@ -55,9 +42,9 @@ def _check_servers(entries: Sequence[AssembledStatement], header: Header) -> Non
         return
     for entry in entries:
         if entry.verb.adds_servers:
-            known |= {node.name for node in own_nodes(entry.statement) if isinstance(node, Selector)}
+            known |= {node.name for node in entry.nodes if isinstance(node, Selector)}
     for entry in entries:
-        for node in own_nodes(entry.statement):
+        for node in entry.nodes:
             if isinstance(node, Selector) and node.kind == "server" and node.name not in known:
                 entry.reader.error(
                     f"there is no server `{node.name}`", node.span, f"the header says servers: {len(header.servers)}"
@@ -90,7 +77,7 @@ def _check_modes(entry: AssembledStatement, modes: list[str]) -> None:
         hint = f"it works only in mode {', '.join(verb.modes)}"
         entry.reader.error(f"`{verb.name}` does not work in mode {', '.join(lacking)}", span, hint)
     real = [mode for mode in modes if mode != "sim"]
-    for node in own_nodes(entry.statement):
+    for node in entry.nodes:
         if isinstance(node, Amount) and node.unit == "steps" and real:
             entry.reader.error(f"mode {', '.join(real)} has no steps", node.span, "write a duration: 2s")
 
@@ -98,7 +85,7 @@ def _check_modes(entry: AssembledStatement, modes: list[str]) -> None:
 def needed_features(entry: AssembledStatement) -> set[str]:
     """Return the features that the line of *entry* needs."""
     words, needed = entry.reader.vocabulary, {entry.verb.feature}
-    for node in own_nodes(entry.statement):
+    for node in entry.nodes:
         match node:
             case Pattern():
                 needed.add((words.message_types or {}).get(node.type))

@@ -163,7 +163,7 @@ class _Splitter:
             return None
         comment = None if comment_at is None else stripped[comment_at:].rstrip()
         line = SourceLine(self._path, number, indent, stripped[:end].rstrip(), comment, raw, width)
-        for place, character in enumerate(line.code):
+        for place, character in enumerate("" if line.code.isprintable() else line.code):
             if (ord(character) < 32 and character != "\t") or character in "\x7f\x85\u2028\u2029\ufeff":
                 self._error(
                     f"control character U+{ord(character):04X}",
@@ -221,6 +221,8 @@ class _Open:
 
 def _scan(text: str) -> tuple[int, int | None, int | None]:
     """Return the end of the code, the start of the comment, and the start of a string without an end."""
+    if '"' not in text and "#" not in text:
+        return len(text), None, None
     if text.startswith("|"):  # recorded output: nothing in it is a comment or a string
         return len(text), None, None
     position, quote_at = 0, None

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 from scenarios.language import tree
 from scenarios.language.assembler import AssembledStatement
-from scenarios.language.checks import needed_features, own_nodes
+from scenarios.language.checks import needed_features
 from scenarios.language.loaded import Header
 from scenarios.language.terms import MessageCount, Number
 from scenarios.language.text import name_in_line
@@ -109,7 +109,7 @@ def _warn_of_pointless(entry: AssembledStatement) -> None:
         entry.reader.warn("`repeat 0` never runs its block", statement.span)
     if isinstance(statement, tree.Reorder) and statement.order == tuple(range(1, len(statement.order) + 1)):
         entry.reader.warn("this order changes nothing", statement.span)
-    for node in own_nodes(statement):
+    for node in entry.nodes:
         if isinstance(node, MessageCount) and node.operator == ">=" and node.value == Number(0):
             entry.reader.warn("always true: a count is never below 0", node.span)
 

@@ -271,7 +271,11 @@ class InvariantHolds(Condition):
 def children(node: Node) -> Iterator[Node]:
     """Yield the nodes directly inside *node*, in the order of its attributes."""
     for name in _PARTS.get(type(node)) or _parts_of(type(node)):
-        yield from _nodes_in(getattr(node, name))
+        value = getattr(node, name)
+        if isinstance(value, Node):
+            yield value
+        elif isinstance(value, tuple):
+            yield from _nodes_in(value)
 
 
 _PARTS: dict[type[Node], tuple[str, ...]] = {}

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 
 from scenarios.language.assembler import AssembledStatement
-from scenarios.language.checks import own_nodes
 from scenarios.language.diagnostics import did_you_mean, suggest
 from scenarios.language.loaded import Header
 from scenarios.language.terms import Compare, Contains, Node, Number, Selector, Starts, Text, Value, Word
@@ -32,7 +31,7 @@ def check_operations(entries: Sequence[AssembledStatement], _header: Header) -> 
     """Report names of operations that no `client` statement defines."""
     known = _operations(entries)
     for entry in entries:
-        for node in own_nodes(entry.statement):
+        for node in entry.nodes:
             if isinstance(node, OutcomeIs | Await) and node.operation not in known:
                 hint = suggest(node.operation, known) if known else "name one: client c1 credit 10 as op1"
                 entry.reader.error(f"no client statement is named `{node.operation}`", node.span, hint)
@@ -41,7 +40,7 @@ def check_operations(entries: Sequence[AssembledStatement], _header: Header) -> 
 def check_conditions(entries: Sequence[AssembledStatement], _header: Header) -> None:
     """Report conditions that cannot hold, and warn of those that always do."""
     for entry in entries:
-        for node in own_nodes(entry.statement):
+        for node in entry.nodes:
             if isinstance(node, ProgressIs):
                 _check_progress(entry, node)
             if isinstance(node, LogsMatch) and len(node.servers) == 1 and node.servers[0].kind == "server":
@@ -52,7 +51,7 @@ def check_words(entries: Sequence[AssembledStatement], _header: Header) -> None:
     """Report unknown words that fields are compared with."""
     known = FIELD_WORDS | set(ROLES) | _operations(entries)
     for entry in entries:
-        for node in own_nodes(entry.statement):
+        for node in entry.nodes:
             if isinstance(node, Contains | Compare | Starts):
                 _check_word(entry, node, known)
 
