@@ -110,7 +110,7 @@ def measure_folder(folder: Path) -> None:
 def events_of(calls: Sequence[ClientCall], form: str) -> Iterator[str]:
     """Yield the lines of a file with *calls*."""
     ends = ((call.returned or 0.0, True, call) for call in calls)
-    for moment, is_return, call in sorted([*((one.called, False, one) for one in calls), *ends], key=itemgetter(0)):
+    for moment, is_return, call in sorted([*ends, *((one.called, False, one) for one in calls)], key=itemgetter(0)):
         name, *arguments = as_tuple(call.operation)
         if form == "jsonl":
             content = {"return": call.answer} if is_return else {"call": call.operation}

@@ -15,17 +15,15 @@ from checker.linearizability.edn import from_json, read_value, to_python, to_tex
 from tests.example_counts import examples
 
 ATOMS = st.sampled_from(["nil", "true", ":a", ":a/b", "a", "+", "1.5", "2M", "1/3", "##Inf", "\\c", '"a\\"\\\\"'])
-TEXTS = st.recursive(
-    ATOMS | st.integers().map(str),
-    lambda inner: (
-        st.tuples(st.sampled_from(["[{}]", "({})", "#{{{}}}"]), st.lists(inner).map(" ".join)).map(
-            lambda both: both[0].format(both[1])
-        )
-        | st.tuples(inner, inner).map(lambda pair: f"{{{pair[0]}, {pair[1]}}}")
-        | inner.map("#my/tag {}".format)
-    ),
-    max_leaves=8,
-)
+FORMS = {"[{}]": (0, 3), "({})": (0, 3), "#{{{}}}": (0, 3), "{{{}}}": (2, 2), "#my/tag {}": (1, 1)}
+
+
+@st.composite
+def texts(draw: st.DrawFn, depth: int = 3) -> str:
+    form = draw(st.sampled_from(["", *FORMS])) if depth else ""
+    if not form:
+        return draw(ATOMS | st.integers().map(str))
+    return form.format(" ".join(draw(texts(depth - 1)) for _ in range(draw(st.integers(*FORMS[form])))))
 
 
 @pytest.mark.parametrize(
@@ -73,7 +71,7 @@ def test_mistakes_are_refused(text: str) -> None:
 
 
 @settings(max_examples=examples(1_000), derandomize=True, deadline=None)
-@given(TEXTS)
+@given(texts())
 def test_a_printed_value_is_read_as_the_same(text: str) -> None:
     value = read_value(text)
 
