@@ -10,7 +10,7 @@ PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures test quick compile test-python test-lowest test-slow test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures vsix test quick compile test-python test-lowest test-slow test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -44,6 +44,13 @@ browser: $(INSTALLED) ## install Chromium for the tests of pages, if the system 
 pictures: $(INSTALLED) ## draw the pictures of the documents again, from real runs in Chromium
 	$(BIN)/python -m tests.tidy.pictures
 
+vsix: $(INSTALLED) ## build the extension for VS Code into dist/raftframe.vsix; needs Node.js 20
+	mkdir -p build/vscode/out dist
+	cp editors/vscode/* LICENSE build/vscode
+	$(BIN)/raftframe lsp --grammar > build/vscode/out/scenario.tmLanguage.json
+	cd build/vscode && npm install --no-audit --no-fund --ignore-scripts --loglevel error && npm run --silent package
+	cp build/vscode/raftframe.vsix dist
+
 soak: $(INSTALLED) ## kill a bank's servers, and worse, while clients use it; SOAK="--kills 50 --seed 7" for less
 	$(BIN)/python -m tests.soak $(SOAK)
 
@@ -72,6 +79,7 @@ bench: $(INSTALLED) ## this engine alone, beside TLC and Stateright; a cluster o
 	$(BIN)/python -m benchmarks.cluster
 	$(BIN)/python -m benchmarks.endurance
 	$(BIN)/python -m benchmarks.histories
+	$(BIN)/python -m benchmarks.editor
 
 clean: ## remove everything that was made here
 	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build reports counterexamples

@@ -49,6 +49,19 @@ def find_hiding_package(folders: Iterable[Path]) -> Path | None:
     return None
 
 
+def __getattr__(name: str) -> Any:  # Any: a class of Pygments
+    """Return `ScenarioLexer` for Pygments. It loads all plugins to find any lexer, so this one must never fail."""
+    if name != "ScenarioLexer":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    if find_hiding_package([]) is not None:
+        from pygments.lexers.special import TextLexer
+
+        return TextLexer
+    from scenarios.editor.lexer import ScenarioLexer
+
+    return ScenarioLexer
+
+
 # --- the pytest plugin -----------------------------------------------------------------------------------------------
 
 

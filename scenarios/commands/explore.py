@@ -67,7 +67,7 @@ def command(
         if file is None:
             explorer = _explore_new(servers or 3, app or "bank", state_map, seed)
         else:
-            explorer = _explore_file(file, at_line, state_map, seed, reference)
+            explorer = explore_file(file, at_line, state_map, seed, reference)
     else:
         _refuse(at=at_line is not None, needed="a FILE")
         given = {"app": app, "mutant": state_map, "seed": seed}
@@ -106,8 +106,8 @@ def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None
     return Explorer(RunTree.of(ScenarioPosition(session, title)), Path.cwd())
 
 
-def _explore_file(
-    file: str, at_line: int | None, state_map: str | None, seed: int | None, system: str | None
+def explore_file(
+    file: str, at_line: int | None, state_map: str | None = None, seed: int | None = None, system: str | None = None
 ) -> Explorer:
     """Return an explorer of the run of *file*."""
     from scenarios.commands.loading import one_instance

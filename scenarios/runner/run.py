@@ -122,6 +122,8 @@ class Run(Generic[ClusterT]):
             raise StopRun from error
         self.current = statement
         self._report_violations()
+        if tree.Statement in self.handlers:  # a handler of the base class watches all statements, for an editor
+            self.handlers[tree.Statement](self, statement)
 
     def _count(self) -> None:
         """Raise ActionError at a limit, so that nested repetitions end."""
