@@ -9,7 +9,6 @@ from attrs import evolve, frozen
 from lark import Token
 
 from scenarios.language.assembler import AssembledStatement
-from scenarios.language.checks import own_nodes
 from scenarios.language.diagnostics import suggest
 from scenarios.language.loaded import Header
 from scenarios.language.reader import Parts
@@ -121,7 +120,7 @@ def _check_names(entries: Sequence[AssembledStatement], _header: Header) -> None
     statements = (getattr(entry.statement, "statement", entry.statement) for entry in entries)
     known = {each.name for each in statements if isinstance(each, raft.Client) and each.name}
     for entry in entries:
-        for node in own_nodes(entry.statement):
+        for node in entry.nodes:
             for name in node.operations if isinstance(node, Has) else ():
                 if name not in known:
                     hint = suggest(name, known) if known else "name one: client c1 write as x"
