@@ -108,7 +108,6 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
     "concurrent.futures.thread.ThreadPoolExecutor": _read_settings("_max_workers", "_shutdown"),
     "concurrent.futures.process.ProcessPoolExecutor": _read_settings("_max_workers"),
     "frozenlist._frozenlist.FrozenList": lambda items: Contents((items.frozen, *items)),
-    "logging.LoggerAdapter": _read_settings("logger", can_change=False),
     "multidict._multidict.MultiDict": _read_items,
     "multidict._multidict.MultiDictProxy": _read_items,
     "ssl.SSLContext": _read_settings(can_change=False),

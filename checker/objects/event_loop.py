@@ -194,7 +194,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             return count > 0 or not STEP.is_continued
         if STEP.is_intruder:  # a second event in the same pause multiplies states; `sleep(0)` asks for it
             return any(not task.done() and task._fut_waiter is None for task in STEP.waiting)
-        return any(not task.done() for task in STEP.waiting)
+        # The wait for a thread has outcomes of its own.
+        return any(not task.done() and task._fut_waiter not in STEP.thread_futures for task in STEP.waiting)
 
     def _run_turn(self) -> None:
         """Run the callbacks that are ready now. Those that they schedule belong to the next turn."""

@@ -47,8 +47,9 @@ class Threads:
         must_wait = may_defer and executor is not None and any(self._waits_for(executor, one) for one in self._calls)
         if may_defer:
             self._node.gaps.add(THREAD_GAP)
-            STEP.call_count += 1
-            text = f"{call!r}{f' #{STEP.call_count}' if STEP.call_count > 1 else ''} waits"
+            STEP.thread_futures.append(call.future)
+            count = len(STEP.thread_futures)
+            text = f"{call!r}{f' #{count}' if count > 1 else ''} waits"
             # If one call waits, so do the next ones. `loop_turn` tries their orders.
             STEP.has_deferred_call = must_wait or STEP.has_deferred_call or self._node.choices.decide(text)
         self._calls.append(call)

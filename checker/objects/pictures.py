@@ -88,6 +88,7 @@ class ViewMaker:
         self._viewer, self._make_place = viewer, make_place
         self._sets: list[tuple[ObjectView, str, Any]] = []
         self._done = 0
+        self._defaults: dict[type, dict[str, Any]] = {}
 
     def view_of(self, thing: Any) -> Any:
         """Return the view of *thing*. `finish` copies its attributes."""
@@ -120,7 +121,9 @@ class ViewMaker:
         if base_of(kind) is not None:
             parts.base = Items(thing).copy(self.view_of)
         parts.answers["has_attributes"] = True
-        for name, value in {**_defaults_of(kind), **attributes(thing)}.items():
+        if kind not in self._defaults:
+            self._defaults[kind] = _defaults_of(kind)
+        for name, value in {**self._defaults[kind], **attributes(thing)}.items():
             if type(value) in (set, frozenset):
                 self._sets.append((view, name, value))
             elif not _is_computed(kind, name):

@@ -43,7 +43,7 @@ class StepNotes:
         self.has_run_service = True  # since the step began; an event of the user counts
         self.has_read_unframed = False  # a reader has taken whatever bytes its stream had
         self.is_over = False  # the tasks are closed, because the search continues elsewhere
-        self.call_count = 0  # of functions for threads
+        self.thread_futures: list[Any] = []  # of the calls that the step has handed to threads
         self.has_deferred_call = False
         self.is_intruder = False  # the event comes while the loop pauses
         self.is_continued = False  # the step only continues that loop

@@ -25,6 +25,7 @@ from checker.objects.values import ATOMS
 Question = Callable[[Any], Any]
 ABSENT: Final = object()
 _SNAPSHOTTER: Final = Snapshotter()
+_LIST_ITERATOR: Final = type(iter([]))
 _NOT_FORWARDED: Final = ("__deepcopy__", "__copy__", "__getstate__", "__setstate__", "__getnewargs__", "__wrapped__")
 _ORDERS: Final = ("lt", "le", "gt", "ge")
 _ARITHMETIC: Final = ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow", "and", "or", "xor", "lshift", "rshift")
@@ -287,7 +288,7 @@ def _ask(view: ObjectView, function: Callable[..., Any], given: tuple[Any, ...],
     is_simple = ATOMS.issuperset(map(type, values))
     key = (function, repr(given), repr(named)) if is_simple else None
     if key in parts.answers:
-        return parts.answers[key]
+        return _anew(parts.answers[key])
     own = [place for place, one in enumerate(values) if type(one) is ObjectView and not _is_foreign(parts.reader, one)]
 
     def question(thing: Any, *things: Any) -> Any:
@@ -297,9 +298,14 @@ def _ask(view: ObjectView, function: Callable[..., Any], given: tuple[Any, ...],
         return function(thing, *real[: len(given)], **dict(zip(named, real[len(given) :], strict=True)))
 
     answer = parts.reader.ask((view, *(values[place] for place in own)), question)
-    if is_simple and not isinstance(answer, Iterator):
+    if is_simple:
         parts.answers[key] = answer
-    return answer
+    return _anew(answer)
+
+
+def _anew(answer: Any) -> Any:
+    """Return *answer*. An iterator over a frozen list is copied, so that the kept one is never used up."""
+    return copy.copy(answer) if type(answer) is _LIST_ITERATOR else answer
 
 
 def as_view(value: Any) -> Any:
