@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.system import Bounds, System
-from checker.search.phases import RECOVERS
+from checker.search.phases import CLOCK_BUDGETS, RECOVERS
 from scenarios.commands.check_options import BoundsAndLimits, CheckOptions
 from scenarios.commands.common import pairs
 
@@ -67,7 +67,7 @@ class AnySearchOptions(CheckOptions):
 
         A system without budgets bounds itself, so it gets a complete search, unless an option asks for the other.
         """
-        has_budgets = any(kind.budget is not None for kind in system.local_kinds)
+        has_budgets = any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in system.local_kinds)
         return has_budgets or bool(self._unbounded_flags())
 
     def _unbounded_flags(self) -> list[str]:
@@ -209,7 +209,7 @@ def _at_the_end(options: CheckOptions) -> Iterator[AnyRun]:
 def explore_from_scenario(options: CheckOptions, **more: Any) -> Report:
     """Search from the end of the scenario that *options* name. *more* are further arguments of `check`."""
     from scenarios.runner.errors import ActionError
-    from scenarios.runner.exploration import _plan as plan_of
+    from scenarios.runner.exploration import plan_of
     from scenarios.runner.unbounded import open_arguments
 
     with _at_the_end(options) as run:

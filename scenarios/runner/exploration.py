@@ -216,13 +216,13 @@ class Plan:
 
 def explore(run: AnyRun, statement: tree.Explore) -> None:
     """Search from the current state. The run continues from the same state."""
-    plan = _plan(run, statement.options, [])
+    plan = plan_of(run, statement.options, [])
     with run.setup.progress() as progress:
         report = plan.search(None, progress)
     name = statement.name or "explore"
-    _note(run, statement, name, plan, report, complete=report.complete)
+    note_search(run, statement, name, plan, report, complete=report.complete)
     for violated in report.violations:
-        _violated(run, statement, plan, violated)
+        fail_with(run, statement, plan, violated)
     if plan.prune and not report.pruned:
         run.warn("`prune` cut nothing: no state was like that", statement)
     for gap in report.vacuous:
@@ -239,7 +239,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
 
 def reach(run: AnyRun, statement: tree.Reach) -> None:
     """Search for a state with the condition, and continue the run from it. Raise ActionError if there is none."""
-    plan = _plan(run, statement.options, [statement.condition])
+    plan = plan_of(run, statement.options, [statement.condition])
     if statement.within is not None:
         amount = run.resolver().number(statement.within.value)
         plan.limits.setdefault("depth" if statement.within.unit == "steps" else "time", amount)
@@ -248,17 +248,20 @@ def reach(run: AnyRun, statement: tree.Reach) -> None:
         report = plan.search(goal, progress)
     name = run.reporter.sources.text(statement.span) or "reach"
     for violated in report.violations:
-        _violated(run, statement, plan, violated)
+        fail_with(run, statement, plan, violated)
     if report.reached is None:
-        _note(run, statement, name, plan, report, complete=report.complete)
+        note_search(run, statement, name, plan, report, complete=report.complete)
         if report.complete or report.violations:
             raise ActionError(f"not reachable: all {report.states:,} states within the bounds were searched")
         raise StopRun
-    _note(run, statement, name, plan, report, complete=True)
+    note_search(run, statement, name, plan, report, complete=True)
     run.setup.replayer_class(run.cluster).perform_all(report.reached.schedule)
 
 
-def _note(run: AnyRun, statement: tree.Statement, name: str, plan: Plan, report: Report, *, complete: bool) -> None:
+def note_search(
+    run: AnyRun, statement: tree.Statement, name: str, plan: Plan, report: Report, *, complete: bool
+) -> None:
+    """Add the search to the results of *run*."""
     cut = ", ".join(report.limits_hit) or None
     run.explorations.append(
         Exploration(
@@ -275,7 +278,7 @@ def _note(run: AnyRun, statement: tree.Statement, name: str, plan: Plan, report:
     )
 
 
-def _violated(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated) -> None:
+def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated) -> None:
     """Fail with the name of the property and the steps that violate it.
 
     Write a scenario file if the block asks for one.
@@ -387,7 +390,7 @@ def search_from(
     *progress* and *stop* are those of `checker.explore.check`.
     """
     goals = [statement.condition] if isinstance(statement, tree.Reach) else []
-    plan = _plan(run, statement.options, goals)
+    plan = plan_of(run, statement.options, goals)
     goal = plan.predicate(goals[0], "the goal") if goals else None
     return plan.search(goal, progress, stop)
 
@@ -395,7 +398,8 @@ def search_from(
 # --- the plan --------------------------------------------------------------------------------------------------------
 
 
-def _plan(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[terms.Condition]) -> Plan:
+def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[terms.Condition]) -> Plan:
+    """Return the plan of a block with *options*, whose conditions include *goals*."""
     cluster = run.cluster
     plan: Plan = (run.setup.plan_class() or Plan)(run, [*goals, *_conditions_in(options)])
     is_cut = goals or any(isinstance(option, tree.Prune) for option in options)

@@ -37,7 +37,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     """Search from the current state, with every event that the system has. The run continues from the same state."""
     if exploration.is_temporal(statement.options):
         raise ActionError("`eventually` needs a complete search: choose its events, as in `vary deliver, timeout`")
-    plan = exploration._plan(run, statement.options, [])
+    plan = exploration.plan_of(run, statement.options, [])
     plan.temporal.clear()
     milliseconds = plan.limits.get("time")
     limits = evolve(plan.cuts(), states=plan.limits.get("states"), time_s=milliseconds and milliseconds / 1000)
@@ -48,10 +48,10 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         raise ActionError(str(error)) from error
     assert isinstance(report, SampledReport), "its strategy decides the kind of a report"
     plan.notes += [f"seed {report.sampling.seed}"] if report.violations else report.coverage_lines()
-    exploration._note(run, statement, statement.name or "explore", plan, report, complete=report.complete)
+    exploration.note_search(run, statement, statement.name or "explore", plan, report, complete=report.complete)
     if report.verdict != "unknown":
         run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)
     for violated in report.violations:
-        exploration._violated(run, statement, plan, violated)
+        exploration.fail_with(run, statement, plan, violated)
     for condition in report.unmet_sometimes if not report.violations else ():
         run.fail("vacuous", f"this never held in {report.sampling.runs:,} sampled runs: {condition}", statement)

@@ -61,6 +61,7 @@ class RaftHints(Guide, ABC):
 
     weights: Mapping[str, float] = WEIGHTS
     timeout, heartbeat, expire, crash, restart = "timeout", "heartbeat", "expire", "crash", "restart"
+    periodic = ("heartbeat",)
     demands: Sequence[str] = ()
     turns = 6
     leader_timer: str | None = "timeout"
@@ -79,6 +80,10 @@ class RaftHints(Guide, ABC):
     def follow_up(self, kind: EventKind) -> str | None:
         """Return the restart for a crash."""
         return self.restart if kind.name == self.crash else None
+
+    def is_setback(self, before: Any, after: Any) -> bool:
+        """Check whether a log gets shorter."""
+        return bool(after.last_index < before.last_index)
 
     def classify(self, shapes: Sequence[Any]) -> tuple[Hashable, float]:
         """Return the servers in any order, with terms by their rank. The size counts terms, entries and waiting."""

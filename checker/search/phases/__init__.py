@@ -2,3 +2,6 @@
 
 RECOVERS = "recovers"
 """The property that a system works again when the faults have ended."""
+
+CLOCK_BUDGETS = frozenset({"time_jumps"})
+"""Budgets that stay 0 unless bounds name them. Correct code may rely on clocks that do not jump."""

@@ -13,11 +13,13 @@ class Hints:
 
     weights: how often the events of each budget begin a phase, compared with 1 for all others.
     background: the budgets, or else the names, of events that happen by themselves soon, such as a deferred write.
+    periodic: the local events of timers that fire so often that they interrupt an exchange of messages.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     """
 
     weights: Mapping[str, float] = {"crashes": 0.3}
     background: Collection[str] = ()
+    periodic: Sequence[str] = ()
     sampled_only: Collection[str] = ()
 
     def is_background(self, kind: EventKind) -> bool:
@@ -56,6 +58,10 @@ class Hints:
     def shape(self, actor: ActorId, state: State) -> Hashable:
         """Return the part of *state* that tells kinds of states apart."""
         return state
+
+    def is_setback(self, before: Hashable, after: Hashable) -> bool:
+        """Check whether an actor whose shape changes so gives up something that others may rely on."""
+        return False
 
     def classify(self, shapes: Sequence[Hashable]) -> tuple[Hashable, float]:
         """Return the kind of a global state whose actors have *shapes*, and its size. Small kinds come first."""

@@ -44,6 +44,8 @@ class Style:
         self.loyal = random.choice((0.0, 0.5, 0.8))
         self.background = table.background
         self.echo = random.choice((0.0, 0.0, 0.0, 0.2))
+        has_queues = table.space.network in ("fifo", "tcp")  # which allow no late messages, so only the order is left
+        self.mixed = random.choice((0.0, 0.5, 1.0, 1.0) if has_queues else (0.0, 0.0, 0.0, 0.5))
         self.slow = self._draw_slow()
         self.apart: set[int] | None = None  # one side of the partition
         self.latest = focus
@@ -130,10 +132,35 @@ class Style:
         self.work(run, (actor,))
         unreached = self.unreached(actor, {stimuli[message].target for message in run.sent})
         group = [other for other in range(len(run.states)) if other not in unreached]
+        if random.random() < self.mixed:
+            self._mix(run, group)
+            return
         waves = MOST_WAVES if random.random() < self.complete else random.choice((0, 1, 1, 2, 2, 2, 3, 3, 4, 5, 6))
         for _ in range(waves):
             if not self.wave(run, group):
                 return
+
+    def _mix(self, run: SampledRun, group: Collection[int]) -> None:
+        """Deliver some messages one by one in random order, and let periodic timers fire in between.
+
+        In a queue, older messages take part too, because new ones wait behind them. A message that sets its receiver
+        back comes last: it does most harm when the others have relied on the receiver.
+        """
+        random, stimuli = self.random, self.table.stimuli
+        interruptions = random.choice((0, 1, 2, 3)) if self.table.guide.periodic else 0
+        for _ in range(random.choice((1, 3, 8, 30, 30))):
+            pool = run.flight if run.rules.is_ordered else [one for one in run.sent if one in run.flight]
+            ready = [one for one in pool if stimuli[one].target in group and not run.ahead_of(one)]
+            random.shuffle(ready)
+            if not ready:
+                return
+            message = next((one for one in ready if not _sets_back(run, one)), ready[0])
+            target = stimuli[message].target
+            before = run.states[target]
+            run.deliver(message, self.choice())
+            self.work(run, (target,))
+            if interruptions and run.states[target] != before and random.random() < 0.7:
+                interruptions -= run.happen(target, random.choice(self.table.guide.periodic), self.choice())
 
     def wave(self, run: SampledRun, group: Collection[int]) -> bool:
         """Deliver the latest messages to the actors in *group*. Return False if there are none."""
@@ -185,6 +212,12 @@ def has_effect(run: SampledRun, stimulus: int, *, sends_count: bool = False) -> 
         if one.state != state or one.violations or (sends_count and one.sends) or _tells_client(run, one):
             return True
     return False
+
+
+def _sets_back(run: SampledRun, message: int) -> bool:
+    table = run.table
+    before = table.shape(run.states[table.stimuli[message].target])
+    return any(table.guide.is_setback(before, table.shape(one.state)) for one in run.outcomes(message))
 
 
 def _tells_client(run: SampledRun, outcome: Outcome) -> bool:

@@ -13,6 +13,7 @@ from checker.engine.watchdog import Limits, Watchdog
 from checker.model.state_space import DROPS
 from checker.model.system import Bounds
 from checker.search.phases.guide import Guide
+from checker.search.phases.run import NO_BOUND
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
@@ -81,7 +82,8 @@ class Rounds:
         for raised in () if name is None else (name, *self._companions.get(name, ())):
             bounds[raised] = min(limit(raised), bounds.get(raised, 0) + 1)
         report = self._search(bounds, is_over)
-        if report.complete:
+        is_idle = self.report is not None and report.states == self.report.states and limit(name or "") >= NO_BOUND
+        if report.complete and not is_idle:  # a bound that adds no state would only seem to cover more
             self.bounds, self.report = {name: count for name, count in bounds.items() if count}, report
         elif name is not None:
             self._stalled.add(name)
@@ -105,5 +107,5 @@ class Rounds:
         watch = Watchdog(Limits(memory_bytes=memory), should_stop=lambda: time.perf_counter() > end_s or is_over())
         space = evolve(problem.space, bounds=Bounds(dict(bounds)))
         report = self._explore(evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[]))
-        self.spent_s += time.perf_counter() - begin_s
+        self.spent_s += min(time.perf_counter() - begin_s, 2 * self.slice_s)  # more went to loading the engine
         return report

@@ -27,7 +27,7 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import StepViolation
 from checker.model.system import Deliver, Disconnected, Local, State
-from checker.search.phases.steps import CROWDED, HOLDS, REFUSED, Outcome, StepMemo
+from checker.search.phases.steps import CROWDED, REFUSED, Outcome, PredicateHolds, StepMemo
 
 LOCAL, ARRIVAL, REPEAT, LOSS, CUT = range(5)
 NO_BOUND: Final = 1_000_000
@@ -294,7 +294,8 @@ class SampledRun:
         for finding in findings:
             if finding.property in self.table.muted:
                 continue
-            if finding.reason != HOLDS or (predicates.goal is not None and finding.property == predicates.goal.name):
+            is_goal = predicates.goal is not None and finding.property == predicates.goal.name
+            if is_goal or not isinstance(finding, PredicateHolds):
                 raise Found(self, finding)
             self.is_pruned |= any(finding.property == prune.name for prune in predicates.prune)
 

@@ -19,14 +19,15 @@ from checker.search.phases.guide import Inconclusive, guide_of
 from checker.search.phases.methods import random_runs, rare_situations, small_kinds
 from checker.search.phases.run import NO_BOUND, Found, SampledRun
 from checker.search.phases.shrink import Finding, shrunk
-from checker.search.phases.steps import StepMemo
+from checker.search.phases.steps import StepMemo, TimeIsUp
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 
 METHODS: Final = {random_runs: 3, rare_situations: 3, small_kinds: 1}  # each with its share of the work
 RECOVERY_SHARE: Final = 0.12  # of the work
 STEP_BYTES: Final = 1_500  # a step in the table, with its share of states and views
-MOST_STEPS: Final = 400_000  # in a table; then the worker begins anew, so that its memory stops growing
+MOVES_PER_STEP: Final = 25  # that take as much memory, in kept runs and checked views
+MOST_STEPS: Final = 300_000  # in a table; then the worker begins anew, so that its memory stops growing
 
 
 @frozen(kw_only=True)
@@ -88,6 +89,7 @@ class Sampler:
         self._sample = Sample(every=task.tests_every_step, least=task.least_tested)
         self._own = Tally()  # without what the present table counts
         self._endings = self._guide.endings if task.checks_recovery and can_end_faults(task.space) else 0
+        self._has_ended = False
         self._begin()
 
     def _begin(self) -> None:
@@ -127,23 +129,32 @@ class Sampler:
     @property
     def is_spent(self) -> bool:
         """True if this worker has taken all its runs."""
-        return self._task.runs is not None and self._own.runs >= self._task.runs
+        return self._has_ended or (self._task.runs is not None and self._own.runs >= self._task.runs)
 
     def work_for(self, seconds: float) -> Tally:
         """Take runs for *seconds*, and return what was done in all."""
         until = time.perf_counter() + seconds
-        self.work(lambda: time.perf_counter() > until, never_stop)
+        self.work(lambda: time.perf_counter() > until)
         return self.tally()
 
-    def work(self, is_over: Callable[[], bool], is_interrupted: Callable[[], bool]) -> None:
-        """Take runs until *is_over*. Only *is_interrupted* cuts the minimising of one short."""
+    def work(
+        self,
+        is_over: Callable[[], bool],
+        is_interrupted: Callable[[], bool] = never_stop,
+        must_end: Callable[[], bool] = never_stop,
+    ) -> None:
+        """Take whole runs until *is_over*. *must_end* ends even a run, for good. *is_interrupted* ends minimising."""
         while not self.is_done and not self.is_spent and not is_over():
+            self._table.must_end = must_end
             try:
                 self._take_run(is_interrupted)
             except Found as found:
                 self._keep(shrunk(self._guide, found.run, found.name, found.reason, None, is_interrupted))
                 self._methods = [method(self._guide, self._table, self._random) for method in METHODS]
-            if max(len(self._table.steps), self._table.moves // 100) > self._task.most_steps:
+            except TimeIsUp:
+                self._own.runs -= 1
+                self._has_ended = True
+            if max(len(self._table.steps), self._table.moves // MOVES_PER_STEP) > self._task.most_steps:
                 self._own = self.tally()
                 self._begin()
 

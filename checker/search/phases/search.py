@@ -32,7 +32,7 @@ from checker.model.step_differences import describe_result, explain_differences
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
 from checker.model.system import Bounds, SupportsGaps, SupportsHistories, System
 from checker.search.confirm import CounterexampleReplay
-from checker.search.phases import RECOVERS
+from checker.search.phases import CLOCK_BUDGETS, RECOVERS
 from checker.search.phases.guide import guide_of
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.rounds import Explore, Rounds
@@ -62,7 +62,7 @@ def without_bounds(system: System, network: str, bounds: Bounds | None, *, has_t
     validate_system(system)
     expect("bounds", bounds or Bounds(), Bounds)
     names = (*(kind.budget for kind in system.local_kinds if kind.budget is not None), *FAULTS.get(network, ()))
-    return Bounds({**dict.fromkeys(names, NO_BOUND), **(bounds or Bounds()).budgets})
+    return Bounds({**{name: NO_BOUND for name in names if name not in CLOCK_BUDGETS}, **(bounds or Bounds()).budgets})
 
 
 def explore_unbounded(problem: SearchProblem, strategy: Unbounded, explore: Explore) -> SampledReport:
@@ -122,6 +122,9 @@ class _UnboundedSearch:
         is_late = time.perf_counter() - self._begin_s > self._time_s
         return "interrupted" if self._is_interrupted() else "max_time_s" if is_late else None
 
+    def _is_late(self) -> bool:
+        return self._limit_hit() is not None
+
     def _is_decided(self) -> bool:
         goal = self._problem.predicates.goal
         found = [one.name for tally in self._workers.tallies.values() for one in tally.findings]
@@ -133,7 +136,7 @@ class _UnboundedSearch:
     def _is_over(self) -> bool:
         is_spent = self._strategy.runs is not None and not self._workers.are_busy and not self._samples_here()
         is_whole = self._rounds.is_whole and not (self._guide.endings and self._strategy.recovery)
-        return self._is_decided() or is_spent or is_whole or self._limit_hit() is not None
+        return self._is_decided() or is_spent or is_whole or self._is_late()
 
     def _samples_here(self) -> bool:
         """With Ray, this process takes only the steps that another process is to repeat."""
@@ -150,7 +153,7 @@ class _UnboundedSearch:
             report = rounds.take_next(self._is_over)
             self._decisive += [report] if report.violations or report.reached else []
         elif self._samples_here():
-            self._sampler.work(lambda: time.perf_counter() > now_s + TURN_S, self._is_interrupted)
+            self._sampler.work(lambda: time.perf_counter() > now_s + TURN_S, self._is_interrupted, self._is_late)
         else:
             time.sleep(TURN_S)
         if now_s - self._begin_s > min(COMPARE_AFTER_S, self._time_s / 2) and not self._is_decided():

@@ -9,6 +9,7 @@ from typing import Final
 
 from attrs import field, frozen
 
+from checker.engine.watchdog import never_stop
 from checker.model.state_space import Action
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Guide, Inconclusive
@@ -42,6 +43,7 @@ def shrunk(
     """Return *run* without needless moves. With an *ending*, the system does not recover after *run*."""
     table, muted = run.table, run.table.muted
     space, last_work = table.space, table.work + MOST_WORK
+    table.must_end = never_stop
     last_s = time.perf_counter() + MOST_S
     others = {one.name for one in (*table.conditions, *space.monitors, *space.step_rules)}
     table.muted = others - {name, *(prune.name for prune in table.predicates.prune)}

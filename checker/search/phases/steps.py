@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any, Final, NamedTuple
 
+from checker.engine.watchdog import never_stop
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
 from checker.model.properties import Invariant, Predicate, as_reason, failed_assertion
@@ -30,8 +31,14 @@ REFUSED: Final = -1
 """The state of a monitor after a step that no real system takes."""
 CROWDED: Final = -2
 """The state of the monitor `linearizable` with too many open calls. It sees no further step."""
-HOLDS: Final = "it holds"
-"""The reason with which `findings` lists a predicate."""
+
+
+class PredicateHolds(StepViolation):
+    """No violation: the goal or a `sometimes` or `prune` predicate holds."""
+
+
+class TimeIsUp(Exception):
+    """The search ends in the middle of a run."""
 
 
 class Outcome(NamedTuple):
@@ -81,6 +88,7 @@ class StepMemo:
         self.matches: Counter[str] = Counter()
         self.recorded: list[RecordedStep] = []
         self.work = self.moves = 0
+        self.must_end: Callable[[], bool] = never_stop  # asked before each new step, since steps may be slow
         self.steps: dict[tuple[int, int], tuple[Outcome, ...]] = {}
         self._interner = Interner()
         self._runner = StepRunner(space.system, space.observers, self._interner.number)
@@ -93,7 +101,7 @@ class StepMemo:
         self._moves: dict[tuple[int, int, int], tuple[int, str | None]] = {}
         self._views: dict[int, tuple[int, ...]] = {}
         self._shapes: dict[int, Hashable] = {}
-        self._verdicts: dict[tuple[int, tuple[int, ...], int], str | None] = {}
+        self._verdicts: dict[tuple[int, tuple[int, ...], int], StepViolation | None] = {}
         self._read = [-1 if one.monitor is None else space.monitors.index(one.monitor) for one in self.conditions]
 
     def state_number(self, actor: int, state: Any) -> int:
@@ -157,6 +165,8 @@ class StepMemo:
         return known
 
     def _run(self, state: int, number: int) -> tuple[Outcome, ...]:
+        if self.must_end():
+            raise TimeIsUp
         stimulus, before = self.stimuli[number], self.states[state]
         actor, given, keys = self.actors[stimulus.target], (before, stimulus.event), (state, -1 - number)
         difference = None if self._histories is None else self._histories.hidden_difference(before)
@@ -219,11 +229,10 @@ class StepMemo:
         rows = [self._views.get(state) or self._view(state) for state in states]
         for place, views in enumerate(zip(*rows, strict=True)):
             key = place, views, 0 if self._read[place] < 0 else monitors[self._read[place]]
-            reason = self._verdicts.get(key, "")
-            if reason == "":
-                reason = self._verdicts[key] = self._judge(*key)
-            if reason is not None:
-                found.append(StepViolation(self.conditions[place].name, reason))
+            if key not in self._verdicts:
+                self._verdicts[key] = self._judge(*key)
+            if (finding := self._verdicts[key]) is not None:
+                found.append(finding)
         return found
 
     def _view(self, state: int) -> tuple[int, ...]:
@@ -237,22 +246,25 @@ class StepMemo:
         except (Exception, SystemExit) as error:
             return self.value_number(_Raised(describe_error(error)))
 
-    def _judge(self, place: int, views: tuple[int, ...], history: int) -> str | None:
+    def _judge(self, place: int, views: tuple[int, ...], history: int) -> StepViolation | None:
         if history == CROWDED:
             return None
         condition = self.conditions[place]
         given = {actor: self._given(view) for actor, view in zip(self.actors, views, strict=True)}
         raised = next((view for view in given.values() if type(view) is _Raised), None)
         if raised is not None:
-            return f"the property raised {raised.error}"
+            return StepViolation(condition.name, f"the property raised {raised.error}")
         try:
             if isinstance(condition, Invariant):
-                return as_reason(condition.check(given, self.values.get(history)))
+                reason = as_reason(condition.check(given, self.values.get(history)))
+                return None if reason is None else StepViolation(condition.name, reason)
             holds = condition.holds(given, self.values.get(history))
         except (Exception, SystemExit) as error:
-            return failed_assertion(error) or f"the property raised {describe_error(error)}"
+            return StepViolation(
+                condition.name, failed_assertion(error) or f"the property raised {describe_error(error)}"
+            )
         self.matches[condition.name] += bool(holds)
-        return HOLDS if holds else None
+        return PredicateHolds(condition.name, "it holds") if holds else None
 
     def _given(self, view: int) -> Any:
         return copy_of(self.values[view]) if view & MUTABLE else self.values[view]

@@ -1,0 +1,85 @@
+"""The runs of the search without bounds are runs of the state space, and end in the same states."""
+
+import random
+from itertools import islice
+
+import pytest
+from attrs import evolve
+
+from checker import Bounds, Unbounded, check
+from checker.model.sample import Sample
+from checker.model.state_space import NETWORKS
+from checker.search.phases.guide import Guide
+from checker.search.phases.run import SampledRun
+from checker.search.phases.sampler import METHODS
+from checker.search.phases.search import without_bounds
+from checker.search.phases.steps import StepMemo
+from checker.search.problem import Predicates
+from checker.traces.replay import Properties, replay_rules
+from tests.differential.random_systems import draw_rules, explore_plainly
+
+
+def in_flight(state):
+    return {(*channel, message) for channel, content in state.channels for message in content.messages()}
+
+
+def in_flight_of(run):
+    stimuli = (run.table.stimuli[number] for number in run.flight)
+    return {(one.source, one.target, getattr(one.event, "message", one.event)) for one in stimuli}
+
+
+@pytest.mark.parametrize("has_bounds", [True, False])
+@pytest.mark.parametrize("network", NETWORKS)
+def test_the_state_space_replays_every_sampled_run(network, has_bounds):
+    moves = 0
+    for seed in range(12):
+        space, _ = draw_rules(seed, [network])
+        if not has_bounds:
+            space = evolve(space, bounds=without_bounds(space.system, network, None, has_temporal=False))
+        memo = StepMemo(space, Properties(), Predicates.of(None, (), ()), Guide(), Sample())
+        memo.muted = {"no_handler_error", "rule", "moves"}
+        runs = (run for method in METHODS for run in islice(method(Guide(), memo, random.Random(seed)), 2))
+        for run in (run for run in runs if len(run.moves) < 150):
+            end = replay_rules(space, Properties(), run.actions(), stop_at_first=False).states[-1]
+            moves += len(run.moves)
+
+            assert end.states == tuple(run.values())
+            assert [state for _, state in end.monitors] == [memo.values[number] for number in run.monitors]
+            assert in_flight(end) == in_flight_of(run) or (
+                network == "ever-sent" and in_flight(end) > in_flight_of(run)
+            )
+    assert moves > 100
+
+
+def test_sampling_finds_only_what_the_plain_search_finds_and_nearly_all_of_it():
+    expected = found = 0
+    for seed in range(16):
+        space, properties = draw_rules(seed, ["unordered", "fifo"])
+        if any(kind.budget is None for kind in space.system.local_kinds):
+            continue  # its space has no end
+        plain = {*explore_plainly(space, Properties.by_shape(properties), 99).broken}
+        arguments = {"blocked": space.blocked, "allow": space.allow, "state_constraint": space.state_constraint}
+        report = check(
+            space.system,
+            properties=properties,
+            bounds=space.bounds,
+            network=space.network,
+            strategy=Unbounded(runs=40),
+            stop_at_first=False,
+            **arguments,
+        )
+        sampled = {violation.property for violation in report.violations}
+        expected, found = expected + len(plain), found + len(sampled)
+
+        assert sampled <= plain
+    assert found >= 0.9 * expected > 5
+
+
+def test_a_message_that_has_arrived_cannot_arrive_again_without_duplicates():
+    space, _ = draw_rules(1, ["unordered"])
+    space = evolve(space, bounds=Bounds({"ticks": 9, "tocks": 9}), blocked=())
+    memo = StepMemo(space, Properties(), Predicates.of(None, (), ()), Guide(), Sample())
+    run = SampledRun(memo)
+    run.arrived.append(memo.message(0, 1, 0))
+
+    assert not run.can_arrive(run.arrived[0])
