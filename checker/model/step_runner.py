@@ -23,7 +23,7 @@ from attrs import evolve, frozen
 from checker.errors import CannotCheckError, NondeterminismError
 from checker.model.copies import Copies, CopyKeys, StepInput, copy_of, rebuild
 from checker.model.description import describe, shorten, show
-from checker.model.properties import MAX_SHOWN, Monitor, MonitorMove, StepRule, as_reason
+from checker.model.properties import MAX_SHOWN, Monitor, MonitorMove, StepRule, as_reason, failed_assertion
 from checker.model.set_order import reverse_sets
 from checker.model.step_differences import describe_result, explain_differences
 from checker.model.system import (
@@ -382,7 +382,7 @@ def _observe(actor: ActorId, state: State, event: Event, step: Step, observers: 
 
 
 def _raised(error: BaseException) -> str:
-    return f"the property raised {describe_error(error)}"
+    return failed_assertion(error) or f"the property raised {describe_error(error)}"
 
 
 def _same(one: object, other: object) -> bool:

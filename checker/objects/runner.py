@@ -16,7 +16,7 @@ from typing import Any, Final
 from attrs import define, frozen
 
 from checker.errors import CannotCheckError, UsageError
-from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, Send
+from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects import disk, lifetimes
 from checker.objects.addresses import AddressBook
 from checker.objects.choices import NodeEvent, Taken, without_options
@@ -93,6 +93,7 @@ class Program:
     on_message: OnMessage
     on_disconnect: Callable[[Any, Any], Any] | None
     events: Mapping[str, Callable[..., Any]]
+    on_command: Callable[[Any, str], Any] | None
     numbered: frozenset[str]
     packages: tuple[str, ...]
     ignore: tuple[str, ...]
@@ -125,7 +126,8 @@ class ObjectRunner:
             node.given_folders = frozenset(str(one) for folder in folders for one in (folder, *folder.parents))
         self.pictures = Pictures()
         self._order = {actor: place for place, actor in enumerate(self._nodes)}
-        functions = [one for one in (self._make, self._on_message, self._on_disconnect, *self._events.values()) if one]
+        handlers = self._on_message, self._on_disconnect, program.on_command, *self._events.values()
+        functions = [one for one in (self._make, *handlers) if one]
         self.control = self._control = Control(functions, program.packages, program.ignore, self._nodes)
         self.ignore = (*program.ignore, IgnoredChanges.NAME)
         self._snapshotter = Snapshotter(self.ignore)
@@ -452,6 +454,8 @@ class ObjectRunner:
             return partial(self._deliver, thing, event.source, message)
         if isinstance(event, Disconnected):
             return partial(self._disconnect, node, event.peer)
+        if isinstance(event, ClientCommand):
+            return partial(self._command, thing, event.text)
         if event.kind in self._events:
             return partial(self._events[event.kind], thing, *self._arguments(event))
         if event.kind == START:
@@ -466,6 +470,12 @@ class ObjectRunner:
     def _deliver(self, thing: Any, sender: ActorId, message: Any) -> Any:
         result = self._on_message(thing, sender, message)
         return result if result is not None and asyncio.iscoroutine(result) else None
+
+    def _command(self, thing: Any, text: str) -> Any:
+        if self._program.on_command is None:
+            return False
+        result = self._program.on_command(thing, text)
+        return result if asyncio.iscoroutine(result) else None
 
     def _disconnect(self, node: Node, peer: ActorId) -> Any:
         """Tell the sockets of the node and its object that the connection to *peer* was lost."""

@@ -48,7 +48,7 @@ class ObjectSystem:
 
     make(name, node) returns the object of a node. It sends with `node.send(target, message)`.
     on_message(object, sender, message) handles a message. On the network `tcp`, on_disconnect(object, peer) is called
-    when the connection to a peer was lost.
+    when the connection to a peer was lost. on_command(object, text) gets the commands of a scenario's `client` lines.
     *events* are timers, requests and whatever else can happen: `{"want": Mutex.want}`. Each function gets the object
     and spends the budget of its own name. It returns False if the event is impossible now. If it takes a second
     argument, that is the number of the event in its run, from 0. The events that *unbounded* names spend no budget:
@@ -88,6 +88,7 @@ class ObjectSystem:
         timers: str = "in order",
         timer_budget: str | None = None,
         on_disconnect: Callable[[Any, Any], Any] | None = None,
+        on_command: Callable[[Any, str], Any] | None = None,
         explore_random: bool = False,
         interleave: str = "awaits",
         files: Iterable[Any] | Mapping[Any, str | bytes] = (),
@@ -105,12 +106,13 @@ class ObjectSystem:
         self._timer_budget = timer_budget
         if interleave not in ("awaits", "all"):
             raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits' or 'all'")
-        self._allows_time_jumps = False
+        self._allows_time_jumps, self.takes_commands = False, on_command is not None
         self._program = Program(
             make,
             on_message or _refuse_message,
             on_disconnect,
             self._events,
+            on_command=on_command,
             numbered=frozenset(kind.name for kind in own if kind.numbered),
             packages=() if control is None else as_tuple("control", control),
             ignore=self.ignored,

@@ -11,6 +11,7 @@ from checker.model.state_space import EverSent, Fifo, empty_content
 from checker.model.step_runner import StepObservers, run_step
 from checker.model.system import ActorId, EventKind, Local, Message, State, System
 from checker.model.temporal import TemporalProperty
+from checker.pipes.system import PipeState
 from checker.traces.lines import kind_of
 from checker.traces.recording import describe_message, describe_state
 from checker.traces.trace import FieldChange
@@ -65,11 +66,12 @@ class Setup:
 
         `state` is the whole state, unless it has such a field. Raise ActionError if there is no such field.
         """
-        value = attribute_of(state, field) if field else MISSING
+        shown = state.contents if isinstance(state, PipeState) else state  # its own attributes are not the user's
+        value = attribute_of(shown, field) if field else MISSING
         if value is not MISSING:
             return value
         if field in ("", "state"):
-            return state
+            return shown
         described = describe_state(self.system, self.actors[name], state)
         if field not in described:
             raise ActionError(f"{name} has no field {field!r}; {did_you_mean(field, list(described))}")

@@ -117,3 +117,15 @@ notebook = Notebook()
 
 def short(states):
     return all(len(notes) < 2 for notes in states.values())
+
+
+class Diary:
+    def __init__(self, _name, _node):
+        self.entries = []
+
+    def write(self, text):
+        self.entries.append(text)
+        return False  # an answer, which does not make the command impossible
+
+
+diaries = ObjectSystem(("ann",), make=Diary, on_command=Diary.write)

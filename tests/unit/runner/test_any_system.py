@@ -225,6 +225,15 @@ from checker import PipeSystem
 
 tokens = PipeSystem([sys.executable, Path(__file__).with_name("node.py")])
 """
+ECHO = """
+import json, sys
+
+print(json.dumps({"nodes": ["a"], "events": [{"name": "tick"}], "commands": True}), flush=True)
+for line in sys.stdin:
+    event = json.loads(line)["event"]
+    last = f"{event['client']}: {event['text']}" if event["name"] == "client" else ""
+    print(json.dumps({"state": {"last": last}}), flush=True)
+"""
 
 
 def test_a_program_behind_a_pipe_runs_scenarios(run, tmp_path):
@@ -281,3 +290,21 @@ def test_a_session_tells_what_would_fail_at_its_end():
     assert session.failures == ()
     session.execute("pass_on ann")
     assert session.finish() == ()
+
+
+def test_an_object_gets_commands(run):
+    steps = 'client c1 put 007 to ann\nclient c1 put 8 to ann\nexpect ann.entries == ["put 007" "put 8"]'
+
+    (result,) = run(f"system: {SYSTEMS}:diaries", steps).instances
+
+    assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
+
+
+def test_a_program_behind_a_pipe_gets_commands(run, tmp_path):
+    (tmp_path / "echo.py").write_text(ECHO)
+    (tmp_path / "echoes.py").write_text(PIPE.replace("node.py", "echo.py"))
+
+    steps = 'client c2 put "a b" to a\nexpect a.last == "c2: put a b"'
+    (result,) = run("system: echoes.py:tokens", steps).instances
+
+    assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
