@@ -28,7 +28,6 @@ from checker.model.system import (
     Message,
     State,
     Step,
-    SupportsMessageDescription,
     SupportsStateDescription,
     System,
 )
@@ -100,12 +99,12 @@ def describe_state(system: System, actor: ActorId, state: State) -> Mapping[str,
 
 def _fields(system: System, description: Description) -> dict[str, str]:
     """Return texts by field name. Those of the system itself are never shortened."""
-    return description.fields(sys.maxsize) if isinstance(system, SupportsStateDescription) else description.fields()
+    return description.fields(sys.maxsize) if hasattr(system, "describe_state") else description.fields()
 
 
 def _description(system: System, actor: ActorId, state: State) -> Description:
     """Describe *state*. If the system's own method raises, the text says so."""
-    if not isinstance(system, SupportsStateDescription):
+    if not hasattr(system, "describe_state"):
         return describe_fields(system, state)
     try:
         fields = system.describe_state(actor, state)
@@ -118,7 +117,7 @@ def describe_message(system: System, message: Message) -> str:
     """Return one line, the message's type first. If `describe_message` raises, the text says so."""
     if isinstance(message, Disconnected):
         return "disconnected"
-    if not isinstance(system, SupportsMessageDescription):
+    if not hasattr(system, "describe_message"):  # much faster than `isinstance` with a protocol
         return describe_as_message(message)
     try:
         return str(system.describe_message(message))

@@ -127,7 +127,7 @@ def replay(
         budgets = {kind.budget for kind in system.local_kinds if kind.budget is not None}
         bounds = Bounds({name: len(wanted) for name in (*budgets, *FAULTS.get(network, ()))})
     sorted_properties = Properties.by_shape(properties)
-    rules = StateSpace(
+    space = StateSpace(
         system=system,
         bounds=bounds,
         network=network,
@@ -138,7 +138,7 @@ def replay(
         monitors=sorted_properties.monitors,
         step_rules=sorted_properties.step_rules,
     )
-    return replay_rules(rules, sorted_properties, wanted, tolerant=tolerant, stop_at_first=stop_at_first)
+    return replay_rules(space, sorted_properties, wanted, tolerant=tolerant, stop_at_first=stop_at_first)
 
 
 def replay_schedule(
@@ -169,66 +169,66 @@ def actions_of(space: StateSpace, schedule: Schedule) -> list[Action]:
 
 
 def replay_rules(
-    rules: StateSpace,
+    space: StateSpace,
     properties: Properties,
     events: Sequence[Action],
     *,
     tolerant: bool = False,
     stop_at_first: bool = True,
 ) -> Execution:
-    """Replay *events* in the state space *rules*, in the same way as `replay`."""
-    state = rules.initial()
+    """Replay *events* in *space*, in the same way as `replay`."""
+    state = space.initial()
     states, transitions = [state], list[Transition]()
-    violation = next(_violations(rules, properties, state, transitions), None)
+    violation = next(_violations(space, properties, state, transitions), None)
     for number, event in enumerate(events, start=1):
         if violation is not None and stop_at_first:
             break
-        transition = rules.apply(state, event)
+        transition = space.apply(state, event)
         if transition is None:
             if tolerant:
                 continue
-            run = Execution(rules.system, tuple(states), tuple(transitions), violation)
+            run = Execution(space.system, tuple(states), tuple(transitions), violation)
             raise ReplayError(f"event {number} of the run cannot happen when it is replayed: {event}", run)
         state = transition.state
         states.append(state)
         transitions.append(transition)
-        violation = violation or next(_violations(rules, properties, state, transitions), None)
-    return Execution(rules.system, tuple(states), tuple(transitions), violation)
+        violation = violation or next(_violations(space, properties, state, transitions), None)
+    return Execution(space.system, tuple(states), tuple(transitions), violation)
 
 
-def all_violations(rules: StateSpace, properties: Properties, run: Execution) -> dict[str, str]:
+def all_violations(space: StateSpace, properties: Properties, run: Execution) -> dict[str, str]:
     """Return the reasons of all violations in the last state and step of *run*, by property."""
     found: dict[str, str] = {}
-    for violation in _violations(rules, properties, run.states[-1], run.transitions):
+    for violation in _violations(space, properties, run.states[-1], run.transitions):
         found.setdefault(violation.property, violation.reason)
     return found
 
 
-def first_violations(rules: StateSpace, properties: Properties, run: Execution) -> tuple[Violation, ...]:
+def first_violations(space: StateSpace, properties: Properties, run: Execution) -> tuple[Violation, ...]:
     """Return the first violation of each property in *run*, in the order of the steps."""
     found: dict[str, Violation] = {}
     for step, state in enumerate(run.states):
-        for violation in _violations(rules, properties, state, run.transitions[:step]):
+        for violation in _violations(space, properties, state, run.transitions[:step]):
             found.setdefault(violation.property, violation)
     return tuple(found.values())
 
 
 def _violations(
-    rules: StateSpace, properties: Properties, state: GlobalState, transitions: Sequence[Transition]
+    space: StateSpace, properties: Properties, state: GlobalState, transitions: Sequence[Transition]
 ) -> Iterator[Violation]:
     """Yield what is wrong with the last of *transitions*, and with the *state* that they lead to."""
     for finding in transitions[-1].violations if transitions else ():
         if finding.property not in properties.silent:
-            yield Violation(finding.property, _reason(rules, finding, transitions), len(transitions))
+            yield Violation(finding.property, _reason(space, finding, transitions), len(transitions))
     for invariant in properties.invariants:
-        reason = check_invariant(rules.system, invariant, state)
+        reason = check_invariant(space.system, invariant, state)
         if reason is not None:
             yield Violation(invariant.name, reason, len(transitions))
 
 
-def _reason(rules: StateSpace, finding: StepViolation, transitions: Iterable[Transition]) -> str:
+def _reason(space: StateSpace, finding: StepViolation, transitions: Iterable[Transition]) -> str:
     """Return the reason of *finding*. If a monitor has found it, add what the monitor has seen."""
-    for number, monitor in enumerate(rules.monitors):
+    for number, monitor in enumerate(space.monitors):
         if monitor.name == finding.property and monitor.describe is not None:
             seen = [transition.observations[number] for transition in transitions if transition.observations]
             try:

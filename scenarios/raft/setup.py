@@ -80,7 +80,7 @@ class RaftSetup(Setup):
         if answer == "grant" and self.message_type(message) not in ANSWERS_WITH_VOTES:
             answer = None  # the usual case
         words = []
-        for name in ("term", "entries", "index", "commit"):
+        for name in ("term", "entries", "index", "commit") if len(rivals) > 1 else ("term",):
             value = self.message_field(message, name)
             same = [rival for rival in rivals if self.message_field(rival, name) == value]
             if value is not MISSING and (name == "term" or len(same) < len(rivals)):

@@ -75,6 +75,8 @@ def is_equal(actual: Plain, expected: Plain) -> bool:
 
     A list stands for a tuple, a list, or a set in any order. A text stands for every value that is written so.
     """
+    if type(actual) is type(expected) and type(actual) in (int, str):
+        return bool(actual == expected)
     if actual == expected or (type(actual) is type(expected) and is_same(actual, expected)):
         return True
     if isinstance(expected, str):
