@@ -39,6 +39,7 @@ class PipeState:
     """
 
     __slots__ = ("_contents", "actor", "conflicts", "first", "last", "steps", "system", "text")
+    WRAPS_CONTENTS = True  # scenarios read the fields of `contents`, not these attributes
 
     def __init__(self, system: PipeSystem, actor: ActorId, text: str, history: str) -> None:
         self.system, self.actor, self.text = system, actor, text

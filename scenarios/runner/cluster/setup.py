@@ -11,7 +11,6 @@ from checker.model.state_space import EverSent, Fifo, empty_content
 from checker.model.step_runner import StepObservers, run_step
 from checker.model.system import ActorId, EventKind, Local, Message, State, System
 from checker.model.temporal import TemporalProperty
-from checker.pipes.system import PipeState
 from checker.traces.lines import kind_of
 from checker.traces.recording import describe_message, describe_state
 from checker.traces.trace import FieldChange
@@ -66,7 +65,7 @@ class Setup:
 
         `state` is the whole state, unless it has such a field. Raise ActionError if there is no such field.
         """
-        shown = state.contents if isinstance(state, PipeState) else state  # its own attributes are not the user's
+        shown = attribute_of(state, "contents") if hasattr(type(state), "WRAPS_CONTENTS") else state
         value = attribute_of(shown, field) if field else MISSING
         if value is not MISSING:
             return value
