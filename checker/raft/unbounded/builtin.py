@@ -47,7 +47,7 @@ class BuiltinGuide(RaftGuide):
         members = running.configuration.members
         commit = running.commit_index
         return ServerShape(
-            str(running.role),
+            self._role(running),
             term,
             log.terms,
             commit,
@@ -57,6 +57,12 @@ class BuiltinGuide(RaftGuide):
             waiting,
             self._rest(running),
         )
+
+    def _role(self, server: ServerState) -> str:
+        """Set a removed leader apart that stays by the option. It serves nobody until its operator shuts it down."""
+        is_out = server.role == LEADER and not server.configuration.is_voter(server.identity)
+        stays = self._options.removed_leader_stays and is_out and server.configuration_index <= server.commit_index
+        return "removed leader" if stays else str(server.role)
 
     def _rest(self, server: ServerState) -> str:
         data, parts = server.data, []

@@ -45,7 +45,7 @@ class Calm:
             problem = self._lacking()
             if problem is None:
                 return None
-            self._fire_timers()
+            self._fire_timers(keeps_turn=idle >= len(self._servers) and idle % 2 == 0)
             idle, logs = idle + 1 if logs == self._logs() else 0, self._logs()
             if idle > self._guide.turns * len(self._servers):
                 without = f", with {' and '.join(map(self._name, self._gone))} gone" if self._gone else ""
@@ -148,7 +148,10 @@ class Calm:
                 return f"{self._name(server)} never commits the last entry of the leader {self._name(leader)}"
         return None
 
-    def _fire_timers(self) -> None:
+    def _fire_timers(self, *, keeps_turn: bool) -> None:
+        """Let one server time out. After turns in vain, each does so twice in a row: a server that ignores the one
+        before it does not learn its term, and would always ask for votes that are given already.
+        """
         run, guide = self._run, self._guide
         leaders = self._leaders()
         silent = [one for one in self._members(self._leader()) if one not in self._heard and one not in leaders]
@@ -158,6 +161,6 @@ class Calm:
             run.happen(server, guide.expire)
         for server in sorted(silent, key=lambda one: (one - self._turn) % len(run.states)):
             if run.happen(server, guide.timeout):
-                self._turn = server + 1
+                self._turn = server if keeps_turn else server + 1
                 break
         self._settle()
