@@ -19,7 +19,7 @@ from raftframe import Configuration, Entry, Log, Role, ServerState
 from raftframe.ids import Index, Term
 from raftframe.membership import latest_configuration
 from raftframe.messages import RequestVote, RequestVoteResponse
-from raftframe.quorum import is_joint_quorum
+from raftframe.quorum import is_joint_quorum, jointly_committed_index
 from raftframe.server_state import LeaderData, Progress
 from raftframe.sessions import Sessions
 from raftframe.values import key_of, text_of
@@ -180,11 +180,20 @@ def _grown(known: Committed, news: _News) -> Committed:
     return Committed(news.log, terms[unknown:], configurations[unknown:])
 
 
+def _equal_up_to(one: Log, other: Log) -> Index:
+    """Return an index up to which the logs are certainly equal, or 0. Checks begin behind it, so that a step of a long
+    run does not take time for every entry.
+    """
+    base = max(one.base_index, other.base_index)
+    if base > min(one.last_index, other.last_index) or one.term_at(base) != other.term_at(base):
+        return 0
+    return one.common_prefix(other)
+
+
 def _entries_of_both(one: Log, other: Log) -> Iterable[tuple[Index, Entry, Entry]]:
-    """Return the indexes that both logs have, each with both entries."""
-    if one.base_index == other.base_index == 0:
-        return ((index, mine, theirs) for index, (mine, theirs) in enumerate(zip(one, other, strict=False), start=1))
-    first, last = max(one.base_index, other.base_index) + 1, min(one.last_index, other.last_index)
+    """Return the indexes that both logs have behind their equal beginning, each with both entries."""
+    first = max(one.base_index, other.base_index, _equal_up_to(one, other)) + 1
+    last = min(one.last_index, other.last_index)
     return ((index, one.at(index), other.at(index)) for index in range(first, last + 1))
 
 
@@ -209,8 +218,9 @@ def _leaders_are_complete(views: Mapping[ActorId, tuple[Term, Log] | None], comm
         if led is None:
             continue
         term, log = led
-        first = committed.log.base_index + 1
-        for index, (entry, committed_in) in enumerate(zip(committed.log, committed.terms, strict=True), start=first):
+        base = committed.log.base_index
+        for index in range(max(base, _equal_up_to(log, committed.log)) + 1, committed.log.last_index + 1):
+            entry, committed_in = committed.log.at(index), committed.terms[index - base - 1]
             if committed_in < term and not _may_hold(log, index, entry):
                 missing = f"{_named(entry)} at index {index}, committed in term {committed_in}"
                 return f"{actor} leads term {term} without {missing}"
@@ -230,9 +240,14 @@ def _stored_log(actor: ActorId, state: State) -> Log:
 
 def _committed_is_on_majority(views: Mapping[ActorId, Log], committed: Committed) -> Reason:
     base = committed.log.base_index
-    for index, entry in enumerate(committed.log, start=base + 1):
+    if not committed.configurations:
+        return None
+    latest = committed.configuration
+    equal = {str(actor): _equal_up_to(log, committed.log) for actor, log in views.items()}
+    for index in range(max(base, jointly_committed_index(equal, latest.electorates)) + 1, committed.log.last_index + 1):
+        entry = committed.log.at(index)
         holders = [str(actor) for actor, log in views.items() if _may_hold(log, index, entry)]
-        in_effect = (committed.configurations[index - base - 1], committed.configuration)
+        in_effect = (committed.configurations[index - base - 1], latest)
         if not any(is_joint_quorum(holders, configuration.electorates) for configuration in in_effect):
             where = f"only on {', '.join(holders)}" if holders else "on no server"
             return f"{_named(entry)} at index {index} is committed, but stored {where}"

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 
 from checker.model.system import ActorId
-from checker.raft.properties import log_matching, match_index_is_true
+from checker.raft import properties
+from checker.raft.properties import Committed, log_matching, match_index_is_true
 from checker.raft.system import RaftServer, ServerDisk
 from raftframe import NOOP, Configuration, DurableState, Entry, Log, ServerState
 from raftframe.server_state import FollowerData, LeaderData, Progress
@@ -76,3 +79,28 @@ def test_a_match_index_is_compared_with_the_last_term_of_a_snapshot(
     found = match_index_is_true.check(views, None)
 
     assert (found is None) is holds, found
+
+
+def _some_log(chance: random.Random) -> Log:
+    whole = log(*sorted(chance.choices((1, 1, 1, 2), k=chance.randrange(6))))
+    return whole.behind(chance.randint(0, whole.last_index)) if chance.random() < 0.4 else whole
+
+
+def _reasons(seed: int) -> tuple[object, ...]:
+    chance = random.Random(seed)
+    known, logs = _some_log(chance), {name: _some_log(chance) for name in ("s1", "s2", "s3")}
+    voters = [Configuration(tuple(sorted(chance.sample(sorted(logs), chance.randint(1, 3))))) for _ in known]
+    committed = Committed(known, known.terms, tuple(voters))
+    return (
+        properties.commit_on_majority.check(logs, committed),
+        properties.leader_completeness.check({"s1": (TERM, logs["s1"])}, committed),
+        log_matching.check(logs, None),
+    )
+
+
+def test_skipping_the_equal_beginning_of_logs_changes_no_reason(monkeypatch: pytest.MonkeyPatch) -> None:
+    skipping = [_reasons(seed) for seed in range(2000)]
+    monkeypatch.setattr(properties, "_equal_up_to", lambda one, other: 0)
+
+    assert skipping == [_reasons(seed) for seed in range(2000)]
+    assert {reason is None for reasons in skipping for reason in reasons[:1]} == {True, False}
