@@ -258,10 +258,10 @@ class ProcessCluster(ServerCluster, LinkControl):
             self.joining = (*self.joining, name)
             return address
 
-    def start_all(self) -> None:
-        """Start every server that is down, all at the same time."""
+    def start_all(self, names: Iterable[ServerId] | None = None) -> None:
+        """Start every server that is down, or every one among *names*, all at the same time."""
         with self._lifecycle_lock:
-            down = [name for name in self.names if not self.is_up(name)]
+            down = [name for name in (self.names if names is None else names) if not self.is_up(name)]
             for name in down:
                 self._begin(name, paused=False, empty=False)
             self._wait_ready(down)

@@ -61,7 +61,7 @@ COUNT = click.IntRange(1)
     metavar="TEXT",
     help="A client's command, such as 'debit 5'. Several are tried in every order.",
 )
-@click.option("--option", "options", multiple=True, metavar="NAME=VALUE", help="An option of Raft (docs/options.md).")
+@click.option("--option", "options", multiple=True, metavar="NAME=VALUE", help="An option of Raft (`help options`).")
 @rules_options
 @click.option("--system", "reference", metavar="FILE.py:NAME", help="Check your own system instead of Raft.")
 @click.option("--invariant", "invariants", multiple=True, metavar="FILE.py:NAME", help="Add a property of your own.")

@@ -79,7 +79,7 @@ def print_json(document: Mapping[str, Any]) -> None:
 def rules_options(command: Callable[..., None]) -> Callable[..., None]:
     """Add the options `--mutant` and `--state-map` to *command*, which takes either as its parameter `state_map`."""
 
-    @click.option("--mutant", metavar="NAME", help="Plant this bug in Raft, or none (docs/raft.md).")
+    @click.option("--mutant", metavar="NAME", help="Plant this bug in Raft, or none (`help mutants`).")
     @click.option("--state-map", metavar="FILE.py:CLASS", help="Replace rules of Raft by your own StandardStateMap.")
     @wraps(command)
     def with_rules(*, mutant: str | None, state_map: str | None, **options: Any) -> None:

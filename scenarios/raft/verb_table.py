@@ -71,7 +71,6 @@ _OF_BUILT_IN_RAFT: Final = {
             raft.Reconfigure,
             "reconfigure add s4 joint auto to s1",
             "ask the leader to change the members",
-            modes=SIM,
             feature="membership",
             adds_servers=True,
         ),
@@ -80,7 +79,6 @@ _OF_BUILT_IN_RAFT: Final = {
             raft.LeaveJoint,
             "leave joint to s1",
             "leave a joint configuration",
-            modes=SIM,
             feature="joint",
         ),
         Verb(

@@ -142,6 +142,7 @@ KILLED_BY: Final = {
     "acknowledges_before_it_is_stored": ("async_storage/acks_and_votes_wait_for_storage", "commit_on_majority"),
     "leads_before_it_is_stored": ("async_storage/alone_with_a_vote", "log_matching"),
     "counts_its_vote_before_it_is_stored": ("async_storage/lone_voter_and_a_demoted_one", "election_safety"),
+    "leads_on_after_a_failed_write": ("async_storage/write_fails_after_sending", "log_matching"),
     "counts_itself_before_it_is_stored": ("async_storage/acks_and_votes_wait_for_storage", "commit_on_majority"),
     "applies_before_it_is_stored": ("async_storage/lagging_storage_behind_commit", "expect"),
     "keeps_what_is_overwritten": ("async_storage/overwritten_entries_are_not_stored", "expect"),

@@ -41,8 +41,11 @@ FILES = (
     "elections/e08_dueling_candidates",
     "elections/e21_disruptive_rejoiner",
     "etcd/prevote_checkquorum",
+    "etcd/confchange_v2_add_single_explicit",
+    "membership/p16_empty_disk_is_a_new_server",
     "partitions/n16_clock_skew",
     "reads/query_goes_through_the_log",
+    "reads/restart_ends_no_lease",
     "replication/r17_slow_follower_does_not_slow_commit",
 )
 MODE = "udp"

@@ -10,12 +10,14 @@ from checker.raft.mutants.base import Mutant, change_order
 from checker.raft.properties import RAFT_PROPERTIES, applied_is_stored, stable_is_true
 from raftframe import Options, ServerState
 from raftframe.completions import StorageCompleted
+from raftframe.events import WriteFailed
 from raftframe.ids import Index
 from raftframe.membership import Change
 from raftframe.messages import AppendEntriesResponse, Message, RequestVote, RequestVoteResponse
 from raftframe.server_state import Stable
 from raftframe.states import BaseState, CandidateState, LeaderState
-from raftframe.states.rules.async_storage import MAY_PRECEDE_SYNC
+from raftframe.states.pending_step import PendingStep
+from raftframe.states.rules.async_storage import MAY_PRECEDE_SYNC, stable_part
 
 _OPTIONS: Final = Options(noop=False, announce_commit=False, async_storage=True)
 _S1_LEADS: Final = (
@@ -194,3 +196,18 @@ class AcceptsCompletionsByIndex(BaseState):
 
     def covers_log(self, state: ServerState, completion: StorageCompleted) -> bool:
         return completion.last_index <= state.log.last_index
+
+
+@Mutant(
+    catalogue="H7",
+    breaks="leader_append_only",
+    steps=2,
+    bounds={"commands": 1, "failed_writes": 1},
+    prelude=_S1_LEADS,
+    options=_OPTIONS,
+)
+class LeadsOnAfterAFailedWrite(LeaderState):
+    """A leader removes the entries whose write has failed, although it has sent them, and uses their indexes again."""
+
+    def on_write_failed(self, step: PendingStep, event: WriteFailed) -> PendingStep:
+        return step.store(log=step.state.log.up_to(max(stable_part(step.state).index, step.state.commit_index)))

@@ -14,9 +14,10 @@ from checker.raft.spaces import Space
 from checker.raft.system import OperatorEvent, RaftSystem
 from raftframe import Options, Role, StandardStateMap
 from raftframe.api import AppAPI
-from raftframe.events import Reconfigure
+from raftframe.events import Reconfigure, WriteFailed
 from raftframe.membership import Change
 from raftframe.states import BaseState
+from raftframe.states.pending_step import PendingStep
 
 Rules = TypeVar("Rules", bound=type[BaseState])
 
@@ -80,7 +81,16 @@ class Mutant(Space):
 
     def system(self, *, mutated: bool = True) -> RaftSystem:
         """Return the cluster to search, with or without the bug."""
+        if not mutated and "failed_writes" in self.bounds:
+            return self.cluster(StandardStateMap(self.app(), self.options, mixin=_EndsOnAFailedWrite))
         return self.cluster(self.states(self.app()) if mutated else None)
+
+
+class _EndsOnAFailedWrite(BaseState):
+    """The standard rule as an override, since a search lets writes fail only for rules that override it."""
+
+    def on_write_failed(self, step: PendingStep, event: WriteFailed) -> PendingStep:
+        return super().on_write_failed(step, event)
 
 
 def change_order(change: Change, kind: str = "change") -> OperatorEvent:

@@ -88,4 +88,5 @@ SOURCES: Final[Mapping[str, str]] = {
     "H1": "etcd's test async_storage_writes_append_aba_race.txt, rabbitmq/ra#516",
     "H3": "PySyncObj#84",
     "H6": "raftframe 0.2.0",
+    "H7": "canonical/raft#470",
 }

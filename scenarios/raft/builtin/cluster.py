@@ -25,6 +25,7 @@ from raftframe import events as ev
 from raftframe.effects import Timer
 from raftframe.marks import Mark
 from raftframe.protocol import StepResult as ProtocolStep
+from raftframe.states.rules.leader_stickiness import may_back_lease
 from scenarios.raft.builtin.field_writes import FieldWrite
 from scenarios.raft.builtin.setup import RaftParts
 from scenarios.raft.clients import Operation
@@ -127,9 +128,9 @@ class BuiltInCluster(RaftCluster):
         return states.options.sessions and isinstance(states.event_for(command), ev.ClientRequest)
 
     def knows_leader(self, name: str) -> bool:
-        """Return whether *name* is a follower that knows its leader."""
+        """Return whether *name* is a follower that knows its leader, or sticks to an unknown one after a restart."""
         state = self.servers[name].state
-        return state is not None and state.role is Role.FOLLOWER and state.leader is not None
+        return state is not None and state.role is Role.FOLLOWER and (state.leader is not None or may_back_lease(state))
 
     def can_restart(self, name: str) -> bool:
         return name in self.down

@@ -1,7 +1,7 @@
 """Faults of disks, and their effects on servers.
 
-A server whose write fails crashes at once, as `raftframe.server` does. It does not take the step, and sends nothing.
-The disk keeps its earlier content.
+A server whose write fails does not take the step, and sends nothing. The disk keeps its earlier content. The server
+crashes, as `raftframe.server` does, unless its rules override `on_write_failed`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from raftframe import effects as fx
 FAULTS: Final[Mapping[str, tuple[type, ...]]] = {
     "append": (fx.AppendToLog, fx.TruncateLog),
     "snapshot": (fx.StoreSnapshot, fx.CompactLog),
-    "vote": (fx.WriteTermAndVote,),
+    "vote": (fx.WriteTermAndVote, fx.WriteOwnFields),
     "sync": (fx.Sync,),
 }
 """The writes that fail after `disk n fail KIND`."""

@@ -77,7 +77,7 @@ class UdpCluster(RealCluster):
         clock = ProcessClock(parts.seed, timing=parts.timing, ask=self._ask_if_up)
         super().__init__(setup, parts, clock, title=title, properties=properties)
         self._codec = parts.codec
-        self._incarnations = dict.fromkeys(parts.servers, 0)
+        self._incarnations = dict.fromkeys(self.names, 0)
         self._behind_socket: dict[int, int] = {}  # the incarnation of its target in which a message waits there
         self._folder = ScratchFolder()
         try:
@@ -101,10 +101,12 @@ class UdpCluster(RealCluster):
                 prepare=self._with_stopped_clock,
                 event_logs=parts.event_logs,
                 method="forkserver",
+                joining=parts.joining,
+                learners=parts.learners,
             )
             try:
                 with self._as_action_errors():
-                    self.raft.start_all()
+                    self.raft.start_all(parts.servers)
             except CommsError:
                 self.raft.kill_all()
             else:
@@ -275,7 +277,8 @@ class UdpCluster(RealCluster):
         for name in names:
             self._incarnations[name] += 1
             result: ControlledResult = self._ask(name, controlled.hold_messages)
-            self.clock.carry_out(name, fx.StartTimer(fx.Timer.ELECTION))
+            for timer in protocol.first_timers(self.raft.state(name)):
+                self.clock.carry_out(name, timer)
             self.clock.compare(name, result.timers)
         end_s = time.monotonic() + GREETING_TIMEOUT_S
         while not self._are_acquainted():

@@ -8,10 +8,11 @@ from typing import cast
 
 from checker.model.state_space import Action, Delivery, LocalEvent
 from checker.model.system import Local
+from checker.raft.failed_writes import FAIL_WRITE
 from checker.raft.system import WIPE, OperatorEvent
 from checker.raft.unbounded.cluster import open_orders, retried_serial
 from raftframe.effects import Timer
-from scenarios.raft.builtin.disks import LATER_KINDS, LaterKind
+from scenarios.raft.builtin.disks import LATER_KINDS, Fault, LaterKind
 from scenarios.raft.builtin.simulated import HELD_AS, SimCluster
 from scenarios.raft.cluster import TIMER_VERBS, request_event
 from scenarios.raft.reader import written_command
@@ -38,7 +39,7 @@ class BuiltInReplayer(RaftReplayer):
                 except ActionError:
                     return False
             case "disk":
-                return self._hold_or_release(name, event.detail)
+                return self._change_disk(name, event.detail)
             case "expire" if cluster.is_up(name) and cluster.outcomes(name, Local("expire")):
                 cluster.fire(name, Timer.LEASE)
             case "order" if cluster.is_up(name):
@@ -51,8 +52,12 @@ class BuiltInReplayer(RaftReplayer):
                 return super()._at(name, event)
         return True
 
-    def _hold_or_release(self, name: str, detail: str) -> bool:
-        action, word, *count = detail.split()
+    def _change_disk(self, name: str, detail: str) -> bool:
+        action, *words = detail.split()
+        if action not in ("hold", "release"):
+            self.cluster.set_disk(name, None if action == "ok" else Fault(action, *words))
+            return True
+        word, *count = words
         kind = cast(LaterKind, word)
         if action == "release":
             return self.cluster.release_disk(name, kind, int(count[0]) if count else None)
@@ -102,6 +107,10 @@ class BuiltInReplayer(RaftReplayer):
             cluster.fire(name, timer)
         elif kind in HELD_AS:
             cluster.release_disk(name, HELD_AS[kind], 1)
+        elif kind == FAIL_WRITE:
+            cluster.set_disk(name, Fault("fail"))
+            cluster.release_disk(name, "append", 1)
+            cluster.set_disk(name, None)
         elif kind in self._orders:
             cluster.order(name, self._orders[kind].event, self._orders[kind].line(name))
         elif kind == WIPE:

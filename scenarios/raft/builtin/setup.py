@@ -87,13 +87,11 @@ class RaftParts:
     def problem_in(self, mode: str) -> str | None:
         """Return the first part of the setup that *mode* does not support, or None.
 
-        Real servers start together, with equal options.
+        Real servers have equal options, and store before they go on.
         """
         if mode == "sim":
             return None
         unsupported = {
-            "servers that join later": self.joining,
-            "servers without a vote": self.learners,
             "servers with options of their own": self.own_states,
             "servers that store later": ["async_storage"] if self.states.options.async_storage else (),
         }

@@ -11,11 +11,13 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import describe_error
 from checker.model.system import Local
+from checker.raft.failed_writes import FAIL_WRITE, after_failed_write, handles_failed_writes
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
 from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe.marks import Mark
 from raftframe.protocol import StepResult as ProtocolStep
+from raftframe.protocol import first_timers
 from scenarios.raft.builtin.cluster import BuiltInCluster, HandledEvent
 from scenarios.raft.builtin.disks import LATER_KINDS, Fault, LaterKind
 from scenarios.raft.builtin.setup import RaftParts
@@ -69,7 +71,7 @@ class SimCluster(BuiltInCluster):
         fault = self.disks.get(name)
         problem = fault.problem_with(step.effects) if fault is not None else None
         if problem is not None:
-            self._fail(name, problem, cause)
+            self._fail(name, problem, step, cause)
             return ()
         fresh, replies = self._record_protocol_step(name, event, after, step, cause)
         for sent in fresh:
@@ -135,6 +137,8 @@ class SimCluster(BuiltInCluster):
         if fault is not None:
             self.disks[name] = fault
         words = "ok" if fault is None else " ".join(filter(None, (fault.action, fault.kind)))
+        if handles_failed_writes(self.system.states_of(name)):  # otherwise a replay has a crash in place of the fault
+            self.recorder.event("disk", name, words)
         self.note(f"disk {name} {words}")
 
     def line_for(self, name: str, kind: str) -> str | None:
@@ -147,18 +151,35 @@ class SimCluster(BuiltInCluster):
         verb = "start" if kind == "restart" and self.down.get(name) == "not started" else kind
         return f"{verb} {name}" if kind in (*TIMER_VERBS.values(), "crash", "restart") else None
 
-    def _fail(self, name: str, problem: str, cause: StepCause) -> None:
-        """Crash *name* because of a failed write. As in `raftframe.server`, it does not take the step."""
-        event = self.recorder.replayable_events.pop()
-        if event.verb == "deliver":
-            self.recorder.replayable_events.append(
-                evolve(event, verb="drop")
-            )  # the disk of a replay works, so there the message must be lost
-        marks = ("disk_failed",)
-        self.recorder.step(cause.kind, cause.label, name, message=cause.envelope, marks=marks)
+    def _fail(self, name: str, problem: str, step: ProtocolStep, cause: StepCause) -> None:
+        """Leave out *step* of *name*, whose write has failed. The server crashes, unless its rules go on."""
+        self.recorder.step(cause.kind, cause.label, name, message=cause.envelope, marks=("disk_failed",))
+        if handles_failed_writes(self.system.states_of(name)):
+            if self._goes_on(name, problem, step, cause):
+                return
+        else:
+            event = self.recorder.replayable_events.pop()
+            if event.verb == "deliver":  # the disk of a replay works, so there the message must be lost
+                self.recorder.replayable_events.append(evolve(event, verb="drop"))
         self.note(f"{name} ends: {problem}")
         self._go_down(name, "crashed", self.system.crashed(self.servers[name], losing_unsynced=False))
 
+    def _goes_on(self, name: str, problem: str, failed: ProtocolStep, cause: StepCause) -> bool:
+        """Tell the rules of *name* that a write has failed. Return False if they end it, or make another such write."""
+        cause = StepCause(Local(FAIL_WRITE), FAIL_WRITE, send_at_once=cause.send_at_once)
+        try:
+            survived = after_failed_write(self.system, self.servers[name], problem, failed.effects)
+        except (Exception, SystemExit) as error:
+            self._record_exception(name, f"raised {describe_error(error)}", cause.label, None)
+            return False
+        if survived is None or self.disks[name].problem_with(survived[1].effects) is not None:
+            return False
+        self._take_by(lambda: survived, name, Local(FAIL_WRITE), cause)
+        return True
+
     def _restart_server(self, name: str, before: RaftServer) -> RaftServer:
-        self.clock.carry_out(name, fx.StartTimer(fx.Timer.ELECTION))
-        return self.system.restarted(name, before)
+        after = self.system.restarted(name, before)
+        assert after.state is not None
+        for timer in first_timers(after.state):
+            self.clock.carry_out(name, timer)
+        return after

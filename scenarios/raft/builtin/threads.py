@@ -124,10 +124,10 @@ class ThreadCluster(RealCluster):
         super().__init__(setup, parts, clock, title=title, properties=properties)
         self._lock = threading.RLock()
         self._requested: dict[str, _RequestedStep] = {}
-        self._queued: dict[str, deque[Envelope]] = {name: deque() for name in parts.servers}
-        self._outputs: dict[str, list[_StepOutput]] = {name: [] for name in parts.servers}
+        self._queued: dict[str, deque[Envelope]] = {name: deque() for name in self.names}
+        self._outputs: dict[str, list[_StepOutput]] = {name: [] for name in self.names}
         self._markers: dict[int, msg.Message] = {}
-        self._idle = {name: threading.Event() for name in parts.servers}
+        self._idle = {name: threading.Event() for name in self.names}
         self._errors: list[BaseException] = []
         self._disks: dict[str, MemoryLogStore] = {}
         self.raft = PausingCluster(
@@ -140,10 +140,13 @@ class ThreadCluster(RealCluster):
             interceptor=self,
             monitors=lambda name: (_StepObserver(self, name),),
             event_logs=parts.event_logs,
+            joining=parts.joining,
+            learners=parts.learners,
         )
         self.raft.pause_on(OnCondition(_never))  # with a point armed, servers take one step at a time
         self.raft.on_pause(self._paused)
-        self.raft.start_all()
+        for name in parts.servers:
+            self.raft.start(name)
 
     def close(self) -> None:
         """Stop every server. A stuck thread remains as a daemon: the run has already failed and reported it."""
