@@ -129,7 +129,9 @@ class Connection(sqlite3.Connection):
                 return  # it keeps its view, as with a write-ahead log
             self._ask("ROLLBACK")
         if file.data:
+            self._settings.is_loading = True  # SQLite attaches the new contents
             self.deserialize(file.data[:18] + b"\1\1" + file.data[20:])  # in memory, no log can be written ahead
+            self._settings.is_loading = False
         self._loaded = file.data
         if was_in_transaction:
             self._ask("BEGIN")
@@ -237,6 +239,7 @@ class _Settings:
     def __init__(self) -> None:
         self.pragmas = {"synchronous": "full", "journal_mode": "delete"}
         self.has_read = False  # in the open transaction
+        self.is_loading = False
 
     @property
     def is_durable(self) -> bool:
@@ -245,6 +248,8 @@ class _Settings:
         return level not in ("0", "off") and not (level in ("1", "normal") and self.pragmas["journal_mode"] == "wal")
 
     def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> int:
+        if self.is_loading:
+            return sqlite3.SQLITE_OK
         if action == sqlite3.SQLITE_ATTACH and first not in _IN_MEMORY:
             StepInterrupted(_ATTACH.format(first))  # SQLite would swallow it; the user's next line raises it
             return sqlite3.SQLITE_DENY

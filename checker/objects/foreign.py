@@ -18,7 +18,7 @@ from checker.objects.holders import BASIC, CACHE, Holder, read_cache
 from checker.objects.key_parts import Marker
 from checker.objects.libraries import LIBRARIES
 from checker.objects.paths import identity
-from checker.objects.restoring import put_lock, put_rlock
+from checker.objects.restoring import depth_of, put_lock, put_rlock
 from checker.objects.saved_contents import OtherContents, Walk
 
 OF_NODE: Final = "_is_made_by_a_step"  # an attribute of a handler of `logging`
@@ -126,9 +126,9 @@ class ForeignObjects:
 
     def _rlock(self, thing: Any) -> None:
         if not self._is_known(thing):
-            owned = thing._is_owned()
-            self._others.append((put_rlock, thing, owned))
-            self._out += (_RLOCK, int(owned))
+            depth = depth_of(thing)
+            self._others.append((put_rlock, thing, depth))
+            self._out += (_RLOCK, depth)
 
     def _random(self, thing: random.Random) -> None:
         """Visit a generator. Its position matters only if a step has seeded it: see `randomness.py`."""
@@ -158,7 +158,7 @@ class ForeignObjects:
         target = _target_of(thing)
         self._walk.can_repeat = False
         self._out += (WEAK, type(thing))
-        owner = getattr(target, "__self__", target) if isinstance(thing, weakref.WeakMethod) else target
+        owner = getattr(target, "__self__", target) if type(thing) is weakref.WeakMethod else target
         is_lasting = owner is None or identity(owner) in self.statics or isinstance(owner, type)
         if not is_lasting and _CARRIERS.isdisjoint(base.__module__.partition(".")[0] for base in type(owner).__mro__):
             self.weak_targets.append(owner)

@@ -25,7 +25,8 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from checker.errors import CheckerError
-from checker.model.step_runner import NOT_USER_CODE, place_in_user_code
+from checker.model.step_runner import NOT_USER_CODE
+from checker.objects.installation import is_user_file
 from checker.objects.redirects import original, outside, raise_in_thread, set_handled_exception
 
 _PLACE: Final = ": it stands in "
@@ -85,6 +86,7 @@ class StepGuard:
         self.on_pause: Callable[[bool], None] | None = None
         self._thread: int | None = None  # in which a step runs
         self._steps = 0
+        self._place = ""  # of the interruption
         self._handled: BaseException | None = None  # by the code that has begun the step
         self._overdue_step = -1
         self._processor_ticks = _Ticks()
@@ -127,7 +129,7 @@ class StepGuard:
         """
         set_handled_exception(self._handled)
         text = str(interruption)
-        return BlockingCallError(text if _PLACE in text else f"{text}{place_in_user_code(interruption)}")
+        return BlockingCallError(text if _PLACE in text else f"{text}{self._place}")
 
     def note(self, interruption: StepInterrupted) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
@@ -135,9 +137,14 @@ class StepGuard:
             self.interruption, self._tracer = interruption, sys.gettrace()
             sys.settrace(_trace_call)
             frame: types.FrameType | None = sys._getframe(1)
+            places = []
             while frame is not None and frame.f_globals.get("__name__") != _RUNNER:
-                frame.f_trace = _trace_call(frame)
+                frame.f_trace, code = _trace_call(frame), frame.f_code
+                if frame.f_trace is not None:
+                    text = f" ({Path(code.co_filename).name}:{frame.f_lineno} in {code.co_name})"
+                    places.append((not is_user_file(code.co_filename), len(places), text))
                 frame = frame.f_back
+            self._place = min(places)[-1] if places else ""  # the innermost line of the user, or else of a library
 
     def stop_timer(self) -> None:
         """Stop the timer and the watchdog. The next step starts them again."""

@@ -19,6 +19,7 @@ import socket
 import sys
 import threading
 import types
+import weakref
 from collections.abc import Iterable, Iterator
 from typing import Any, Final
 
@@ -31,7 +32,7 @@ from checker.objects.key_parts import Marker
 from checker.objects.libraries import LIBRARIES
 from checker.objects.paths import identity, is_python_class, is_value_class, slots_of
 from checker.objects.redirects import body_of, namespace_of
-from checker.objects.restoring import put_lock
+from checker.objects.restoring import depth_of, put_lock, put_rlock
 from checker.objects.values import ATOMS
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
@@ -41,7 +42,10 @@ _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 _TOOLS: Final = LIBRARIES | {"checker", "_pytest", "hypothesis", "numba", "typing", "unittest", "mock", "asyncio"}
 _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
-_LOCK: Final = type(threading.Lock())
+_LOCKS: Final = {
+    type(threading.Lock()): Holder(lambda lock: (lock.locked(),), lambda lock, items: put_lock(lock, *items)),
+    type(threading.RLock()): Holder(lambda lock: (depth_of(lock),), lambda lock, items: put_rlock(lock, *items)),
+}
 
 
 @frozen
@@ -154,6 +158,8 @@ class PlaceFinder:
             self.foreign.add(str(getattr(thing, "__module__", "")).partition(".")[0])
             for part in links:
                 self._push(part, way)
+        elif kind in weakref.ProxyTypes:
+            return
         elif not is_value_class(kind) and not getattr(kind, "IS_ENVIRONMENT", False) and thing is not random._inst:
             if kind is not socket.socket:
                 self.statics[identity(thing)] = Marker(way.text)
@@ -184,6 +190,16 @@ class PlaceFinder:
         if self.is_tracked(module.__name__, getattr(module, "__file__", None)):
             self._globals(vars(module), module, everything=True)
         self.add([(module, Way(""))])
+
+    def add_local_class(self, kind: type) -> None:
+        """Add the attributes of a class that a step has made. Its methods may refer to the node, and are left out."""
+        if "<locals>" in kind.__qualname__ and identity(kind) not in self._visited:
+            self._visited[identity(kind)] = kind
+            first = self._namespace(namespace_of(kind), kind, Way(kind.__name__)).first
+            plain = [
+                (name, one) for name, one in first.items() if type(one) in (list, dict, set) and not is_special(name)
+            ]
+            self.add((one, Way(f"{kind.__name__}.{name}")) for name, one in plain)
 
     def _namespace(self, space: dict[str, Any], owner: Any, way: Way) -> Place:
         if identity(space) in self.statics:
@@ -287,8 +303,8 @@ class PlaceFinder:
         if isinstance(thing, (tuple, frozenset)):
             for part in thing:
                 self._push(part, way)
-        elif kind is _LOCK:
-            self.watch(thing, way, Holder(lambda lock: (lock.locked(),), lambda lock, held: put_lock(lock, held[0])))
+        elif kind in _LOCKS:
+            self.watch(thing, way, _LOCKS[kind])
         elif isinstance(thing, io.IOBase) or kind.__module__ == "sqlite3":
             self.resources.append((way, thing))
             return False

@@ -82,9 +82,15 @@ def put_lock(target: Any, locked: bool) -> None:
         target.acquire(blocking=False)
 
 
-def put_rlock(target: Any, owned: bool) -> None:
-    """Lock or release a lock that its owner may take again."""
-    while target._is_owned() and not owned:
+def depth_of(lock: Any) -> int:
+    """Return how often a lock that its owner may take again was taken. Only its text says so."""
+    return int(repr(lock).partition("count=")[2].split()[0])
+
+
+def put_rlock(target: Any, depth: int) -> None:
+    """Take or release such a lock, until it was taken *depth* times."""
+    present = depth_of(target)
+    for _ in range(present - depth if target._is_owned() else 0):
         target.release()
-    if owned and not target._is_owned():
+    for _ in range(depth - present):
         target.acquire(blocking=False)

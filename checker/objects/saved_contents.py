@@ -11,6 +11,7 @@ from checker.objects.holders import write_dict
 from checker.objects.key_parts import KeyPart
 from checker.objects.paths import identity
 from checker.objects.restoring import (
+    depth_of,
     put_bytes,
     put_cell,
     put_deque,
@@ -324,7 +325,7 @@ _CHECKS: Final[dict[Any, Callable[[Any, Any], bool]]] = {
     put_deque: _is_same_sequence,
     put_factory: lambda thing, factory: thing.default_factory is factory,
     put_lock: lambda thing, locked: thing.locked() is locked,
-    put_rlock: lambda thing, owned: thing._is_owned() is owned,
+    put_rlock: lambda thing, depth: depth_of(thing) == depth,
     put_set: _is_same_set,
     put_slots: _has_same_slots,
 }

@@ -92,7 +92,9 @@ def compare(idiom, folder, monkeypatch):
     runs = [real_runs(idiom, budget, folder) for budget in BUDGETS]
     (folder / "search").mkdir()
     monkeypatch.chdir(folder / "search")
-    system = ObjectSystem(["a", "b"], lambda _name, _node: Subject(idiom), events={"add": Subject.add, "look": Subject.look})
+    system = ObjectSystem(
+        ["a", "b"], lambda _name, _node: Subject(idiom), events={"add": Subject.add, "look": Subject.look}
+    )
     for budget, real in zip(BUDGETS, runs, strict=True):
         bounds = Bounds({name.replace("restart", "restarts"): most for name, most in budget.items()})
         possible, last = set(real.values()), real[max(real, key=lambda one: (len(real[one]), one))]

@@ -327,7 +327,9 @@ def context_variable():
 
 def token_of_a_context_variable():
     tokens = []
-    return lambda: tokens.append(REQUEST.set(REQUEST.get() + 1)), lambda: tokens and REQUEST.reset(tokens.pop()) or REQUEST.get()
+    return lambda: tokens.append(
+        REQUEST.set(REQUEST.get() + 1)
+    ), lambda: tokens and REQUEST.reset(tokens.pop()) or REQUEST.get()
 
 
 def default_of_a_context_variable():

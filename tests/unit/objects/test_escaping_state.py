@@ -1,0 +1,216 @@
+"""State that cannot be saved is named, and the advice works. Nothing crashes or hangs the checker."""
+
+from __future__ import annotations
+
+import importlib
+import itertools
+import os
+import re
+import signal
+import socket
+import sys
+import threading
+
+import pytest
+
+from checker import Bounds, ObjectSystem, UsageError, check
+from checker.model.second_process import SWITCH
+from checker.objects.guard import GUARD
+
+TWICE = Bounds({"add": 2})
+needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="the fresh process is a fork")
+
+
+class Worker:
+    def __init__(self, database):
+        self.database, self.ticket = database, 0
+
+    def add(self):
+        self.database["next"] = self.ticket = self.database.get("next", 0) + 1
+
+
+def workers(database_of, **named):
+    return ObjectSystem(["a", "b"], lambda name, _node: Worker(database_of(name)), events={"add": Worker.add}, **named)
+
+
+def test_an_object_that_nodes_share_is_refused():
+    database = {}
+
+    with pytest.raises(UsageError, match="changes database, an object that the nodes share"):
+        check(workers(lambda _name: database), bounds=TWICE)
+    assert database == {}
+
+
+def test_an_object_for_each_node_is_its_own_and_survives_a_restart():
+    databases = {"a": {}, "b": {}}
+    system = workers(lambda name: databases[name])
+
+    report = check(
+        system,
+        goal=lambda nodes: nodes["a"].ticket == 0 < len(nodes["a"].database),
+        bounds=Bounds({"add": 1, "restarts": 1}),
+    )
+
+    assert report.reached is not None
+    assert databases == {"a": {}, "b": {}}
+
+
+def test_a_shared_object_that_no_node_reads_can_be_ignored():
+    calls = []
+    system = ObjectSystem(["a", "b"], lambda *_: [], events={"add": lambda _it: calls.append(1)}, ignore=["calls"])
+
+    assert check(system, bounds=TWICE).distinct_steps == 2
+
+
+DATABASE = {}
+
+
+def test_a_global_object_that_nodes_hold_is_named():
+    assert "a and b hold" in check(workers(lambda _name: DATABASE), bounds=TWICE).not_explored
+
+
+def test_a_generator_from_before_the_search_is_refused_and_works_in_make():
+    numbers = (number for number in range(9))
+    outside = ObjectSystem(["a"], lambda *_: [], events={"add": lambda seen: seen.append(next(numbers))})
+    inside = ObjectSystem(["a"], lambda *_: [(number for number in range(9))], events={"add": lambda it: next(it[0])})
+
+    with pytest.raises(UsageError, match=r"changes numbers, a generator .* make it in make="):
+        check(outside, bounds=TWICE)
+    assert check(inside, bounds=TWICE).states == 3
+
+
+def test_a_socket_can_be_ignored_as_advised():
+    with socket.socket() as real:
+        system = workers(lambda _name: {"socket": real}, ignore=["database"])
+
+        assert check(system, bounds=Bounds({"add": 1})).verdict == "pass"
+
+
+def test_a_property_that_reads_an_ignored_attribute_is_named():
+    report = check(
+        workers(lambda _name: {}, ignore=["ticket"]), properties=[lambda nodes: nodes["a"].ticket < 9], bounds=TWICE
+    )
+
+    assert "a property reads ticket, which ignore= names" in report.not_explored
+
+
+LIMIT = 1
+
+
+def test_a_constant_that_was_patched_between_two_checks_counts(monkeypatch):
+    system = ObjectSystem(["a"], lambda *_: [], events={"add": lambda items: len(items) < LIMIT and items.append(1)})
+    before = check(system, bounds=TWICE).states
+    monkeypatch.setattr(sys.modules[__name__], "LIMIT", 2)
+
+    assert (before, check(system, bounds=TWICE).states) == (2, 3)
+
+
+@pytest.fixture
+def fresh_process(monkeypatch):
+    monkeypatch.delenv(SWITCH, raising=False)
+
+
+@needs_fork
+def test_state_in_a_library_is_named_and_the_advice_works(fresh_process, tmp_path, monkeypatch):
+    (tmp_path / "site-packages").mkdir()
+    (tmp_path / "site-packages" / "payments.py").write_text("PAID = set()\n")
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    payments = importlib.import_module("payments")
+
+    def violation(**named):
+        payments.PAID.clear()
+        events = {"pay": lambda _shop: payments.PAID.add(1), "ship": lambda shop: shop.append(bool(payments.PAID))}
+        system = ObjectSystem(["shop"], lambda *_: Shop(), events=events, **named)
+        return check(system, properties=[paid_first], bounds=Bounds({"pay": 1, "ship": 1})).violations[0]
+
+    class Shop:
+        def __init__(self):
+            self.shipped = []
+
+        def append(self, was_paid):
+            self.shipped.append(was_paid)
+
+    def paid_first(nodes):
+        return all(nodes["shop"].shipped)
+
+    assert "state has escaped to payments.PAID: write control=['payments']" in violation().reason
+    assert violation(control=["payments"]).property == "paid_first"
+
+
+@pytest.fixture
+def short_limit(monkeypatch):
+    GUARD.stop_timer()
+    monkeypatch.setattr(GUARD, "limit_s", 0.2)
+    yield
+    GUARD.stop_timer()
+
+
+def reason_of(act):
+    system = ObjectSystem(["a"], lambda *_: [], events={"add": lambda _it: act()})
+    return check(system, bounds=Bounds({"add": 1})).violations[0].reason
+
+
+def swallow_everything():
+    while True:
+        try:
+            while True:
+                try:
+                    while True:
+                        pass
+                except:  # noqa: E722
+                    pass
+        except:  # noqa: E722
+            continue
+
+
+def wait_for_ever():
+    threading.Event().wait()
+
+
+@pytest.mark.parametrize("act", [swallow_everything, wait_for_ever, lambda: re.match("(a+)+b", "a" * 60)])
+def test_a_step_that_does_not_return_is_ended_although_another_tool_has_the_alarm(act, short_limit):
+    before = signal.signal(signal.SIGALRM, lambda *_: None)
+    try:
+        assert "has not returned for 0.2 seconds" in reason_of(act)
+        assert sys.exception() is None
+    finally:
+        signal.signal(signal.SIGALRM, before)
+
+
+@pytest.mark.parametrize("act", [swallow_everything, wait_for_ever])
+def test_a_step_that_does_not_return_is_ended_in_another_thread(act, short_limit):
+    reasons = []
+    thread = threading.Thread(target=lambda: reasons.append(reason_of(act)), daemon=True)
+    thread.start()
+    thread.join(30)
+
+    assert "has not returned for 0.2 seconds" in reasons[0]
+
+
+def test_an_exception_that_is_no_error_is_a_finding():
+    class Stop(BaseException):
+        pass
+
+    def stop():
+        raise Stop
+
+    assert "the step ended with Stop()" in reason_of(stop)
+
+
+@needs_fork
+def test_a_crash_in_c_code_is_a_finding(fresh_process):
+    import faulthandler
+
+    assert "crashes the process (SIGSEGV)" in reason_of(faulthandler._sigsegv)
+
+
+@needs_fork
+@pytest.mark.slow
+def test_a_loop_in_c_code_is_a_finding(fresh_process, short_limit):
+    assert "stands in C code" in reason_of(lambda: any(itertools.repeat(0)))
+
+
+def test_grpc_is_refused_before_its_threads_start():
+    grpc = pytest.importorskip("grpc")
+
+    assert "uses gRPC" in reason_of(lambda: grpc.aio.server())
