@@ -7,6 +7,7 @@ for each step, and adds context variables and imports.
 from __future__ import annotations
 
 import contextvars
+import ctypes
 import decimal
 import importlib.util
 import io
@@ -29,6 +30,7 @@ from checker.objects.node import Node
 from checker.objects.output import OUTPUT
 from checker.objects.places import PlaceFinder, Way
 from checker.objects.redirects import RUNNING, Function, original, outside, redirect
+from checker.objects.refusals import REPLACE, refusal
 from checker.objects.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio", "Timer"}
@@ -243,7 +245,9 @@ def _is_user_module(name: str) -> bool:
 def _fence(resource: Any, way: Way | None) -> None:
     """Refuse the use of a real file or database that was opened before the search. Without a *way*, allow it again."""
     text = way and f"uses {way.text}, a real file or database that was opened before the search: open it in make="
-    if hasattr(resource, "set_authorizer"):
+    if isinstance(resource, ctypes._CFuncPtr):
+        _fence_c_function(resource, way)
+    elif hasattr(resource, "set_authorizer"):
 
         def deny(*_action: Any) -> int:
             StepInterrupted(str(text))  # SQLite would swallow it; the user's next line raises it
@@ -257,6 +261,15 @@ def _fence(resource: Any, way: Way | None) -> None:
                 vars(resource)[name] = lambda *_given: refuse(text)
             else:
                 vars(resource).pop(name, None)
+
+
+def _fence_c_function(function: Any, way: Way | None) -> None:
+    """Refuse a call through `ctypes` while its first argument is converted. Python announces none before 3.14."""
+    if way is None:
+        function.argtypes = getattr((function.argtypes or [None])[0], "replaced", function.argtypes)
+    elif not hasattr((function.argtypes or [None])[0], "replaced"):
+        text = f"calls {way.text} through ctypes, which would reach the real machine: {REPLACE}"
+        function.argtypes = [types.SimpleNamespace(from_param=refusal(text), replaced=function.argtypes)]
 
 
 def _is_standard_stream(stream: Any) -> bool:

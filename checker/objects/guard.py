@@ -30,7 +30,7 @@ from checker.objects.installation import is_user_file
 from checker.objects.redirects import original, outside, raise_in_thread, set_handled_exception
 
 _PLACE: Final = ": it stands in "
-_SIGNAL: Final[int | None] = getattr(signal, "SIGVTALRM", None)  # Windows has none
+_SIGNAL: Final[int | None] = signal.SIGVTALRM if hasattr(signal, "setitimer") else None  # Windows has no timer
 _RUNNER: Final = "checker.objects.runner"
 _SPARED: Final = ("checker", "raftframe", "attr", "_pytest")
 _BEGINS_HANDLER: Final = dis.opmap["PUSH_EXC_INFO"]  # an exception here would skip the end of a `with` block

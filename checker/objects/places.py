@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import collections
 import contextvars
+import ctypes
 import enum
 import functools
 import gc
@@ -93,7 +94,7 @@ class PlaceFinder:
         self.places: list[Place] = []
         self.statics: dict[int, Marker] = {}  # the word in a snapshot for each object that exists before the steps
         self.caches: list[tuple[Way, Any]] = []  # of `lru_cache` with a size
-        self.resources: list[tuple[Way, Any]] = []  # open files and databases
+        self.resources: list[tuple[Way, Any]] = []  # open files and databases, and functions of `ctypes`
         self.unreadable: list[Way] = []
         self.context_variables: list[contextvars.ContextVar[Any]] = []
         self.foreign: set[str] = set()  # the packages at which the walk has stopped
@@ -254,7 +255,9 @@ class PlaceFinder:
             self._push(value, self._named(evolve(inside, text=title), name))
         self._push(getattr(function, "__wrapped__", None), way)
         if is_tracked:
-            self._push_variables(self._namespace(vars(function), function, Way(function.__name__)), everything=True)
+            is_method = code.co_varnames[:1] in (("self",), ("cls",))  # its attributes cannot be set through an object
+            if not is_method or vars(function):
+                self._push_variables(self._namespace(vars(function), function, Way(function.__name__)), everything=True)
             self._code(code, space)
         elif code.co_filename.startswith("<"):  # attrs keeps the factories of a class in the globals of its methods
             for name in code.co_names:
@@ -305,7 +308,7 @@ class PlaceFinder:
                 self._push(part, way)
         elif kind in _LOCKS:
             self.watch(thing, way, _LOCKS[kind])
-        elif isinstance(thing, io.IOBase) or kind.__module__ == "sqlite3":
+        elif isinstance(thing, io.IOBase | ctypes._CFuncPtr) or kind.__module__ == "sqlite3":
             self.resources.append((way, thing))
             return False
         elif hasattr(kind, "__next__") and package in sys.stdlib_module_names:

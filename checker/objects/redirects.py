@@ -219,9 +219,10 @@ if sys.implementation.name == "cpython":
     run_finalizer: Final = _c_function("PyObject_CallFinalizer", None, ctypes.py_object)
 
 
-def addresses_in(things: tuple[Any, ...]) -> bytes:
+def addresses_in(things: list[Any]) -> bytes:
     """Return the addresses of *things*. Comparing these is the fastest way to compare many objects by identity."""
-    found: bytes = _read_memory(id(things) + tuple.__basicsize__, len(things) * tuple.__itemsize__)
+    row = tuple(things)
+    found: bytes = _read_memory(id(row) + tuple.__basicsize__, len(row) * tuple.__itemsize__)
     return found
 
 

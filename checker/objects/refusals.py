@@ -108,6 +108,8 @@ def _check(event: str, arguments: tuple[Any, ...]) -> None:
     if event in _EVENTS:
         what, advice = _EVENTS[event]
         refuse(f"{what} ({event}), {_NO_ANSWER}: {advice}")
+    if event.startswith("ctypes.") and sys._getframe(2).f_globals.get("__name__") == redirect.__module__:
+        return  # the checker itself reads memory
     if event != "open":
         refuse(_not_modelled(event))
     path, _mode, flags = arguments

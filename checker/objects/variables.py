@@ -11,6 +11,7 @@ import gc
 import types
 from collections.abc import Hashable, Iterable
 from itertools import chain
+from operator import is_
 from typing import Any, Final
 
 from checker.errors import CannotCheckError
@@ -49,12 +50,12 @@ class Variables:
     def __init__(self, finder: PlaceFinder) -> None:
         self.finder = finder
         self._hot: dict[int, Place] = {}  # the places that are compared one by one
-        self._dirty: list[Place] | None = []  # that differ from their first contents, if that is known
+        self._dirty: list[tuple[Place, Items | None]] | None = []  # the differences of places, if they are known
         self._sorted = -1  # how many places there were when the groups were made
         self._containers: list[Any] = []  # whose contents the garbage collector lists
         self._views: list[Any] = []
         self._sized: list[Any] = []
-        self._first: tuple[Any, ...] = ()
+        self._first: list[Any] = []
         self._signature: object = None
         self._extra: dict[tuple[int, Holder], Place] = {}
         self.was_reconfigured = False  # other code has replaced a function or a constant
@@ -107,15 +108,13 @@ class Variables:
         """Bring back the first contents. What was handed to `make` is outside of the process, and can be kept."""
         dirty = self._dirty
         if dirty is None:
-            dirty = [place for place in self._suspects() if self._difference(place) is not None]
-        for place in dirty:
-            if keeps_shared and place.way.is_shared:
+            dirty = [(place, self._difference(place)) for place in self._suspects()]
+        for place, items in dirty:
+            if items is None or (keeps_shared and place.way.is_shared):
                 continue
             if place.holder is None:
-                changed = self._difference(place) or ()
-                _write(
-                    place, tuple(chain.from_iterable((name, place.first.get(name, ABSENT)) for name in changed[::2]))
-                )
+                for name in items[::2]:
+                    _assign(place, name, place.first.get(name, ABSENT))
             else:
                 _write(place, place.first)
         for _, cache in self.finder.caches:
@@ -128,7 +127,7 @@ class Variables:
 
     def _note(self, place: Place, items: Items, found: tuple[list[Any], list[Any]]) -> None:
         assert self._dirty is not None, "`read` has begun"
-        self._dirty.append(place)
+        self._dirty.append((place, items))
         if place.number not in self._hot:
             self._hot[place.number], self._sorted = place, -1
         if place.holder is not None and place.holder.write is None:
@@ -138,11 +137,11 @@ class Variables:
                     f"and cannot be put back: make it in make= or in the object's __init__"
                 )
         elif place.holder is None and not place.way.is_ignored:
-            for is_ignored in (False, True):
-                pairs = zip(items[::2], items[1::2], strict=True)
-                kept = [pair for pair in pairs if self.finder.is_ignored(place.way, pair[0]) == is_ignored]
-                if kept:
-                    found[is_ignored].append((place.number, tuple(chain.from_iterable(kept))))
+            parts: tuple[list[Any], list[Any]] = [], []
+            for name, value in zip(items[::2], items[1::2], strict=True):
+                parts[self.finder.is_ignored(place.way, name)].extend((name, value))
+            for changes, part in zip(found, parts, strict=True):
+                changes += [(place.number, tuple(part))] if part else []
         else:
             found[place.way.is_ignored].append((place.number, (frozenset(items),) if place.holder is _SET else items))
 
@@ -155,8 +154,9 @@ class Variables:
         self._sorted = -1
         return list(self.finder.places)
 
-    def _measure(self) -> tuple[tuple[Any, ...], object]:
-        contents = (*gc.get_referents(*self._containers), *chain.from_iterable(self._views))
+    def _measure(self) -> tuple[list[Any], object]:
+        contents = gc.get_referents(*self._containers)
+        contents += chain.from_iterable(self._views)
         return contents, (addresses_in(contents), [*map(len, self._sized)])
 
     def _group(self) -> None:
@@ -189,9 +189,9 @@ class Variables:
                 return None
             return None if is_same(items, first) else items
         space = place.thing
-        changed = [name for name, value in space.items() if first.get(name, ABSENT) is not value]
-        if not changed and len(space) == len(first):
+        if len(space) == len(first) and all(map(is_, space.values(), first.values())) and [*space] == [*first]:
             return None
+        changed = [name for name, value in space.items() if first.get(name, ABSENT) is not value]
         pairs = []
         for name in sorted({*changed, *(first.keys() - space.keys())}, key=str):
             value = space.get(name, ABSENT)
@@ -226,12 +226,17 @@ def _write(place: Place, items: Items) -> None:
             place.holder.write(place.thing, tuple(items[0]) if is_packed else items)
         return
     for name, value in zip(items[::2], items[1::2], strict=True):
-        if not isinstance(place.owner, type):
-            place.thing.pop(name, None) if value is ABSENT else place.thing.update({name: value})
-        elif value is ABSENT:
-            type.__delattr__(place.owner, name)
-        else:
-            type.__setattr__(place.owner, name, value)
+        _assign(place, name, value)
+
+
+def _assign(place: Place, name: str, value: Any) -> None:
+    """Set or delete a variable. A class must hear of it, since Python caches its attributes."""
+    if isinstance(place.owner, type):
+        type.__delattr__(place.owner, name) if value is ABSENT else type.__setattr__(place.owner, name, value)
+    elif value is ABSENT:
+        place.thing.pop(name, None)
+    else:
+        place.thing[name] = value
 
 
 def _has_new_code(place: Place) -> bool:

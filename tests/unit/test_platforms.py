@@ -84,6 +84,8 @@ def test_scenarios_searches_and_histories_work_without_the_names_of_linux(system
         "check --bound timeouts=1 --checkpoint kept",
         "check --bound timeouts=1 --spill spilled",
         "linearize writes",
+        "check --system own.py:lamps --bound switch=2",
+        "linearize calls --model own.py:Lamp",
     ]
 
     codes, errors = exit_codes(system, tmp_path, *commands)

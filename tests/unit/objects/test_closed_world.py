@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import datetime
+import gc
 import io
 import logging
 import os
@@ -126,6 +127,15 @@ def test_a_real_socket_that_was_open_before_is_refused():
     assert "uses a real socket (sendall)" in report.violations[0].reason
 
 
+@pytest.mark.skipif(os.name != "posix", reason="it needs the C library")
+def test_a_c_function_that_was_looked_up_before_is_refused(folder):
+    unlink = ctypes.CDLL(None).unlink
+    report, _ = run(lambda: unlink(b"data/kept"))
+
+    assert "ctypes" in report.violations[0].reason
+    assert unlink.argtypes is None
+
+
 def test_a_log_file_of_the_real_process_gets_no_line(folder):
     logger, handler = logging.getLogger("closed_world"), logging.FileHandler("data/kept")
     logger.addHandler(handler)
@@ -146,8 +156,6 @@ class Cleaner:
 
 
 def test_a_finalizer_does_not_run_after_the_search(folder):
-    import gc
-
     report, _ = run(lambda: bool(Cleaner()))
     gc.collect()
 

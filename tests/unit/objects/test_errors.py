@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import queue
 import socket
 import subprocess
@@ -28,7 +29,7 @@ SOCKET.close()
 
 def failure_of(kind: type[Toy]) -> str:
     """Return the reason why a step of *kind* failed."""
-    control = (__name__,) if asyncio.iscoroutinefunction(kind.go) else ()
+    control = (__name__,) if inspect.iscoroutinefunction(kind.go) else ()
     (failure,) = check(system_of(kind, control=control), bounds=GO).violations
     assert failure.property == "no_handler_error"
     return failure.reason
