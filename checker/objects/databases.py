@@ -9,6 +9,7 @@ from __future__ import annotations
 import os
 import sqlite3
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from functools import cache, partial
 from typing import Any, Final
 from urllib.parse import parse_qs, unquote, urlsplit
@@ -95,7 +96,8 @@ class Connection(sqlite3.Connection):
 
     def attach(self, file: disk.File | None, is_read_only: bool) -> None:
         """Begin to use *file*."""
-        self._file, self._loaded, self._is_closed = file, b"", False
+        self._file, self._is_closed = file, False
+        self._loaded = self._clean = b""  # the file and the image, when they last had the same contents
         self._settings = _Settings()
         self._process = RUNNING.node.memory.setdefault("databases", _Process())
         self.set_authorizer(None)
@@ -116,7 +118,7 @@ class Connection(sqlite3.Connection):
         if not self._ask("PRAGMA page_count")[0][0]:
             return b""
         image = self.serialize()
-        return image[:24] + bytes(4) + image[28:92] + bytes(4) + image[96:]
+        return image[:24] + bytes(4) + image[28:40] + bytes(4) + image[44:92] + bytes(4) + image[96:]
 
     def load(self) -> None:
         """Take over what other connections have committed."""
@@ -129,12 +131,17 @@ class Connection(sqlite3.Connection):
                 return  # it keeps its view, as with a write-ahead log
             self._ask("ROLLBACK")
         if file.data:
-            self._settings.is_loading = True  # SQLite attaches the new contents
-            self.deserialize(file.data[:18] + b"\1\1" + file.data[20:])  # in memory, no log can be written ahead
-            self._settings.is_loading = False
-        self._loaded = file.data
+            self._copy_from(file.data)
+        self._loaded, self._clean = file.data, self._image()
         if was_in_transaction:
             self._ask("BEGIN")
+
+    def _copy_from(self, data: bytes) -> None:
+        """Replace the database. After `deserialize` on this connection, its image would lack open transactions."""
+        with outside(), closing(sqlite3.connect(":memory:")) as source:
+            source.deserialize(data[:18] + b"\1\1" + data[20:])  # in memory, no log can be written ahead
+            self._ask(f"PRAGMA page_size = {source.execute('PRAGMA page_size').fetchone()[0]}")
+            source.backup(self)
 
     def store(self, *, has_read: bool = False) -> None:
         """Write the database into its file if no transaction is open. Raise if another connection is writing."""
@@ -143,10 +150,10 @@ class Connection(sqlite3.Connection):
             return
         image, writers = self._image(), self._process.writers
         self._settings.has_read = self.in_transaction and (has_read or self._settings.has_read)
-        has_changed = image[100:] != self._loaded[100:] or image[28:92] != self._loaded[28:92]
+        has_changed = image != self._clean
         if has_changed and (writers.get(file, self) is not self or file.data != self._loaded):
             super().rollback()
-            self._loaded = b""
+            self._loaded, self._clean = b"", self._image()  # so the next statement loads anew
             raise sqlite3.OperationalError("database is locked")
         if has_changed and self.in_transaction:
             writers[file] = self
@@ -154,7 +161,7 @@ class Connection(sqlite3.Connection):
         if writers.get(file) is self:
             del writers[file]
         if has_changed:
-            file.data = self._loaded = image
+            file.data = self._loaded = self._clean = image
             if self._settings.is_durable:
                 disk.sync_file(file)
 
@@ -239,7 +246,6 @@ class _Settings:
     def __init__(self) -> None:
         self.pragmas = {"synchronous": "full", "journal_mode": "delete"}
         self.has_read = False  # in the open transaction
-        self.is_loading = False
 
     @property
     def is_durable(self) -> bool:
@@ -248,8 +254,6 @@ class _Settings:
         return level not in ("0", "off") and not (level in ("1", "normal") and self.pragmas["journal_mode"] == "wal")
 
     def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> int:
-        if self.is_loading:
-            return sqlite3.SQLITE_OK
         if action == sqlite3.SQLITE_ATTACH and first not in _IN_MEMORY:
             StepInterrupted(_ATTACH.format(first))  # SQLite would swallow it; the user's next line raises it
             return sqlite3.SQLITE_DENY
@@ -307,12 +311,8 @@ def _date_function(name: str, *arguments: Any) -> Any:
     values, place = list(arguments), int(name == "strftime")
     if len(values) == place or str(values[place]).lower() == "now":
         values[place : place + 1] = [float(RUNNING.node.time()), "unixepoch"]
-    with outside():
-        plain = sqlite3.connect(":memory:")
-    try:
+    with outside(), closing(sqlite3.connect(":memory:")) as plain:
         return plain.execute(f"SELECT {name}({', '.join('?' * len(values))})", values).fetchone()[0]
-    finally:
-        plain.close()
 
 
 def install(_module: object) -> None:

@@ -191,7 +191,12 @@ def bytes_in_memory():
 
 def text_in_memory_that_is_closed():
     stream = io.StringIO("a\r\nb", newline=None)
-    return lambda: stream.closed or stream.readline() == "b" and stream.close(), lambda: stream.closed or stream.tell()
+
+    def add():
+        if not stream.closed and stream.readline() == "b":
+            stream.close()
+
+    return add, lambda: stream.closed or stream.tell()
 
 
 def running_hash():

@@ -329,7 +329,7 @@ def token_of_a_context_variable():
     tokens = []
     return lambda: tokens.append(
         REQUEST.set(REQUEST.get() + 1)
-    ), lambda: tokens and REQUEST.reset(tokens.pop()) or REQUEST.get()
+    ), lambda: (tokens and REQUEST.reset(tokens.pop())) or REQUEST.get()
 
 
 def default_of_a_context_variable():
