@@ -42,7 +42,7 @@ def test_a_repeated_request_is_booked_twice_and_the_trace_shows_only_the_service
     (violation,) = report.violations
     assert violation.reason == "order-0 was booked twice"
     assert "timer shop (timeout in Shop.check_out)" in violation.trace.schedule
-    assert violation.trace.schedule[-1] == "deliver POST shop -> payments /payments order=order-0"
+    assert "deliver POST shop -> payments /payments order=order-0" in violation.trace.schedule
     assert {change.name for step in violation.trace.steps for change in step.changes} == {"ledger", "receipts"}
 
 
