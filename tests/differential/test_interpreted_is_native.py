@@ -6,6 +6,7 @@ import itertools
 import os
 import subprocess
 import sys
+import time
 from functools import partial
 
 import numpy as np
@@ -124,7 +125,7 @@ def test_a_kernel_goes_on_as_python_until_its_code_is_ready(is_killed, tmp_path,
     monkeypatch.setattr(native._Cold, "compiler", None)
     has_own_loop, calls = compiled(kernel.has_own_loop.function), 0
 
-    while not [*tmp_path.iterdir()]:
+    while not has_own_loop._codes:
         assert has_own_loop(np.array([0, 1]), np.array([0], np.int32)) is True
         calls += 1
         if is_killed and calls == 3:
@@ -133,3 +134,18 @@ def test_a_kernel_goes_on_as_python_until_its_code_is_ready(is_killed, tmp_path,
     native._Cold.compiler.end()
     assert calls > 3
     assert has_own_loop(np.array([0, 1]), np.array([1], np.int32)) is False
+
+
+@pytest.mark.slow
+def test_code_that_is_not_ready_at_the_end_is_there_for_the_next_run(tmp_path) -> None:
+    program = (
+        "import numpy as np; from checker.engine.native import compiled; from checker.liveness import kernel\n"
+        "compiled.PATIENCE_S = -1; kernel.has_own_loop(np.array([0, 1]), np.array([0], np.int32))"
+    )
+    subprocess.run([sys.executable, "-c", program], env={**os.environ, FOLDER: str(tmp_path), KERNELS: ""}, check=True)
+    at_the_end, end_s = [*tmp_path.glob("*.o")], time.monotonic() + 300
+
+    while not [*tmp_path.glob("*.o")] and time.monotonic() < end_s:
+        time.sleep(0.1)
+
+    assert (len(at_the_end), len([*tmp_path.glob("has_own_loop-*.o")])) == (0, 1)

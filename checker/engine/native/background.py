@@ -1,7 +1,8 @@
 """Compiles functions in another process, while this one runs them as Python.
 
-A thread would not do: numba is mostly Python, and would hold the interpreter's lock. The process is killed when this
-one ends, so a command never waits for code that it did not need.
+A thread would not do: numba is mostly Python, and would hold the interpreter's lock. A command never waits for the
+process. If the command ends first, the process finishes its orders, puts the code into the cache, and exits. Otherwise
+a search that is shorter than compiling would run as Python every time.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class BackgroundCompiler:
         finally:
             os.close(their_orders)
             os.close(their_results)
-        atexit.register(self.end)
+        atexit.register(self._leave)
 
     def order(self, made: NativeFunction, kinds: Kinds, symbol: str) -> None:
         """Ask for the machine code of *made*, if the other process can import it."""
@@ -57,6 +58,10 @@ class BackgroundCompiler:
             self.pending.clear()
         return self._done.pop(symbol, None) or None
 
+    def _leave(self) -> None:
+        if not self.pending:
+            self.end()
+
     def end(self) -> None:
         """End the process, unless it was inherited from a parent by `fork`."""
         if self.owner == os.getpid():
@@ -72,8 +77,14 @@ def serve() -> None:
 
     orders, results = Connection(0, writable=False), Connection(os.dup(1), readable=False)
     os.dup2(2, 1)  # whatever is printed must not get between the results
-    with suppress(EOFError, BrokenPipeError):
+    with suppress(EOFError):
         while True:
             module, name, kinds, symbol = orders.recv()
             made = getattr(importlib.import_module(module), name)
-            results.send_bytes(compile_entry(made, kinds, symbol) if symbol.endswith(made.digest(kinds)) else b"")
+            code = compile_entry(made, kinds, symbol) if symbol.endswith(made.digest(kinds)) else b""
+            is_kept = bool(code) and made.keep(kinds, code)
+            try:
+                results.send_bytes(code)
+            except BrokenPipeError:
+                if not is_kept:  # nobody has a use for the rest either
+                    return

@@ -163,7 +163,7 @@ class Compiled(NativeFunction):
             return
         name, code = self._missing.get(kinds), None
         if name is None:
-            name = self._missing[kinds] = f"{self.function.__name__}-{self.digest(kinds)}.o"
+            name = self._missing[kinds] = self._file_name(kinds)
             code = next(filter(None, (_read_code(folder / name) for folder in _folders())), None)
         patience_s = PATIENCE_S if _Cold.compiler is None else PATIENCE_S / 10
         if code is None and (wait or self._interpreted_s > patience_s):
@@ -179,6 +179,7 @@ class Compiled(NativeFunction):
         if compiler is not None:
             if kinds not in self._ordered:
                 self._ordered.add(kinds)
+                _make_folder()
                 compiler.order(self, kinds, symbol)
             code = compiler.take(symbol, wait=wait)
             if code is not None or symbol in compiler.pending:
@@ -186,6 +187,16 @@ class Compiled(NativeFunction):
         from checker.engine.native.compiler import compile_entry
 
         return compile_entry(self, kinds, symbol)
+
+    def keep(self, kinds: Kinds, code: bytes) -> bool:
+        """Put *code* into the cache, unless its folder was removed meanwhile. Return whether it is there."""
+        folders = [folder for folder in _folders() if os.access(folder, os.W_OK)]
+        if folders:
+            _write_code(self._file_name(kinds), code)
+        return any((folder / self._file_name(kinds)).exists() for folder in folders)
+
+    def _file_name(self, kinds: Kinds) -> str:
+        return f"{self.function.__name__}-{self.digest(kinds)}.o"
 
     def digest(self, kinds: Kinds) -> str:
         digest = hashlib.sha256(_environment())
@@ -386,6 +397,15 @@ def _read_code(path: Path) -> bytes | None:
         return None
     made = content[DIGEST:]
     return made if hashlib.sha256(made).digest() == content[:DIGEST] else None
+
+
+def _make_folder() -> None:
+    """Make the first folder of the cache that this user can write to."""
+    for folder in _folders():
+        with contextlib.suppress(OSError):
+            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            if os.access(folder, os.W_OK):
+                return
 
 
 def _write_code(name: str, made: bytes) -> None:
