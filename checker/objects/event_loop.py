@@ -24,7 +24,7 @@ from typing import Any, Final, NoReturn
 from attrs import frozen
 
 from checker.objects.clock import Instant
-from checker.objects.executors import Threads
+from checker.objects.executors import AWAIT_GAP, Threads
 from checker.objects.guard import StepInterrupted
 from checker.objects.loop_network import LoopNetwork
 from checker.objects.node import Node
@@ -147,7 +147,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if result is False and was_paused:
             return result
         STEP.is_intruder = was_paused and not STEP.is_continued
-        overtakes = STEP.is_intruder and (asyncio.iscoroutine(result) or not self.node.interleaves_all)
+        overtakes = STEP.is_intruder and (asyncio.iscoroutine(result) or self.node.interleave != "all")
         for _ in held if overtakes else ():
             self._ready.popleft()
         if asyncio.iscoroutine(result):
@@ -174,13 +174,16 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                     return
             place, was_before = len(choices.taken), STEP.has_run_service
             is_offered = is_watched and self._is_pause_worthwhile(count)
+            if is_offered and self.node.interleave == "none":
+                self.node.gaps.add(AWAIT_GAP)
+                is_offered = is_watched = False
             is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
             if is_long or (is_offered and choices.decide(PAUSED)):
                 self.tasks -= {task for task in self.tasks if task.done() and not task._log_traceback}
                 return
             STEP.has_run_service = False
             self._run_turn()
-            if is_offered and (STEP.has_run_service or self.node.interleaves_all):
+            if is_offered and (STEP.has_run_service or self.node.interleave == "all"):
                 is_watched = False
             elif is_offered:
                 choices.retract(place)
@@ -190,7 +193,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     def _is_pause_worthwhile(self, count: int) -> bool:
         """Check whether code of the service has run in this step, and waits for something."""
-        if self.node.interleaves_all:
+        if self.node.interleave == "all":
             return count > 0 or not STEP.is_continued
         if STEP.is_intruder:  # a second event in the same pause multiplies states; `sleep(0)` asks for it
             return any(not task.done() and task._fut_waiter is None for task in STEP.waiting)

@@ -15,6 +15,10 @@ from typing import Any, Final
 from checker.objects.node import Node
 from checker.objects.turns import STEP, Unfinished, name_of
 
+AWAIT_GAP: Final = (
+    "no other event came while a task waited for a thread, for another task or in `sleep(0)`: "
+    'ObjectSystem(..., interleave="awaits") tries that'
+)
 THREAD_GAP: Final = "each function in a thread ran in one go, so races inside of such a function were not tried"
 
 
@@ -44,6 +48,9 @@ class Threads:
         if getattr(executor, "_shutdown", False):
             raise RuntimeError("cannot schedule new futures after shutdown")
         call = ThreadCall(executor, function, loop.create_future())
+        if may_defer and self._node.interleave == "none":
+            self._node.gaps.add(AWAIT_GAP)
+            may_defer = False
         must_wait = may_defer and executor is not None and any(self._waits_for(executor, one) for one in self._calls)
         if may_defer:
             self._node.gaps.add(THREAD_GAP)

@@ -29,7 +29,7 @@ class Node:
         self.numbers = itertools.count()  # of futures and tasks in this step
         self.choices = Choices()
         self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
-        self.interleaves_all = False
+        self.interleave = "awaits"  # see ObjectSystem
         self.has_read_clock = False
         self.explores_random = False
         self.folder = ""  # in which its process begins

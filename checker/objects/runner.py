@@ -100,7 +100,7 @@ class Program:
     files: Mapping[str, bytes | None]
     explores_random: bool
     timers_in_order: bool
-    interleaves_all: bool
+    interleave: str
 
 
 class _ObjectOutlived(Exception):
@@ -121,7 +121,7 @@ class ObjectRunner:
         self._nodes = {actor: Node(actor) for actor in actors}
         folders = [Path.cwd(), Path(tempfile.gettempdir()), Path(os.path.expanduser("~"))]  # noqa: PTH111  # never raises
         for node in self._nodes.values():
-            node.interleaves_all, node.explores_random = program.interleaves_all, program.explores_random
+            node.interleave, node.explores_random = program.interleave, program.explores_random
             node.folder = str(folders[0])
             node.given_folders = frozenset(str(one) for folder in folders for one in (folder, *folder.parents))
         self.pictures = Pictures()

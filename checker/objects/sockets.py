@@ -147,7 +147,7 @@ class Sockets:
         port = int(port)
         peer = self.node_at((host, port))
         others = [one for one in self.connections.values() if one.is_client and one.peer == peer]
-        if not self.node.interleaves_all and any(not one.is_http and one.established is None for one in others):
+        if self.node.interleave != "all" and any(not one.is_http and one.established is None for one in others):
             self.node.gaps.add(OVERTAKING_GAP)
         taken = {one.number for one in others}
         number = next(number for number in itertools.count(self._first_number) if number not in taken)
@@ -216,7 +216,7 @@ class Sockets:
 
         A client of HTTP repeats a request on a new connection, and other clients reconnect when they have closed one.
         """
-        if self.node.interleaves_all or self.endpoints:
+        if self.node.interleave == "all" or self.endpoints:
             return True
         if not connection.is_client and connection.is_http == (connection.backlog[-1].kind == "data"):
             return True

@@ -61,7 +61,8 @@ class ObjectSystem:
     their deadlines, or in "any order". They spend no budget, unless *timer_budget* names one.
 
     *interleave* says where other events can come between the callbacks of an event loop: at the "awaits" of the
-    service's own code, or between "all" turns of the loop, and before all data of all connections.
+    service's own code, or between "all" turns of the loop, and before all data of all connections. With
+    "none", a step runs until all tasks wait for a message or a timer.
 
     The event `time_jump` spends the budget `time_jumps`: it advances the clock of a node.
 
@@ -104,8 +105,8 @@ class ObjectSystem:
         if timers not in ("in order", "any order"):
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
         self._timer_budget = timer_budget
-        if interleave not in ("awaits", "all"):
-            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits' or 'all'")
+        if interleave not in ("awaits", "all", "none"):
+            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all' or 'none'")
         self._allows_time_jumps, self.takes_commands = False, on_command is not None
         self._program = Program(
             make,
@@ -119,7 +120,7 @@ class ObjectSystem:
             files=read_files(files),
             explores_random=explore_random,
             timers_in_order=timers == "in order",
-            interleaves_all=interleave == "all",
+            interleave=interleave,
         )
         self._forget()
         self.callers = _modules_below(sys._getframe(1))  # one of them gives this object its name

@@ -95,6 +95,14 @@ def test_a_race_of_three_events_is_found(wait):
     assert search(lambda: Account(wait, balance=2), is_covered, 3).verdict == "fail"
 
 
+@pytest.mark.parametrize("wait", ["sleep(0)", "to_thread"])
+def test_a_search_without_interleaving_says_that_it_can_miss_a_race(wait):
+    report = search(lambda: Account(wait), is_covered, interleave="none")
+
+    assert report.verdict == "pass"
+    assert 'interleave="awaits"' in str(report)
+
+
 class Starter:
     """Tests a flag in a plain callback, and sets it in the task that the callback starts."""
 
