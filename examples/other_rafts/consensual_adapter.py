@@ -45,7 +45,7 @@ class Server:
         if "status" not in m:
             result = await self.raft.receive(kind=MessageKind[kind], message=m)
             self.node.send(sender, {"call": number, "kind": kind, **result})
-        elif number in self.results:
+        elif number in self.results and not self.results[number].done():
             self.results[number].set_result(m)
 
 

@@ -99,6 +99,10 @@ class AdaptedCluster(RaftCluster):
         linked = (peer for peer in group if not {(name, peer), (peer, name)} & self.cut)
         return [peer for peer in linked if peer != name and peer in members and self.is_running(peer)]
 
+    def is_heard(self, name: str, group: Collection[str]) -> bool:
+        """Check whether a message of *name* can reach another server in *group*."""
+        return any(other != name and (name, other) not in self.cut for other in group)
+
     def leaders(self, group: Collection[str]) -> list[str]:
         """Return the running leaders in *group*, the one of the latest term first."""
         running = (name for name in group if self.is_running(name) and self.leads(name))

@@ -164,7 +164,7 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
         is_needed = not rounds or statement.until is not None or any(cluster.has_work(one, group) for one in leaders)
         if done() or not leaders or not is_needed or cluster.idle_rounds >= MOST_IDLE_ROUNDS:
             break
-        cluster.beat(group)
+        cluster.beat([one for one in leaders if cluster.is_heard(one, group)] or leaders)
     failed = None if statement.until is None else run.failed_part(statement.until)
     if failed is not None:
         raise NothingToActOn(f"the servers have nothing new to say, and {failed.label}")
