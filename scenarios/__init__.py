@@ -8,6 +8,7 @@ from raftframe.exports import lazy_getattr
 
 if TYPE_CHECKING:  # imported when they are first used
     from scenarios.fixtures import pausing_cluster, simulated_cluster
+    from scenarios.machine import ClusterMachine
     from scenarios.session import LineError, ScenarioSession
 else:
     __getattr__ = lazy_getattr(__name__)
@@ -16,6 +17,7 @@ else:
 __path__ = extend_path(__path__, __name__)
 
 __all__ = [
+    "ClusterMachine",
     "LineError",
     "ScenarioSession",
     "pausing_cluster",

@@ -6,7 +6,9 @@ A step is a pure function, so the effect of an event is known without carrying i
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import TypeAlias
 
 from attrs import evolve, frozen
 
@@ -74,40 +76,44 @@ class NextEvent:
     message: int | None = None
 
 
-def next_events(cluster: Cluster) -> Iterator[NextEvent]:
+_EffectOf: TypeAlias = Callable[[str, Event, StepOutcome], Effect | None]
+
+
+def next_events(cluster: Cluster, *, with_effects: bool = True) -> Iterator[NextEvent]:
     """Yield the events that can happen now, server by server: first its own, then those of the messages to it."""
+    effect_of: _EffectOf = partial(_effect, cluster) if with_effects else lambda *_: None
     for name in cluster.names:
-        yield from _own_events(cluster, name)
+        yield from _own_events(cluster, name, effect_of)
         yield from _links(cluster, name)
         for peer in cluster.names[cluster.names.index(name) + 1 :] if cluster.setup.network == "tcp" else ():
             yield NextEvent("disconnect", name, f"disconnect {' '.join(map(cluster.setup.name_in_line, (name, peer)))}")
         for envelope in cluster.messages.deliverable:
             if envelope.target == name:
-                yield from _message_events(cluster, envelope)
+                yield from _message_events(cluster, envelope, effect_of)
 
 
-def _own_events(cluster: Cluster, name: str) -> Iterator[NextEvent]:
+def _own_events(cluster: Cluster, name: str, effect_of: _EffectOf) -> Iterator[NextEvent]:
     """Yield the local events of *name*, then `flush` or `resume`, then its crash or restart."""
     kinds, written = cluster.setup.kinds, cluster.setup.name_in_line(name)
     if name in cluster.pauses.paused:
         yield NextEvent("resume", name, f"resume {written}")
     elif cluster.is_up(name) or "crash" in kinds:
         for kind in kinds:
-            yield from () if kind in ("crash", "restart") else _local_events(cluster, name, kind)
+            yield from () if kind in ("crash", "restart") else _local_events(cluster, name, kind, effect_of)
         if cluster.messages.of(name, "sent"):
             yield NextEvent("flush", name, f"flush {written}")
     for kind in ("crash", "restart"):
-        for event in _local_events(cluster, name, kind) if kind in kinds else ():
+        for event in _local_events(cluster, name, kind, effect_of) if kind in kinds else ():
             effect = Effect() if event.effect is None else event.effect
             is_plain = not (effect.departure or effect.violates or effect.problem)
             yield evolve(event, effect=None) if is_plain else event
 
 
-def _local_events(cluster: Cluster, name: str, kind: str) -> Iterator[NextEvent]:
+def _local_events(cluster: Cluster, name: str, kind: str, effect_of: _EffectOf) -> Iterator[NextEvent]:
     line, event = cluster.line_for(name, kind), cluster.local_event(kind)
     for outcome in () if line is None else cluster.outcomes(name, event):
         verb = kind if str(line).startswith(("event ", kind)) and cluster.setup.references else str(line).split()[0]
-        effect = _effect(cluster, name, event, outcome)
+        effect = effect_of(name, event, outcome)
         yield NextEvent(verb, name, f"{line}{choice_in_line(outcome.step.choice)}", effect)
 
 
@@ -127,7 +133,7 @@ def _cut_from(cluster: Cluster, name: str) -> list[str]:
     return sorted({end for link in cluster.cut if name in link for end in link} - {name})
 
 
-def _message_events(cluster: Cluster, envelope: Envelope) -> Iterator[NextEvent]:
+def _message_events(cluster: Cluster, envelope: Envelope, effect_of: _EffectOf) -> Iterator[NextEvent]:
     name, number = envelope.target, envelope.number
     if not envelope.held_by and cluster.obstacle(envelope) is None:
         line, event = _message_line("deliver", cluster, envelope), cluster.event_of(envelope)
@@ -136,7 +142,7 @@ def _message_events(cluster: Cluster, envelope: Envelope) -> Iterator[NextEvent]
             yield NextEvent("deliver", name, line, Effect(lost=lost), number)
         else:
             for outcome in cluster.outcomes(name, event):
-                effect = _effect(cluster, name, event, outcome)
+                effect = effect_of(name, event, outcome)
                 yield NextEvent("deliver", name, line + choice_in_line(outcome.step.choice), effect, number)
     for verb in ("drop", "duplicate"):
         if NETWORK_BUDGETS[verb] in FAULTS[cluster.setup.network]:

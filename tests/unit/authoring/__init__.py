@@ -1,0 +1,1 @@
+"""A new project: its files, its settings, and Hypothesis."""

@@ -1,0 +1,150 @@
+"""The state machine for Hypothesis finds bugs that depend on values, and writes them as scenarios."""
+
+import pytest
+from hypothesis import Phase, settings, strategies
+from hypothesis.stateful import initialize, rule
+
+from checker import UsageError
+from scenarios import ClusterMachine, machine
+from scenarios.runner import run_file
+
+CODE = '''
+from checker import ClientCommand, EventKind, Send, Step
+from raftframe import Applied
+
+
+class Stock:
+    def initial_state(self):
+        return 9
+
+    def problem_with(self, command):
+        return None
+
+    def apply(self, free, command):
+        count = int(command.split()[1])
+        return Applied(free - count if count <= free or count % 4 == WRONG else free, None)
+
+
+def never_negative(states):
+    assert min(states.values()) >= 0
+
+
+class Mirror:
+    """Two actors that keep the largest number. The bug: a message has only its last digit."""
+
+    actors, local_kinds, takes_commands = ("a", "b"), (EventKind("idle", budget="idles"),), True
+
+    def initial(self, actor):
+        return (0, 0)
+
+    def step(self, actor, state, event):
+        if isinstance(event, ClientCommand):
+            number = int(event.text)
+            return Step(state, (Send("b" if actor == "a" else "a", (number, number % 10)),))
+        return Step(getattr(event, "message", state))
+
+
+def copies_are_equal(states):
+    assert all(sent == got for sent, got in states.values())
+
+
+WRONG = 3
+'''
+TAKES = strategies.integers(0, 40).map("take {}".format)
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    (tmp_path / "stock.py").write_text(CODE)
+    monkeypatch.setattr(machine, "_file_of", lambda _kind: tmp_path / "found.scenario")
+    monkeypatch.setattr(machine, "SHRINKING_S", 0.0)  # so the tests do not depend on the clock
+
+    def run(examples=40, phases=(Phase.generate, Phase.shrink), **attributes):
+        kind = type("Machine", (ClusterMachine,), attributes)
+        kind.TestCase.settings = settings(
+            kind.TestCase.settings, max_examples=examples, stateful_step_count=12, derandomize=True, phases=phases
+        )
+        kind.TestCase().runTest()
+
+    return run
+
+
+def written(folder):
+    (path,) = folder.glob("found_*.scenario")
+    return path, path.read_text().partition("\n\n")[2].splitlines()
+
+
+def test_a_bug_of_an_application_becomes_a_short_scenario_that_passes_after_the_fix(run, tmp_path):
+    with pytest.raises(AssertionError, match=r"(?s)FAILED invariant never_negative.*written to"):
+        run(app="stock.py:Stock", properties=["stock.py:never_negative"], commands=TAKES)
+
+    path, lines = written(tmp_path)
+    assert len(lines) <= 6 and any(line.startswith("try client c1 take ") for line in lines)
+    assert [failure.check for failure in run_file(path).instances[0].failures] == ["never_negative"]
+    (tmp_path / "mended").mkdir()
+    (tmp_path / "mended" / "stock.py").write_text(CODE.replace("WRONG = 3", "WRONG = None"))
+    assert run_file(path.rename(tmp_path / "mended" / path.name)).instances[0].ok
+
+
+@pytest.mark.slow
+def test_the_commands_of_any_system_are_shrunk(run, tmp_path, monkeypatch):
+    monkeypatch.setattr(machine, "SHRINKING_S", 1000.0)
+
+    with pytest.raises(AssertionError, match="copies_are_equal"):
+        run(
+            system="stock.py:Mirror", properties=["stock.py:copies_are_equal"], commands=strategies.integers(0).map(str)
+        )
+
+    assert written(tmp_path)[1] == ["try client c1 10 to a", "settle"]
+
+
+def test_correct_code_passes_every_kind_of_fault(run, monkeypatch):
+    verbs, execute = set(), ClusterMachine.execute
+    monkeypatch.setattr(
+        ClusterMachine, "execute", lambda self, line: (verbs.update(line.split()[:2]), execute(self, line))
+    )
+
+    run(examples=25, app="stock.py:Stock", commands=TAKES)
+
+    assert verbs >= {"client", "timeout", "crash", "isolate", "deliver", "drop", "duplicate", "settle"}
+
+
+def test_linearizability_is_checked_at_the_end_of_a_run(run):
+    def stale_read(self):
+        for line in ("elect s1", "isolate s3", "client c1 credit 5 to s1", "settle", "client c2 query to s3"):
+            self.execute(line)
+
+    with pytest.raises(AssertionError, match="FAILED linearizable"):
+        run(
+            elect=initialize()(stale_read),
+            app="bank",
+            options=["linearizable_reads=on"],
+            state_map="reads_at_any_follower",
+        )
+
+
+@pytest.mark.slow
+def test_a_stale_read_is_found(run, tmp_path):
+    commands = strategies.sampled_from(["credit 5", "query"])
+
+    with pytest.raises(AssertionError, match="FAILED linearizable"):
+        run(300, app="bank", options=["linearizable_reads=on"], state_map="reads_at_any_follower", commands=commands)
+
+
+def test_a_rule_of_the_user_can_execute_a_check(run, tmp_path):
+    with pytest.raises(AssertionError, match="FAILED expect"):
+        run(no_leader=rule()(lambda self: self.execute("expect not one leader")))
+
+    assert written(tmp_path)[1][-1] == "expect not one leader"
+
+
+@pytest.mark.parametrize(
+    ("attributes", "message"),
+    [
+        ({"commands": strategies.integers()}, "a command is text"),
+        ({"options": ["prevoet=on"]}, "did you mean `prevote`"),
+    ],
+)
+def test_a_mistake_in_the_machine_is_named(run, attributes, message):
+    with pytest.raises(UsageError, match=message):
+        run(phases=[Phase.generate], **attributes)
