@@ -15,10 +15,12 @@ from typing import Any, TextIO
 
 import click
 
+from scenarios.commands.defaults import with_project_defaults
 from scenarios.commands.output import guarded, printable
 from scenarios.deprecated.command_line import with_current_flags
 
 COMMANDS: dict[str, str] = {
+    "init": "Write a small project with scenarios, a test and a CI workflow.",
     "run": "Run scenarios.",
     "check": "Search all runs within bounds for one that violates a property.",
     "explore": "Click through a run in the browser.",
@@ -30,6 +32,7 @@ COMMANDS: dict[str, str] = {
     "linearize": "Judge a recorded history of clients: is it linearizable?",
     "validate": "Check that the event log of a running cluster is a behaviour of Raft.",
     "help": "Explain the verbs of the scenario language.",
+    "completion": "Print the script that completes commands in a shell.",
     "doctor": "Check that raftframe is installed correctly.",
 }
 
@@ -55,7 +58,9 @@ class _LazyGroup(click.Group):
 
             raise click.UsageError(f"raftframe has no command {args[0]!r}; {did_you_mean(args[0], COMMANDS)}")
         name, command, rest = super().resolve_command(ctx, args)
-        return name, command, rest if command is None else with_current_flags(ctx, command, rest)
+        if command is not None:
+            rest = with_project_defaults(ctx, command, with_current_flags(ctx, command, rest))
+        return name, command, rest
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         with formatter.section("Commands"):

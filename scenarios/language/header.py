@@ -97,10 +97,13 @@ def check_keys(headers: Iterable[HeaderText], vocabulary: Vocabulary) -> None:
         seen.setdefault(header.key, header)
 
 
-def read_header(headers: Iterable[HeaderText], vocabulary: Vocabulary, binding: Binding) -> Header:
-    """Return the header. Lines with errors are reported and ignored."""
+def read_header(
+    headers: Iterable[HeaderText], vocabulary: Vocabulary, binding: Binding, shared: Iterable[str] = ()
+) -> Header:
+    """Return the header. Lines with errors are reported and ignored. It may name the *shared* invariants."""
     headers = list(headers)
     own = [item for header in headers if header.key in ("invariant", "eventually") for item in header.text.split(",")]
+    own += shared
     context = _Context(
         vocabulary.extended(invariants=map(property_name, own)) if own else vocabulary, binding, vocabulary.invariants
     )

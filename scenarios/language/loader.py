@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 from typing import TypeAlias, cast
@@ -50,8 +51,12 @@ from scenarios.language.parameters import (
 )
 from scenarios.language.project import NO_SCENARIO, is_scenario
 from scenarios.language.reader import LineContext, LineReader
+from scenarios.language.settings import with_settings
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import MODES, Vocabulary
+
+_NO_PATH = "<text>"
+_SUBJECT = ("system", "servers", "app", "generated")  # the headers that decide the vocabulary
 
 VocabularyOf: TypeAlias = Callable[[str, Header], Vocabulary]
 """Returns the words for the file at a path with a header. It raises UsageError if the system cannot be made."""
@@ -85,7 +90,7 @@ def load(
     """
     if mode not in MODES:
         raise ValueError(f"unknown mode {mode!r}: {suggest(mode, MODES)}")
-    name = Path(path).as_posix() if path is not None else "<text>"
+    name = Path(path).as_posix() if path is not None else _NO_PATH
     if text is None:
         try:
             text = read(Path(name))
@@ -95,7 +100,16 @@ def load(
     if not is_scenario(text):
         found = Diagnostic(Severity.ERROR, NO_SCENARIO, Span(name, 1, 1, 1))  # without its lines, which may be secret
         return LoadedFile(name, text, Header(), (), (found,))
-    return _Loader(name, text, mode, vocabulary_of, system, read, may_be_empty).load()
+    loaded = _Loader(name, text, mode, vocabulary_of, system, read, may_be_empty).load()
+    if vocabulary_of is vocabulary_without_import and loaded.header.system not in (None, *NAMED_SYSTEMS):
+        for reference, _ in NAMED_SYSTEMS.values() if loaded.errors else ():  # only an import could tell the dialect
+            other = _Loader(name, text, mode, partial(_open_vocabulary, reference), system, read, may_be_empty).load()
+            loaded = min(loaded, other, key=lambda file: len(file.errors))
+    return loaded
+
+
+def _open_vocabulary(reference: str, _path: str, _header: Header) -> Vocabulary:
+    return evolve(cast(Vocabulary, imported(reference)), is_open=True)
 
 
 def load_if_fit(
@@ -249,8 +263,7 @@ class _Loader:
         headers = [header_text(line, values, self._context) for line in layout.header]
         own = self._vocabulary_for(headers)
         check_keys(headers, own)
-        header = read_header(headers, own, choice.binding)
-        header = self._with_system(header)
+        header = self._with_system(read_header(headers, own, choice.binding, self._shared_invariants(headers)))
         known = values | builtin_parameters(header)
         for text in headers:
             self._check_header_variables(text.reader, known)
@@ -281,7 +294,7 @@ class _Loader:
 
     def _vocabulary_for(self, headers: Sequence[HeaderText]) -> Vocabulary:
         """Return the words of the instance with these *headers*. Report a system that cannot be made."""
-        chosen = [header for header in headers if header.key in ("system", "servers")]
+        chosen = [header for header in headers if header.key in _SUBJECT]
         header = read_header(chosen, self._vocabulary, ())
         header = self._with_system(header)
         line = next((one for one in chosen if one.key == "system"), None)
@@ -296,7 +309,15 @@ class _Loader:
             return vocabulary_without_import(self._path, header)
 
     def _with_system(self, header: Header) -> Header:
-        return header if self._system is None else evolve(header, system=self._system, is_system_replaced=True)
+        """Return *header* with the system of the command line, and with the settings of the project."""
+        if self._system is not None:
+            header = evolve(header, system=self._system, is_system_replaced=True)
+        return header if self._path == _NO_PATH else with_settings(header, Path(self._path))
+
+    def _shared_invariants(self, headers: Sequence[HeaderText]) -> tuple[str, ...]:
+        """Return the invariants that the settings of the project add to *headers*."""
+        chosen = [header for header in headers if header.key in _SUBJECT]
+        return self._with_system(read_header(chosen, self._vocabulary, ())).invariants
 
     def _check_header_variables(self, reader: LineReader, known: Mapping[str, str]) -> None:
         for match in variables(reader.line.text):

@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import importlib.util
 import os
+import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
@@ -44,13 +45,18 @@ def split_reference(header: str, reference: str) -> tuple[str, str]:
     """
     module, _, name = reference.partition(":")
     if module.endswith(".py"):
-        module = module.removesuffix(".py").removeprefix("./").replace("/", ".")
+        module = module.removesuffix(".py").removeprefix(folder_above(module)).removeprefix("./").replace("/", ".")
     if not module or module.startswith(".") or not name:
         raise SetupError(f"{header}: {reference!r} is not a dotted path; write package.module:{WANTED[header]}")
     top, *parts = module.split(".")
     if top in sys.stdlib_module_names or "__main__" in (top, *parts):
         raise SetupError(f"{header}: {module} is a module of Python itself; if it is your module, rename it")
     return module, name
+
+
+def folder_above(reference: str) -> str:
+    """Return the `../` at the beginning of *reference*. They lead from the scenario to the folder of its module."""
+    return reference[: len(reference) - len(re.sub(r"^(\.\./)+", "", reference))]
 
 
 def check_reference(

@@ -28,7 +28,7 @@ from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
 from scenarios.runner.importing import Folders, folders_of, importing_from
-from scenarios.runner.own_code import check_reference
+from scenarios.runner.own_code import check_reference, folder_above
 from scenarios.runner.user_code import folders_of_files, load_name, load_system, located
 
 NO_OVERRIDES: Final = Overrides()
@@ -59,8 +59,9 @@ def _folders(header: Header, path: str, state_map: str | None = None) -> Folders
     if header.system is not None:
         files = folders_of_files(reference for _key, reference in _references(header, path))
         return tuple(dict.fromkeys((*files[:-1], *folders_of(path))))
-    named = (header.app, state_map or header.state_map, *header.invariants)
-    return folders_of(path) if any(name is not None and ":" in name for name in named) else ()
+    named = [name for name in (header.app, state_map or header.state_map, *header.invariants) if name and ":" in name]
+    above = [(Path(path).resolve().parent / up).resolve() for up in map(folder_above, named) if up]
+    return tuple(dict.fromkeys((*above, *folders_of(path)))) if named else ()
 
 
 def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Iterator[SetupError]:

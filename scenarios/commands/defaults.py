@@ -1,0 +1,56 @@
+"""Adds the settings of the project, `[tool.raftframe]`, to the arguments of a command."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+if TYPE_CHECKING:
+    from scenarios.language.settings import Settings
+
+_WITH_PATHS = ("run", "lint", "fmt", "coverage")
+
+
+def with_project_defaults(context: click.Context, command: click.Command, words: list[str]) -> list[str]:
+    """Return the arguments *words* of *command*, and those that the project adds. Raise UsageError."""
+    if command.name not in (*_WITH_PATHS, "check", "explore") or context.resilient_parsing:
+        return words
+    from scenarios.language.settings import settings_of
+
+    settings = None if {"-h", "--help"} & {*words} else settings_of(Path.cwd())
+    if settings is None:
+        return words
+    parsed, _, _ = command.make_parser(click.Context(command, resilient_parsing=True)).parse_args(list(words))
+    values = {
+        one.opts[0] if isinstance(one, click.Option) else "": value
+        for one in command.params
+        if isinstance(value := parsed.get(str(one.name)), str | bool | list | tuple) and value
+    }
+    if command.name not in _WITH_PATHS:
+        flags = {flag for one in command.params for flag in one.opts}
+        return [*(f"{flag}={value}" for flag, value in _subject(settings, values) if flag in flags), *words]
+    if "" not in values:
+        return [*words, *(settings.seen_from(Path.cwd(), path) for path in settings.paths)]
+    if values[""] == ("portable",) and command.name == "run" and settings.system and "--system" not in values:
+        return [f"--system={settings.seen_from(Path.cwd(), settings.system)}", *words]
+    return words
+
+
+def _subject(settings: Settings, given: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield the flags that say what is checked, unless the *given* flags or a file name something else."""
+    builtin = {"--mutant", "--state-map", "--option", "--command"} if settings.system else set()
+    if {"", "--app", "--system", *builtin} & {*given}:
+        return
+    own = {text.rpartition(":")[2] for text in given.get("--invariant", ())}
+    invariants = [("--invariant", one) for one in settings.invariants if one.rpartition(":")[2] not in own]
+    for flag, reference in (("--app", settings.app), ("--system", settings.system), *invariants):
+        if reference is not None:
+            yield flag, settings.seen_from(Path.cwd(), reference)
+    own = {text.partition("=")[0] for text in given.get("--option", ())}
+    yield from (("--option", text) for text in settings.options if text.partition("=")[0] not in own)
+    yield from (("--command", text) for text in settings.commands if "--command" not in given)
+    if settings.network is not None:
+        yield "--network", settings.network

@@ -1,0 +1,171 @@
+"""`raftframe init` and `[tool.raftframe]`."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import click
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from checker import UsageError
+from scenarios.cli import raftframe
+from scenarios.commands.defaults import with_project_defaults
+from scenarios.language.loader import load
+from scenarios.language.settings import settings_of
+from tests.tidy.repository import ROOT
+
+SUBJECTS = ("app", "class", "raft")
+
+
+@pytest.fixture(autouse=True)
+def in_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def invoke(*words):
+    result = CliRunner().invoke(raftframe, words, catch_exceptions=False)
+    return result.exit_code, result.output
+
+
+def write_table(text):
+    Path("pyproject.toml").write_text(f"[tool.raftframe]\n{text}\n")
+
+
+@pytest.mark.parametrize("subject", SUBJECTS)
+def test_the_scenarios_of_a_new_project_pass_and_are_tidy(subject):
+    invoke("init", "--for", subject)
+
+    code, output = invoke("run")
+
+    assert code == 0 and "2 passed" in output, output
+    assert (invoke("lint")[0], invoke("fmt", "--check")[0]) == (0, 0)
+    assert yaml.safe_load(Path(".github/workflows/raftframe.yml").read_text())["jobs"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_pyproject", [False, True])
+@pytest.mark.parametrize("subject", SUBJECTS)
+def test_pytest_and_a_search_pass_in_a_new_project(subject, has_pyproject):
+    if has_pyproject:
+        Path("pyproject.toml").write_text("[project]\nname = 'mine'\n")
+    invoke("init", "--for", subject)
+
+    done = subprocess.run([Path(sys.executable).with_name("pytest"), "-q"], capture_output=True, text=True)
+
+    assert done.returncode == 0, done.stdout
+    assert invoke("check", "--limit", "time=3")[0] == 0
+
+
+def test_init_changes_no_file_and_its_scenarios_pass_without_the_table():
+    Path("pyproject.toml").write_text("# mine\n")
+
+    _, output = invoke("init")
+
+    assert Path("pyproject.toml").read_text() == "# mine\n"
+    assert "kept  pyproject.toml" in output and "[tool.raftframe]" in output
+    assert invoke("run", "tests")[0] == 0
+    assert json.loads(invoke("init", "--json")[1])["written"] == []
+
+
+def test_the_properties_of_the_table_are_checked_by_run_and_check():
+    invoke("init")
+    Path("inventory.py").write_text(Path("inventory.py").read_text().replace('["free"] >= 0', '["free"] >= 2'))
+
+    results = invoke("run"), invoke("check", "--bound", "timeouts=1", "--bound", "commands=1")
+
+    assert [(code, "never_oversold" in output) for code, output in results] == [(1, True), (1, True)]
+
+
+@pytest.mark.parametrize(
+    ("own", "app", "invariants", "options"),
+    [
+        ("", "../shop.py:Shop", ("../shop.py:sane",), {"prevote": "on"}),
+        (
+            "invariant: m:mine\noptions: prevote=off",
+            "../shop.py:Shop",
+            ("../shop.py:sane", "m:mine"),
+            {"prevote": "off"},
+        ),
+        ("app: shop:Shop\ninvariant: shop:sane", "shop:Shop", ("shop:sane",), {"prevote": "on"}),
+        ("known-bug: sane; not mended", "../shop.py:Shop", ("../shop.py:sane",), {"prevote": "on"}),
+        ("app: bank", "bank", (), {}),
+        ("system: lock.py:workers", None, (), {}),
+        ("generated: raftframe check", None, (), {}),
+    ],
+)
+def test_the_table_adds_to_scenarios_about_its_application(own, app, invariants, options):
+    write_table('app = "shop.py:Shop"\ninvariants = ["shop.py:sane"]\noptions = ["prevote=on"]')
+
+    loaded = load("tests/a.scenario", text=f"scenario: a\n{own}\n\nsettle\n")
+
+    assert not loaded.errors
+    assert (loaded.header.app, loaded.header.invariants, dict(loaded.header.options)) == (app, invariants, options)
+
+
+@pytest.mark.parametrize(
+    ("typed", "added"),
+    [
+        ("check", ["--system=a.py:b", "--invariant=a.py:c", "--network=fifo"]),
+        ("check --invariant other.py:c", ["--system=a.py:b", "--network=fifo"]),
+        ("check --app shop.py:Shop", []),
+        ("check --mutant votes_for_everybody", []),
+        ("run -v", ["tests"]),
+        ("run -m quick", ["tests"]),
+        ("run a.scenario", []),
+        ("run portable", ["--system=a.py:b"]),
+    ],
+)
+def test_the_table_fills_in_what_the_command_line_leaves_out(typed, added):
+    write_table('system = "a.py:b"\ninvariants = ["a.py:c"]\nnetwork = "fifo"\npaths = ["tests"]')
+    name, *words = typed.split()
+    context = click.Context(raftframe)
+
+    whole = with_project_defaults(context, raftframe.get_command(context, name), words)
+
+    assert [word for word in whole if word not in words] == added
+
+
+@pytest.mark.parametrize(
+    ("table", "message"),
+    [
+        ('invariant = ["a.py:b"]', "did you mean 'invariants'"),
+        ('invariants = "a.py:b"', "write it as in invariants = "),
+        ("paths = [1]", "write it as in paths = "),
+        ('options = ["prevote"]', "write it as in options = "),
+        ('network = "fifi"', "did you mean 'fifo'"),
+        ('system = "a.py:b"\napp = "a.py:C"', "does not go together with system"),
+        ("app = ", "is not valid TOML"),
+    ],
+)
+def test_a_mistake_in_the_table_is_named(table, message):
+    write_table(table)
+
+    with pytest.raises(UsageError, match=f"pyproject.toml.*{message}"):
+        settings_of(Path.cwd())
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_table_is_read_as_editors_save_it(encoding):
+    Path("pyproject.toml").write_bytes('[tool.raftframe]\r\npaths = ["tésts"]\r\n'.encode(encoding))
+
+    assert settings_of(Path.cwd()).paths == ("tésts",)
+
+
+def test_the_hooks_of_pre_commit_are_commands_that_take_files():
+    Path("a.scenario").write_text("scenario:   a\n\nelect   s1\n")
+
+    hooks = yaml.safe_load((ROOT / ".pre-commit-hooks.yaml").read_text())
+
+    assert [invoke(*hook["entry"].split()[1:], "a.scenario")[0] for hook in hooks] == [0, 0]
+    assert Path("a.scenario").read_text() == "scenario: a\n\nelect s1\n"
+
+
+def test_bash_completes_commands_and_flags():
+    program = Path(sys.executable).with_name("raftframe")
+    script = f"""eval "$({program} completion bash)"
+        COMP_WORDS=(raftframe check --mut); COMP_CWORD=2; _raftframe_completion {program}; echo "${{COMPREPLY[@]}}" """
+
+    assert subprocess.run(["bash", "-c", script], capture_output=True, text=True).stdout.split() == ["--mutant"]
