@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 @click.command("show")
 @click.argument("source")
 @click.option(
-    "--format", "form", type=click.Choice(["text", "html", "mermaid", "json"]), default="text", show_default=True
+    "--format",
+    "form",
+    type=click.Choice(["text", "html", "mermaid", "json"]),
+    help="The default is html for an output that ends in .html, and else text.",
 )
 @click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
 @click.option("-o", "--output", type=click.Path(path_type=Path), help="Write here, not to the terminal.")
@@ -31,7 +34,7 @@ if TYPE_CHECKING:
 @click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
 def command(
     source: str,
-    form: str,
+    form: str | None,
     as_json: bool,
     output: Path | None,
     state_map: str | None,
@@ -43,7 +46,7 @@ def command(
     """
     with redirect_stdout(sys.stderr):  # for what the user's code prints
         trace = trace_of(source, state_map=state_map, seed=seed, system=system)
-    form = "json" if as_json else form
+    form = "json" if as_json else form or ("html" if output is not None and output.suffix == ".html" else "text")
     if output is None and form == "text":
         from checker.views import print_text
 

@@ -95,6 +95,17 @@ def test_the_keyboard_is_enough(open_page: Open, tmp_path: Path) -> None:
     assert (tmp_path / "explored.scenario").read_text().splitlines()[-2:] == lines
 
 
+def test_each_server_shows_the_state_of_its_application(open_page: Open, tmp_path: Path) -> None:
+    page = open_page(new_servers(tmp_path))
+
+    for line in ("elect s1", "client c1 credit 10 to s1 => ok 10"):
+        page.keyboard.type(f"/{line}")
+        press(page, "Enter Escape")
+    wait_for_run(page, "elect s1", "client c1 credit 10 to s1 => ok 10")
+
+    assert page.locator(".card .application").all_inner_texts() == ["app 10", "app 0", "app 0"]
+
+
 def test_no_key_or_click_is_lost_while_the_server_is_busy(
     open_page: Open, server: ExplorerServer, tmp_path: Path
 ) -> None:

@@ -24,6 +24,7 @@ import { html, useLayoutEffect, useRef, useState } from "./preact.js";
 const SHOWN_ENTRIES = 12;
 const BOX_WIDTH = 46; // pixels, where the whole log can be scrolled
 const FACTS = ["term", "voted_for", "commit"];
+const NO_APPLICATION = [undefined, "-", "()"]; // values of the field `app` that a card leaves out
 const LABELS = { voted_for: "vote" };
 const KNOWN_ROLES = ["follower", "candidate", "leader", "down"];
 const LONG_VALUE = 22; // characters; a longer value takes a line of its own
@@ -141,6 +142,8 @@ function Card({ actor, facts }) {
     <b class="name">${name}</b>${state && html` <${Marked} changed=${changed} name="role">${state}<//>`}
     ${shown.length > 0 && html`<div class="facts">${shown.map((fact) => html`
       <${Marked} changed=${changed} name=${fact}>${LABELS[fact] || fact} <b>${fields[fact]}</b><//>`)}</div>`}
+    ${actor.log && !NO_APPLICATION.includes(fields.app) && html`<div class="facts application" title=${fields.app}>
+      <${Marked} changed=${changed} name="app">app <b>${fields.app}</b><//></div>`}
   </th>`;
 }
 

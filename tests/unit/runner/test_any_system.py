@@ -308,3 +308,11 @@ def test_a_program_behind_a_pipe_gets_commands(run, tmp_path):
     (result,) = run("system: echoes.py:tokens", steps).instances
 
     assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
+
+
+def test_show_writes_a_page_to_a_file_that_is_named_so(call, tmp_path):  # noqa: F811
+    (tmp_path / "a.scenario").write_text(f"scenario: a case\n{LOCK}\n\npass_on ann\n")
+
+    call("show", str(tmp_path / "a.scenario"), "-o", str(tmp_path / "a.html"))
+
+    assert (tmp_path / "a.html").read_text().lower().startswith("<!doctype html>")
