@@ -31,6 +31,7 @@ COMMANDS: dict[str, str] = {
     "coverage": "Print which rules of Raft the scenarios exercise.",
     "linearize": "Judge a recorded history of clients: is it linearizable?",
     "validate": "Check that the event log of a running cluster is a behaviour of Raft.",
+    "lsp": "Serve an editor: diagnostics, completion and runs of scenario files.",
     "help": "Explain the verbs of the scenario language.",
     "completion": "Print the script that completes commands in a shell.",
     "doctor": "Check that raftframe is installed correctly.",

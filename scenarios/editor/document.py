@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import chdir
 from functools import cached_property
 from pathlib import Path
 
 from attrs import evolve, frozen
 
+from scenarios.commands.lint import header_errors
 from scenarios.language.assembler import Define
 from scenarios.language.bounds import BoundReached, Diagnostics
 from scenarios.language.diagnostics import Diagnostic
@@ -17,6 +19,7 @@ from scenarios.language.includes import Includer, ReadText
 from scenarios.language.layout import Block, SourceLayout, read_layout, split_lines
 from scenarios.language.loaded import LoadedFile
 from scenarios.language.loader import load, vocabulary_without_import
+from scenarios.language.project import project_of
 from scenarios.language.terms import Span
 from scenarios.language.vocabulary import Vocabulary
 
@@ -56,7 +59,7 @@ class ScenarioDocument:
     """The *text* of the file at *path*. Lines and columns count from 1, as in a `Span`."""
 
     def __init__(self, path: Path, text: str, read: ReadText = read_text) -> None:
-        self.path, self.text, self._read = path.as_posix(), text, read
+        self.path, self.text, self._read = path.absolute().as_posix(), text, read
         self.lines = split_lines(text)
 
     def line(self, number: int) -> str:
@@ -65,8 +68,11 @@ class ScenarioDocument:
 
     @cached_property
     def loaded(self) -> LoadedFile:
-        """The file as `raftframe lint` reads it."""
-        return load(self.path, text=self.text, read=self._read)
+        """The file as `raftframe lint` reads it in the folder of its project."""
+        project = project_of(Path(self.path))
+        with chdir(project if project.is_dir() else "."):
+            loaded = load(self.path, text=self.text, read=self._read)
+            return evolve(loaded, diagnostics=(*loaded.diagnostics, *header_errors(loaded)))
 
     @cached_property
     def layout(self) -> SourceLayout:

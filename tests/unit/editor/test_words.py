@@ -123,6 +123,18 @@ def test_a_mistake_in_a_used_file_stands_at_the_line_that_leads_there(tmp_path: 
     assert (problem.span.line, problem.text.startswith("b.scenario:4: unknown verb")) == (4, True)
 
 
+def test_names_in_the_header_are_looked_up_in_the_project_without_an_import(tmp_path: Path) -> None:
+    (tmp_path / "pyproject.toml").touch()
+    (tmp_path / "own.py").write_text("raise SystemExit\ndef holds(states): ...\n", encoding="utf-8")
+    file = tmp_path / "scenarios" / "a.scenario"
+
+    right, wrong = (
+        ScenarioDocument(file, f"scenario: a\ninvariant: own:{name}\n\nsettle\n") for name in ("holds", "hold")
+    )
+
+    assert (right.problems(), [problem.span.line for problem in wrong.problems()]) == ([], [2])
+
+
 def test_a_line_is_split_into_its_kinds() -> None:
     line = '  try delay AppendEntries s1 -> $to by 5ms "a # b" leader.term # why'
 
