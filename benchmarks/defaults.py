@@ -24,7 +24,7 @@ from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.spaces import Space
 from checker.search.methods import FullMethod, Method, ProofMethod, ReducedMethod
 from checker.search.portfolio import Portfolio
-from examples import lamport_mutex, raft_core, replicated_register, two_phase_commit
+from examples import lamport_mutex, raft_core
 from examples.paxos import paxos
 from examples.quorum_register import quorum_register
 from examples.register_clients import RegisterSystem, one_value
@@ -42,13 +42,6 @@ def register(system: RegisterSystem) -> Search:
 def core(**bounds: int) -> Search:
     """Return a search of `examples/raft_core.py`."""
     return partial(check, raft_core.raft_core(), properties=[raft_core.election_safety], bounds=Bounds(bounds))
-
-
-def raft(servers: int = 3, **bounds: int) -> Search:
-    """Return a search of raftframe's Raft with its default properties, without `noop` and `announce_commit`."""
-    return partial(
-        check, Space(servers=servers, bounds=bounds).cluster(), properties=RAFT_PROPERTIES, bounds=Bounds(bounds)
-    )
 
 
 def default_raft(**bounds: int) -> Search:
@@ -73,25 +66,9 @@ SEARCHES: dict[str, Search] = {
     "raft_core, 2 timeouts, 1 command": core(timeouts=2, commands=1),
     "paxos, 3 clients": register(paxos(clients=3)),
     "quorum register, 3 servers": register(quorum_register(servers=3)),
-    "transaction commit, 8": partial(check, transaction_commit(9), properties=[consistent], network="ever-sent"),
-    "two-phase commit, 6": partial(
-        check,
-        two_phase_commit.two_phase_commit(6),
-        properties=[two_phase_commit.atomic],
-        bounds=Bounds({"transactions": 1, "timeouts": 3, "refusals": 2, "crashes": 2}),
-    ),
-    "replicated register, 4 writes": partial(
-        check,
-        replicated_register.careful_replicas,
-        properties=[replicated_register.one_value],
-        bounds=Bounds({"write": 4, "read": 3}),
-    ),
-    "raft_core, 3 timeouts": core(timeouts=3),
+    "transaction commit, 9 actors": partial(check, transaction_commit(9), properties=[consistent], network="ever-sent"),
     "raft_core, fifo": partial(core(timeouts=3, commands=1), network="fifo"),
-    "Raft, fifo": partial(raft(timeouts=2, commands=1), network="fifo"),
-    "Raft, 2 timeouts, 1 crash": raft(timeouts=2, crashes=1, restarts=1),
     "default Raft, 1 timeout, 1 command": default_raft(timeouts=1, commands=1),
-    "default Raft, 2 timeouts": default_raft(timeouts=2),
     "default Raft, 2 timeouts, 1 command": default_raft(timeouts=2, commands=1),
     "default Raft, 3 timeouts, 1 command": default_raft(timeouts=3, commands=1),
 }

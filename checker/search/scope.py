@@ -68,8 +68,9 @@ def warn_in_tests(report: Report) -> None:
     """
     if report.verdict != "pass" or "PYTEST_CURRENT_TEST" not in os.environ or "pytest" not in sys.modules:
         return
-    modules = (str(frame.f_globals.get("__name__")) for frame, _line in traceback.walk_stack(sys._getframe()))
+    modules = [str(frame.f_globals.get("__name__")) for frame, _line in traceback.walk_stack(sys._getframe())]
     level, caller = next(pair for pair in enumerate(modules, 1) if not pair[1].startswith(("checker.", "raftframe.")))
-    if origin_of(caller) != "shipped":  # a scenario shows the warnings of its searches itself
+    # A scenario shows the warnings of its searches itself, and nobody has chosen the bounds of a regression test.
+    if origin_of(caller) != "shipped" and "checker.regression" not in modules:
         for text in report.warnings:
             warnings.warn(f"raftframe: this pass says little: {text}", EmptyPassWarning, stacklevel=level)

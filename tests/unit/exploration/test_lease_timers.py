@@ -60,7 +60,9 @@ def test_a_timer_that_the_rules_do_not_restart_may_fire_during_a_lease() -> None
     assert [one.property for one in search(ForgetsTheElectionTimer).violations] == ["linearizable"]
 
 
-@pytest.mark.parametrize(("knows_the_answers", "verdict"), [(True, "pass"), (False, "fail")])
+@pytest.mark.parametrize(
+    ("knows_the_answers", "verdict"), [pytest.param(True, "pass", marks=pytest.mark.slow), (False, "fail")]
+)
 def test_a_search_can_begin_during_a_lease(knows_the_answers: bool, verdict: str) -> None:
     events = LEASED.prelude_events(LEASED.cluster())
     sent = [event.message for event in events if hasattr(event, "message")] if knows_the_answers else []
