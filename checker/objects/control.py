@@ -12,6 +12,7 @@ import decimal
 import importlib.util
 import io
 import mmap
+import pickle
 import sys
 import threading
 import types
@@ -24,18 +25,26 @@ from checker.errors import UsageError, did_you_mean
 from checker.objects import lifetimes, world
 from checker.objects.files import REAL_MAP
 from checker.objects.guard import GUARD, StepInterrupted, refuse
+from checker.objects.holders import Holder
 from checker.objects.installation import is_user_file
 from checker.objects.libraries import LIBRARIES
 from checker.objects.node import Node
 from checker.objects.output import OUTPUT
 from checker.objects.places import PlaceFinder, Way
+from checker.objects.randomness import unique_bytes
 from checker.objects.redirects import RUNNING, Function, original, outside, redirect
 from checker.objects.refusals import REPLACE, refusal
+from checker.objects.survey import Survey
 from checker.objects.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio", "Timer"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
 _BOOTSTRAP: Final[Any] = importlib._bootstrap  # type: ignore[attr-defined]  # private to importlib
+_NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, draw them with node.choose"
+_NUMPY_GENERATOR: Final = Holder(
+    lambda generator: (pickle.dumps(generator.get_state()),),
+    lambda generator, items: generator.set_state(pickle.loads(items[0])),
+)
 _ENTERED: Final[list[Control]] = []  # a state may be read in the middle of a step
 
 
@@ -65,6 +74,8 @@ class Control:
         self.variables = Variables(self.finder)
         self.variables.adopt()
         self.variables.was_reconfigured = False
+        self.survey = Survey()
+        self._survey(self.finder.foreign)
         self.sharing = Sharing(self.finder, actors)
         self._ignores = bool(tuple(ignore))
         self._decimal = _settings_of(decimal.getcontext())
@@ -95,12 +106,20 @@ class Control:
 
     @property
     def gaps(self) -> list[str]:
-        """Return a sentence for each object outside of the nodes whose contents cannot be saved."""
-        return [
+        """Return a sentence for all state outside of the nodes that is not saved."""
+        escaped = [
+            f"steps have changed {name}, which all nodes and all runs shared: if it is more than a cache, write "
+            f"control=[{name.partition('.')[0]!r}]"
+            for name in self.survey.changed()[:3]
+        ]
+        return escaped + [
             f"{way.text} is an object of a C extension that was made before the search, so changes to it were not "
             f"saved: make it in make=, or name it in ignore= if it does not change"
             for way in self.finder.unreadable
         ]
+
+    def _survey(self, packages: Iterable[str]) -> None:
+        self.survey.add(package for package in packages if not self.finder.is_tracked(package, None))
 
     def enter(self, node: Node) -> None:
         """Begin a step of *node*, whose contents were put back."""
@@ -113,7 +132,7 @@ class Control:
         self.variables.adopt()
         memory = node.memory
         self.variables.write((*memory.get("variables", ()), *getattr(memory.get("ignored"), "changes", ())))
-        self.begin_context(memory.get("context", ()))
+        self._make_context(memory.get("context", ()))
         node.begin_step()
         for way, resource in self.finder.resources:
             _fence(resource, way)
@@ -131,6 +150,16 @@ class Control:
         if (outer := self._outer.pop()) is not None:
             RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes = outer
             _ENTERED[-1].variables.write(changes)
+
+    def begin_process(self) -> None:
+        """Give the running node what a new process has, beside the first values of variables."""
+        self._make_context(())
+        if "numpy" in self.finder.foreign and "random" in self.finder.names and "default_rng" not in self.finder.names:
+            with outside():
+                from numpy.random import mtrand
+            self.variables.watch(mtrand._rand, "numpy.random", _NUMPY_GENERATOR)
+            mtrand.seed(int.from_bytes(unique_bytes(4)))
+            RUNNING.node.gaps.add(_NUMPY_GAP)
 
     def suspend(self) -> Changes:
         """Take back the changes of the running step, and return them."""
@@ -154,7 +183,7 @@ class Control:
 
     # --- context variables --------------------------------------------------------------------------------------------
 
-    def begin_context(self, values: Iterable[tuple[Any, Any]] = ()) -> None:
+    def _make_context(self, values: Iterable[tuple[Any, Any]]) -> None:
         """Make the context in which the node's code runs: that of a new process, with *values*."""
         self.context = self._context.copy()
         for variable, value in (*self._context.items(), *values):
@@ -186,6 +215,7 @@ class Control:
                 self.imported.append(name)
                 if self.finder.is_tracked(name, None):
                     self._adopt_import(lambda: module)
+                self._survey([name.partition(".")[0]])
                 return module
         node, machine = RUNNING.node, Node("import")
         machine.gaps, machine.folder, machine.given_folders = node.gaps, node.folder, node.given_folders

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final
@@ -42,6 +43,21 @@ def _cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
         if differs([members]):
             path = runner.read(history, partial(path_to, wanted=members))
             return f"the order of the set {path}, which is another one in every process: go through sorted(...) of it"
+    return outer_cause(runner)
+
+
+def outer_cause(runner: ObjectRunner) -> str:
+    """Return what outside of a node may have made a step differ, and the way out."""
+    escaped = runner.control.survey.changed()
+    if escaped:
+        return (
+            f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: write control=[{escaped[0].partition('.')[0]!r}]"
+            f", so that each node has its own"
+        )
+    names = Counter((kind.__module__, kind.__qualname__) for kind in runner.kinds)
+    anew = sorted(name for (_, name), count in names.items() if count > 1)
+    if anew:
+        return f"the class {anew[0]} is made anew in each run: define it at the top level of its module"
     return (
         "something outside of the modules under control, such as a global variable of a library (name the library in "
         "control=), or an address, as in id() and hash() of an object"

@@ -17,24 +17,18 @@ import pickle
 import signal
 import sys
 import threading
-import types
 import warnings
 import weakref
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
 from typing import Any, BinaryIO, Final, NoReturn
 
 from checker.model.second_process import SWITCH
 from checker.objects.guard import GUARD, BlockingCallError
-from checker.objects.paths import contents
 from checker.objects.redirects import outside
 
 FIRST_STEPS: Final = 24  # all are judged; later the first, second, fourth, eighth ... of each kind
-MAX_SURVEYED: Final = 500  # objects behind one global variable
-NO_FORK_GAP: Final = (
-    "this system cannot fork, so no step was replayed in a fresh process: state in the global variables of a library "
-    "was not looked for; name such a library in control="
-)
+NO_FORK_GAP: Final = "this system cannot fork, so no step was replayed in a fresh process"
 
 
 class NoAnswer(Exception):
@@ -126,26 +120,6 @@ def _cause_of_death(number: signal.Signals) -> str:
     if number == signal.SIGXFSZ:
         return f"writes a real file from C code, which bypasses the node's files: {advice}"
     return f"crashes the process ({number.name}): {advice}"
-
-
-def survey(packages: Iterable[str]) -> dict[str, str]:
-    """Return a text for each global variable and class attribute of *packages*, which changes when the value does."""
-    wanted = set(packages) - {"checker", "sys", "builtins"}
-    modules = [module for name, module in sorted(sys.modules.items()) if name.partition(".")[0] in wanted]
-    found = {}
-    for module in modules:
-        for name, value in _variables_of(module):
-            with suppress(Exception):
-                found[name] = repr(contents([value], most=MAX_SURVEYED))
-    return found
-
-
-def _variables_of(module: Any) -> Iterator[tuple[str, Any]]:
-    for name, value in list(getattr(module, "__dict__", {}).items()):
-        if isinstance(value, type) and value.__module__ == module.__name__:
-            yield from ((f"{module.__name__}.{name}.{part}", one) for part, one in vars(value).items())
-        elif not name.startswith("__") and not isinstance(value, types.ModuleType):
-            yield f"{module.__name__}.{name}", value
 
 
 # --- in the fresh process ---------------------------------------------------------------------------------------------

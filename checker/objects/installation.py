@@ -26,6 +26,6 @@ def is_installed(path: Any) -> bool:
     name = os.path.normpath(os.fsdecode(path))
     if name.startswith(_SYSTEM_DATA) or any(folder in name + os.sep for folder in _PACKAGE_FOLDERS):
         return True
-    if os.path.isabs(name) and name.startswith(NOT_USER_CODE):  # noqa: PTH117  # each access to a file comes here
+    if os.path.isabs(name) and (name + os.sep).startswith(NOT_USER_CODE):  # noqa: PTH117  # each access to a file comes here
         return True
     return name.endswith(".py") and any(getattr(one, "__file__", None) == name for one in list(sys.modules.values()))

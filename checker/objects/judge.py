@@ -9,7 +9,7 @@ from typing import Any, Final
 from checker.model.system import ActorId, Local
 from checker.objects import fresh
 from checker.objects.choices import NodeEvent, without_options
-from checker.objects.differences import MAX_SHOWN, differences, readable, text_of_event
+from checker.objects.differences import differences, outer_cause, readable, text_of_event
 from checker.objects.guard import BlockingCallError
 from checker.objects.libraries import LIBRARIES
 from checker.objects.node import Node
@@ -65,7 +65,7 @@ class Judge:
             here, there = ({_OUTCOME: one.get(_OUTCOME, "succeeds")} for one in (here, there))
         return (
             f"{before.actor} answers {text_of_event(event)} differently when a fresh process takes only this node's "
-            f"events: {differences(here, there)}; {self._cause()}"
+            f"events: {differences(here, there)}; likely cause: {outer_cause(runner)}"
         )
 
     def _ask(self, actor: ActorId, events: tuple[NodeEvent, ...]) -> Observation | None:
@@ -80,29 +80,6 @@ class Judge:
             raise answer
         observation: Observation = answer
         return observation
-
-    def _cause(self) -> str:
-        """Name the global variables that differ between this process and the fresh one."""
-        control = self._runner.control
-        packages = sorted({*control.finder.foreign, *(name.partition(".")[0] for name in control.imported)} - LIBRARIES)
-        escaped: list[str] = []
-        if self._process is not None:
-            try:
-                before = self._process.ask(packages, control.imported)
-            except (fresh.NoAnswer, BlockingCallError):
-                before = {}
-            now = fresh.survey(packages)
-            escaped = [name for name in now if before and before.get(name, "{}") != now[name]]
-        if not escaped:
-            return (
-                "likely cause: state that is not saved (name its library in control=), the order of a set, or an "
-                "address, as in id() and hash() of an object"
-            )
-        module = escaped[0].partition(".")[0]
-        return (
-            f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: write control=[{module!r}], so that each node "
-            f"has its own"
-        )
 
 
 def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Observation:
@@ -122,9 +99,7 @@ def _observe_failure(error: BaseException | None) -> Observation:
 
 
 def _answer(runner: ObjectRunner, request: Any) -> Any:
-    """Answer in the fresh process: a list of packages with their survey, and events with their observation."""
-    if isinstance(request, list):
-        return fresh.survey(request)
+    """Return the observation of a node after its events. This runs in the fresh process."""
     actor, events, addresses = request
     vars(runner.addresses).update(addresses)
     try:

@@ -8,14 +8,18 @@ At the end of each run the finalizers of these objects are disarmed, since they 
 from __future__ import annotations
 
 import gc
+import types
 import weakref
+from functools import lru_cache
 from typing import Any, Final
 
-from checker.objects.libraries import is_service_module
+from checker.objects.libraries import LIBRARIES
 from checker.objects.paths import identity
-from checker.objects.redirects import original, redirect, run_finalizer
+from checker.objects.redirects import mark_finalized, original, redirect
 from checker.objects.snapshots import Snapshotter
 
+_ONLY_CLEAN_UP: Final = LIBRARIES | {"asyncio", "checker", "_pyio"}
+_NEEDED: Final = ("_pyio", "_socket", "sqlite3")  # they flush a node's file, or free something real
 _PENDING: Final[list[weakref.finalize[Any, Any]]] = []  # that the running step has made
 
 
@@ -32,43 +36,38 @@ class StrongReferences(Snapshotter):
 
 
 def has_finalizer(kind: type) -> bool:
-    """Check whether a class of the user or of a library has a `__del__`."""
-    return any("__del__" in vars(base) and is_service_module(base.__module__) for base in kind.__mro__)
+    """Check whether a class has a `__del__` in Python whose effect a node can notice."""
+    finalizer = getattr(kind, "__del__", None)
+    return type(finalizer) is types.FunctionType and finalizer.__module__.partition(".")[0] not in _ONLY_CLEAN_UP
 
 
-def young_objects() -> list[Any]:
-    """Return the objects that were made since the last garbage collection. None takes place during a step."""
-    return gc.get_objects(0)
+@lru_cache(maxsize=1_000)
+def _is_disarmed(kind: type) -> bool:
+    """Check whether a class has a finalizer that could reach the real world. A generator has one for `finally`."""
+    is_needed = any(base.__module__ in _NEEDED for base in kind.__mro__)
+    return hasattr(kind, "__del__") and not is_needed
 
 
-def disarm_finalizers(older: list[Any] | None) -> None:
-    """Make sure that no finalizer of an object of this run ever runs. *older* are the young objects before the run."""
+def disarm_finalizers(first: object | None) -> None:
+    """Make sure that no finalizer ever runs for an object that was made after *first*, the first one of this run.
+
+    No garbage collection takes place during a run, so its objects are the last ones of the youngest generation.
+    """
     while _PENDING:
         _PENDING.pop().detach()
-    if older is None:
-        return
-    young = young_objects()
-    kinds = {kind for kind in set(map(type, young)) if has_finalizer(kind)}
-    known = set(map(identity, older)) if kinds else ()
-    for thing in young:
-        if type(thing) in kinds and identity(thing) not in known:
-            owner: Any = next(base for base in type(thing).__mro__ if "__del__" in vars(base))
-            finalizer = vars(owner)["__del__"]
-            try:
-                type.__setattr__(owner, "__del__", _do_nothing)
-            except TypeError:  # a C class
-                continue
-            run_finalizer(thing)  # Python runs the finalizer of an object only once
-            type.__setattr__(owner, "__del__", finalizer)
+    if first is not None:
+        young = gc.get_objects(0)
+        kinds = set(filter(_is_disarmed, set(map(type, young))))
+        for thing in reversed(young if kinds else ()):
+            if thing is first:
+                break
+            if type(thing) in kinds:
+                mark_finalized(thing)
 
 
 def has_pending_finalizers() -> bool:
     """Check whether the running step has a `weakref.finalize` that has not been called."""
     return any(one.alive for one in _PENDING)
-
-
-def _do_nothing(_thing: object) -> None:
-    """Take the place of `__del__`."""
 
 
 def _finalize(finalizer: Any, *given: Any, **named: Any) -> None:

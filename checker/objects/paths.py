@@ -167,7 +167,7 @@ def is_python_class(kind: type, slots: tuple[str, ...]) -> bool:
     """
     if issubclass(kind, types.SimpleNamespace | threading.local):
         return True
-    return kind.__basicsize__ <= object.__basicsize__ + _POINTER * (len(slots) + 1)
+    return kind.__basicsize__ <= object.__basicsize__ + _POINTER * (len(slots) + (kind.__weakrefoffset__ > 0))
 
 
 def frozen_fields(kind: Any) -> tuple[str, ...] | None:

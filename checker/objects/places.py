@@ -30,7 +30,7 @@ from checker.model.description import show
 from checker.objects.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.installation import is_user_file
 from checker.objects.key_parts import Marker
-from checker.objects.libraries import LIBRARIES
+from checker.objects.libraries import LIBRARIES, is_service_module
 from checker.objects.paths import identity, is_python_class, is_value_class, slots_of
 from checker.objects.redirects import body_of, namespace_of
 from checker.objects.restoring import depth_of, put_lock, put_rlock
@@ -194,7 +194,11 @@ class PlaceFinder:
 
     def add_local_class(self, kind: type) -> None:
         """Add the attributes of a class that a step has made. Its methods may refer to the node, and are left out."""
-        if "<locals>" in kind.__qualname__ and identity(kind) not in self._visited:
+        if (
+            "<locals>" in kind.__qualname__
+            and identity(kind) not in self._visited
+            and is_service_module(kind.__module__)
+        ):
             self._visited[identity(kind)] = kind
             first = self._namespace(namespace_of(kind), kind, Way(kind.__name__)).first
             plain = [

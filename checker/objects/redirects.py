@@ -216,7 +216,6 @@ if sys.implementation.name == "cpython":
     _read_memory: Final = _c_function("PyBytes_FromStringAndSize", ctypes.py_object, _WORD, ctypes.c_ssize_t)
     _raise_in: Final = _c_function("PyThreadState_SetAsyncExc", ctypes.c_int, ctypes.c_ulong, _WORD)
     set_handled_exception: Final = _c_function("PyErr_SetHandledException", None, ctypes.py_object)
-    run_finalizer: Final = _c_function("PyObject_CallFinalizer", None, ctypes.py_object)
 
 
 def addresses_in(things: list[Any]) -> bytes:
@@ -238,6 +237,11 @@ def exchange_bodies(one: Any, other: Any, kind: type) -> None:
     first, second = body_of(one)[:size], body_of(other)[:size]
     ctypes.memmove(id(one) + object.__basicsize__, second, size)
     ctypes.memmove(id(other) + object.__basicsize__, first, size)
+
+
+def mark_finalized(thing: Any) -> None:
+    """Make Python believe that the finalizer of *thing*, which the garbage collector tracks, has run."""
+    ctypes.c_size_t.from_address(id(thing) - ctypes.sizeof(_WORD)).value |= 1  # the lowest bit before the object
 
 
 def raise_in_thread(thread: int, kind: type[BaseException]) -> None:

@@ -44,6 +44,7 @@ TIMER: Final = "timer"
 MAX_OPAQUE_STATES: Final = 20_000
 MAX_REFUSALS_COMPARED: Final = 16  # of each event: how often the state is compared after it has returned False
 _KEPT_BY_A_CRASH: Final = frozenset({"files", "synced", "draws", "loop", "object", "variables", "ignored"})
+_LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
 _OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
 
 Make = Callable[[Any, Node], Any]
@@ -145,6 +146,9 @@ class ObjectRunner:
         self.has_finalizers = self._control.finder.has_finalizers
         self.always_replays = self.has_finalizers  # see `lifetimes.py`
         self._has_begun_anew = False  # the run that is under way
+        self._first_object: list[object] = []  # of this run
+        self._is_plain_run = False  # it has only objects that can be put back
+        self.kinds = self._snapshotter.kinds  # the classes that snapshots have met
         self._kinds_seen = self._opaque_states = 0
         self._refusals: dict[str, int] = {}
 
@@ -318,7 +322,7 @@ class ObjectRunner:
             turn_set(members)
 
         def repeat_and_act() -> Any:
-            self._has_begun_anew = begins
+            self._has_begun_anew, self._is_plain_run = begins, not begins and not events
             if begins:
                 self._begin(node)
             for event in reversed(events):
@@ -338,13 +342,17 @@ class ObjectRunner:
         """Return what *act* returns, with the user's modules under control."""
         collects = gc.isenabled()
         gc.disable()  # it runs finalizers, and would do so in some runs only
-        older = lifetimes.young_objects() if self.has_finalizers else None
+        first_object = self._first_object = []
+        self._is_plain_run = False
         self._control.enter(node)
         present, self._changed = PRESENT.begin_step(), None
         try:
             GUARD.begin()
             try:
                 return act()
+            except BaseException:
+                self._is_plain_run = False
+                raise
             finally:
                 if self.uses_asyncio:
                     self._close_tasks(node)
@@ -354,16 +362,14 @@ class ObjectRunner:
         except StepInterrupted as interruption:
             first = interruption
         except BaseException as error:
-            if (
-                isinstance(error, Exception | KeyboardInterrupt | SystemExit)
-                or type(error).__name__ in _OF_TEST_RUNNERS
-            ):
+            if isinstance(error, _LET_THROUGH) or type(error).__name__ in _OF_TEST_RUNNERS:
                 raise
             raise RuntimeError(f"the step ended with {error!r}").with_traceback(error.__traceback__) from None
         finally:
             GUARD.end()
             self._control.leave()
-            lifetimes.disarm_finalizers([] if older is None and self.has_finalizers else older)
+            is_harmless = self._is_plain_run and not self.has_finalizers and not node.memory["files"]
+            lifetimes.disarm_finalizers(None if is_harmless else first_object)
             if collects:
                 gc.enable()
         raise GUARD.error_for(first)
@@ -374,7 +380,7 @@ class ObjectRunner:
         self._has_begun_anew = True
         disk.fill(node, self._program.files)
         self._control.variables.reset()
-        self._control.begin_context()
+        self._control.begin_process()
         FIXED.begin_step()
         self._control.context.run(self._start, node)
         if node.sends:
@@ -408,6 +414,7 @@ class ObjectRunner:
         changes = self._control.suspend()
         node.memory = {"files": {}, "loop": loop}
         self._close_tasks(node)
+        lifetimes.disarm_finalizers(self._first_object)
         memory["object"] = None
         for name in memory.keys() - _KEPT_BY_A_CRASH:
             del memory[name]
@@ -417,7 +424,7 @@ class ObjectRunner:
         del changes
         node.memory, node.now = memory, now
         node.begin_step()
-        self._control.begin_context()
+        self._control.begin_process()
 
     def _close_tasks(self, node: Node) -> None:
         loop = node.memory.get("loop")
@@ -509,7 +516,16 @@ class ObjectRunner:
                 f"{path} is {error}, whose contents cannot be read: replace it while the class is checked, or name "
                 f"the attribute in ignore="
             ) from None
+        except RecursionError:
+            raise CannotCheckError(
+                f"the objects of {node.name} are nested too deeply to be saved: raise the limit with "
+                f"sys.setrecursionlimit, or keep long chains in a list"
+            ) from None
         self._changed = snapshotter.changed
+        self._is_plain_run &= snapshot.can_put_back
+        if snapshot.can_put_back and self._kinds_seen != len(self.kinds) and not self.always_replays:
+            for kind in self.kinds:
+                self._control.finder.add_local_class(kind)
         self._check_lifetimes(node)
         if snapshotter.is_opaque and not snapshot.can_put_back:
             self._count_opaque_state()

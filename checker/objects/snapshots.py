@@ -247,6 +247,7 @@ class Snapshotter(ForeignObjects):
 
     def _handler_for(self, thing: Any, kind: type) -> Handler:
         """Choose the method that visits objects of the class *kind*."""
+        self.kinds.add(kind)
         if issubclass(kind, type):
             return self._class
         if issubclass(kind, enum.Enum):  # a combination of flags has no name
@@ -265,7 +266,6 @@ class Snapshotter(ForeignObjects):
         holder = holder_of(kind)
         if holder is not None:
             return functools.partial(self._held, holder)
-        self.kinds.add(kind)
         return self._handler_for_object(thing, kind)
 
     def _handler_for_object(self, thing: Any, kind: type) -> Handler:

@@ -172,11 +172,11 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
 
 
 def _read_logger(logger: logging.Logger) -> Items:
-    return logger.level, logger.propagate, tuple(logger.filters), *logger.handlers
+    return logger.level, logger.propagate, logger.disabled, tuple(logger.filters), *logger.handlers
 
 
 def _write_logger(logger: logging.Logger, items: Items) -> None:
-    logger.level, logger.propagate, logger.filters[:], *logger.handlers[:] = items
+    logger.level, logger.propagate, logger.disabled, logger.filters[:], *logger.handlers[:] = items
     logger.manager._clear_cache()  # type: ignore[attr-defined]  # private to logging
 
 
@@ -187,6 +187,7 @@ def _install_logging() -> None:
     """Give each node its own settings of loggers. Handlers of the real process write to no real file or socket."""
     for method in (logging.Logger.addHandler, logging.Logger.removeHandler, logging.Logger.setLevel):
         redirect(method, partial(_configure, method))
+    redirect(logging.shutdown, lambda *_given: None)  # it would close the handlers of the real process
     redirect(logging.Handler.__init__, _make_handler)
     redirect(logging.Handler.handle, _handle)
 
@@ -215,6 +216,15 @@ def _install_databases(module: Any) -> None:
     from checker.objects import databases  # it imports sqlite3, which Python may lack
 
     databases.install(module)
+
+
+def _install_log_configuration(module: Any) -> None:
+    def watch_all_loggers() -> None:
+        for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+            if isinstance(logger, logging.Logger):
+                RUNNING.watch(logger, f"the logger {logger.name!r}", _LOGGER)
+
+    redirect(module._clearExistingHandlers, watch_all_loggers)  # each way to configure begins with this
 
 
 def _install_fcntl(module: Any) -> None:
@@ -246,6 +256,7 @@ class LibraryHooks:
         self._module_count = 0
         self._waiting: dict[str, Callable[[Any], None]] = {
             "sqlite3": _install_databases,
+            "logging.config": _install_log_configuration,
             "fcntl": _install_fcntl,
             "_dbm": files.install_dbm,
             "_gdbm": files.install_dbm,

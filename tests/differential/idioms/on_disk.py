@@ -151,6 +151,24 @@ def temporary_file_without_a_name():
     return lambda: file.write(b"x"), lambda: (file.tell(), tuple(os.listdir()))
 
 
+def temporary_file_that_is_kept():
+    files = []
+    return lambda: files.append(tempfile.NamedTemporaryFile(dir=".")), lambda: files.clear() or len(os.listdir())
+
+
+def generator_that_cleans_up():
+    def hold_lock():
+        Path("lock").touch()
+        try:
+            yield
+        finally:
+            Path("lock").unlink(missing_ok=True)
+
+    holders = [hold_lock()]
+    next(holders[0])
+    return holders.clear, lambda: _read("lock")
+
+
 def spooled_file():
     file = tempfile.SpooledTemporaryFile(max_size=1, dir=".")
     return lambda: file.write(b"x"), file.tell

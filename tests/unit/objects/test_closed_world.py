@@ -7,6 +7,7 @@ import datetime
 import gc
 import io
 import logging
+import logging.config
 import os
 import pickle
 import random
@@ -14,11 +15,13 @@ import shutil
 import signal
 import socket
 import sqlite3
+import tempfile
 import time
 import uuid
 from contextlib import closing, suppress
 from pathlib import Path
 
+import numpy
 import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
@@ -155,11 +158,37 @@ class Cleaner:
             Path("data/kept").unlink()
 
 
-def test_a_finalizer_does_not_run_after_the_search(folder):
-    report, _ = run(lambda: bool(Cleaner()))
+def suspended():
+    def tidy_up():
+        try:
+            yield
+        finally:
+            Cleaner.__del__(None)
+
+    generator = tidy_up()
+    next(generator)
+    return generator
+
+
+def temporary_file():
+    return tempfile.NamedTemporaryFile(dir=".")
+
+
+@pytest.mark.parametrize("act", [lambda: bool(Cleaner()), suspended, temporary_file])
+def test_a_finalizer_does_not_run_in_the_real_world(act, folder):
+    (folder / "tmp00000000").touch()
+    verdict = run(act)[0].verdict
     gc.collect()
 
-    assert report.verdict == "pass"
+    assert verdict == "pass"
+    (folder / "tmp00000000").unlink()
+
+
+def test_a_step_that_configures_logging_leaves_the_real_loggers(folder):
+    logger = logging.getLogger("closed_world.real")
+
+    assert run(lambda: logging.config.dictConfig({"version": 1}) or logger.disabled)[1]
+    assert not logger.disabled
 
 
 def test_a_module_that_a_step_imports_runs_in_the_closed_world(folder, tmp_path_factory, monkeypatch):
@@ -236,6 +265,7 @@ def test_names_differ_between_draws_and_nodes_in_every_part():
         (lambda: Path("missing/file").write_text(""), "the folder 'missing' was taken to exist"),
         (lambda: Path().stat().st_mtime, "times of files"),
         (lambda: os.urandom(1), "random bytes had one value"),
+        (lambda: float(numpy.random.rand()), "numpy.random gave each node one sequence"),
         (random.random, "explore_random=True"),
     ],
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import collections
 import importlib
 import itertools
 import os
@@ -110,31 +111,62 @@ def fresh_process(monkeypatch):
     monkeypatch.delenv(SWITCH, raising=False)
 
 
-@needs_fork
-def test_state_in_a_library_is_named_and_the_advice_works(fresh_process, tmp_path, monkeypatch):
+@pytest.fixture
+def payments(tmp_path, monkeypatch):
+    """Return an installed library with a global variable."""
     (tmp_path / "site-packages").mkdir()
     (tmp_path / "site-packages" / "payments.py").write_text("PAID = set()\n")
     monkeypatch.syspath_prepend(tmp_path / "site-packages")
-    payments = importlib.import_module("payments")
+    yield importlib.import_module("payments")
+    del sys.modules["payments"]
 
-    def violation(**named):
-        payments.PAID.clear()
-        events = {"pay": lambda _shop: payments.PAID.add(1), "ship": lambda shop: shop.append(bool(payments.PAID))}
-        system = ObjectSystem(["shop"], lambda *_: Shop(), events=events, **named)
-        return check(system, properties=[paid_first], bounds=Bounds({"pay": 1, "ship": 1})).violations[0]
 
-    class Shop:
-        def __init__(self):
-            self.shipped = []
+class Shop:
+    has_shipped_unpaid = False
 
-        def append(self, was_paid):
-            self.shipped.append(was_paid)
 
-    def paid_first(nodes):
-        return all(nodes["shop"].shipped)
+def paid_first(nodes):
+    return not nodes["shop"].has_shipped_unpaid
 
-    assert "state has escaped to payments.PAID: write control=['payments']" in violation().reason
-    assert violation(control=["payments"]).property == "paid_first"
+
+def check_shop(payments, **named):
+    def ship(shop):
+        shop.has_shipped_unpaid = not payments.PAID
+
+    events = {"pay": lambda _shop: payments.PAID.add(1), "ship": ship}
+    system = ObjectSystem(["shop"], lambda *_: Shop(), events=events, **named)
+    return check(system, properties=[paid_first], bounds=Bounds({"pay": 1, "ship": 1}))
+
+
+@needs_fork
+def test_a_fresh_process_finds_state_in_a_library(payments, fresh_process):
+    assert "state has escaped to payments.PAID: write control=['payments']" in check_shop(payments).violations[0].reason
+
+
+def test_a_changed_library_is_named_without_a_fresh_process(payments):
+    assert "steps have changed payments.PAID" in check_shop(payments).not_explored
+
+
+def test_a_library_in_control_belongs_to_each_node(payments, fresh_process):
+    assert check_shop(payments, control=["payments"]).violations[0].property == "paid_first"
+
+
+def test_a_class_that_an_event_makes_is_named():
+    def add(items):
+        items.append(collections.namedtuple("Pair", "a b")(1, 2))
+
+    report = check(ObjectSystem(["a"], lambda *_: [], events={"add": add}), bounds=TWICE)
+
+    assert "the class Pair is made anew in each run" in report.violations[0].reason
+
+
+def test_objects_that_are_nested_too_deeply_are_refused():
+    def add(items):
+        for _ in range(5_000):
+            items[:] = [items.copy()]
+
+    with pytest.raises(UsageError, match="nested too deeply"):
+        check(ObjectSystem(["a"], lambda *_: [], events={"add": add}), bounds=TWICE)
 
 
 @pytest.fixture
