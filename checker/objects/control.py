@@ -7,7 +7,6 @@ for each step, and adds context variables and imports.
 from __future__ import annotations
 
 import contextvars
-import ctypes
 import decimal
 import importlib.util
 import io
@@ -30,7 +29,7 @@ from checker.objects.installation import is_user_file
 from checker.objects.libraries import LIBRARIES
 from checker.objects.node import Node
 from checker.objects.output import OUTPUT
-from checker.objects.places import PlaceFinder, Way
+from checker.objects.places import C_FUNCTION, PlaceFinder, Way
 from checker.objects.randomness import unique_bytes
 from checker.objects.redirects import RUNNING, Function, original, outside, redirect
 from checker.objects.refusals import REPLACE, refusal
@@ -39,7 +38,7 @@ from checker.objects.variables import Changes, IgnoredChanges, Sharing, Variable
 
 _ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio", "Timer"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
-_BOOTSTRAP: Final[Any] = importlib._bootstrap  # type: ignore[attr-defined]  # private to importlib
+_BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
 _NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, draw them with node.choose"
 _NUMPY_GENERATOR: Final = Holder(
     lambda generator: (pickle.dumps(generator.get_state()),),
@@ -188,7 +187,7 @@ class Control:
         self.context = self._context.copy()
         for variable, value in (*self._context.items(), *values):
             if variable is decimal.Context:
-                self.context.run(decimal.setcontext, decimal.Context(*value[:6], None, list(value[6])))
+                self.context.run(decimal.setcontext, _context_of(value))
             else:
                 self.context.run(variable.set, value.copy() if isinstance(value, decimal.Context) else value)
 
@@ -275,7 +274,7 @@ def _is_user_module(name: str) -> bool:
 def _fence(resource: Any, way: Way | None) -> None:
     """Refuse the use of a real file or database that was opened before the search. Without a *way*, allow it again."""
     text = way and f"uses {way.text}, a real file or database that was opened before the search: open it in make="
-    if isinstance(resource, ctypes._CFuncPtr):
+    if isinstance(resource, C_FUNCTION):
         _fence_c_function(resource, way)
     elif hasattr(resource, "set_authorizer"):
 
@@ -304,6 +303,11 @@ def _fence_c_function(function: Any, way: Way | None) -> None:
 
 def _is_standard_stream(stream: Any) -> bool:
     return str(getattr(stream, "name", "")) in ("<stdin>", "<stdout>", "<stderr>", "1", "2")
+
+
+def _context_of(settings: tuple[Any, ...]) -> decimal.Context:
+    digits, rounding, least, most, capitals, clamp, traps = settings
+    return decimal.Context(digits, rounding, least, most, capitals, clamp, None, list(traps))
 
 
 def _settings_of(context: decimal.Context) -> tuple[Any, ...]:

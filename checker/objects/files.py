@@ -6,8 +6,8 @@ snapshot can read them.
 
 from __future__ import annotations
 
-import _pyio
 import errno
+import importlib
 import io
 import itertools
 import mmap
@@ -20,7 +20,7 @@ from checker.objects import disk, file_calls
 from checker.objects.redirects import RUNNING, redirect
 
 _FLAGS: Final = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL, "a": os.O_CREAT | os.O_APPEND}
-_python_io: Any = _pyio
+_python_io: Any = importlib.import_module("_pyio")
 REAL_MAP: Final = mmap.mmap
 
 
@@ -116,7 +116,7 @@ def open_file(
     if buffering == 0:
         return raw
     buffered = "Random" if "+" in mode else "Reader" if "r" in mode else "Writer"
-    binary = getattr(_pyio, f"Buffered{buffered}")(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
+    binary = getattr(_python_io, f"Buffered{buffered}")(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
     if "b" in mode:
         return binary
     encoding = "utf-8" if encoding in (None, "locale") else encoding

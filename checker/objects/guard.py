@@ -137,7 +137,7 @@ class StepGuard:
             self.interruption, self._tracer = interruption, sys.gettrace()
             sys.settrace(_trace_call)
             frame: types.FrameType | None = sys._getframe(1)
-            places = []
+            places: list[tuple[bool, int, str]] = []
             while frame is not None and frame.f_globals.get("__name__") != _RUNNER:
                 frame.f_trace, code = _trace_call(frame), frame.f_code
                 if frame.f_trace is not None:

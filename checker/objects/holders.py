@@ -28,14 +28,16 @@ class Holder(NamedTuple):
     write: Callable[[Any, Items], None] | None = None
 
 
-@functools.lru_cache(maxsize=1_000)
-def holder_of(kind: type) -> Holder | None:
+def _find_holder(kind: type) -> Holder | None:
     """Return the holder for the class *kind* or one of its bases, or None."""
     for base in kind.__mro__:
         found = _BY_CLASS.get(base) or _BY_NAME.get(f"{base.__module__}.{base.__name__}")
         if found is not None:
             return found
     return None
+
+
+holder_of: Final[Callable[[type], Holder | None]] = functools.lru_cache(maxsize=1_000)(_find_holder)
 
 
 def _read_count(count: Any) -> Items:

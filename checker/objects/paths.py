@@ -94,7 +94,7 @@ def is_value_class(kind: type) -> bool:
 
     Their attributes say less: a Path keeps its hash there, which differs from process to process.
     """
-    is_compared = kind.__hash__ is not None and kind.__hash__ is not object.__hash__
+    is_compared = getattr(kind, "__hash__", None) not in (None, object.__hash__)
     package = kind.__module__.partition(".")[0]
     return kind in _VALUES or package == "zoneinfo" or (package in _VALUE_MODULES and is_compared)
 

@@ -37,6 +37,7 @@ from checker.objects.restoring import depth_of, put_lock, put_rlock
 from checker.objects.values import ATOMS
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
+C_FUNCTION: Final[Any] = vars(ctypes)["_CFuncPtr"]
 MAX_THINGS: Final = 200_000
 _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 # Objects of these packages are tools, not data: they keep records and caches that decide nothing.
@@ -312,7 +313,7 @@ class PlaceFinder:
                 self._push(part, way)
         elif kind in _LOCKS:
             self.watch(thing, way, _LOCKS[kind])
-        elif isinstance(thing, io.IOBase | ctypes._CFuncPtr) or kind.__module__ == "sqlite3":
+        elif isinstance(thing, io.IOBase | C_FUNCTION) or kind.__module__ == "sqlite3":
             self.resources.append((way, thing))
             return False
         elif hasattr(kind, "__next__") and package in sys.stdlib_module_names:

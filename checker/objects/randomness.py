@@ -127,7 +127,7 @@ def _random_float(generator: random.Random) -> float:
     if not _is_explored():
         return FIXED.random()
     RUNNING.node.gaps.add(_EXTREMES_GAP.format("random()"))
-    return RUNNING.node.choose((0.0, LARGEST))
+    return float(RUNNING.node.choose((0.0, LARGEST)))
 
 
 def _getrandbits(generator: random.Random, bits: int) -> int:
@@ -138,9 +138,9 @@ def _getrandbits(generator: random.Random, bits: int) -> int:
     if not _is_explored():
         return FIXED.getrandbits(bits)
     if bits <= MAX_EXPLORED_BITS:
-        return RUNNING.node.choose(range(1 << bits))
+        return int(RUNNING.node.choose(range(1 << bits)))
     RUNNING.node.gaps.add(_EXTREMES_GAP.format(f"getrandbits({bits})"))
-    return RUNNING.node.choose((0, (1 << bits) - 1))
+    return int(RUNNING.node.choose((0, (1 << bits) - 1)))
 
 
 def _randbelow(generator: random.Random, count: int) -> int:
@@ -151,7 +151,7 @@ def _randbelow(generator: random.Random, count: int) -> int:
             while (number := FIXED.getrandbits(count.bit_length())) >= count > 0:
                 pass
             return number
-        return RUNNING.node.choose(range(count))
+        return int(RUNNING.node.choose(range(count)))
     return int(_real("_randbelow")(generator, count))
 
 

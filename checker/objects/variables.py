@@ -192,7 +192,7 @@ class Variables:
         if len(space) == len(first) and all(map(is_, space.values(), first.values())) and [*space] == [*first]:
             return None
         changed = [name for name, value in space.items() if first.get(name, ABSENT) is not value]
-        pairs = []
+        pairs: list[Any] = []
         for name in sorted({*changed, *(first.keys() - space.keys())}, key=str):
             value = space.get(name, ABSENT)
             if is_special(name) or (isinstance(value, types.ModuleType) and name not in first):

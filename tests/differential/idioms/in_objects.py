@@ -135,14 +135,15 @@ def chain_map():
     return lambda: layers.update(n=layers["n"] + 1), lambda: layers["n"]
 
 
+class Audited(dict):
+    updates = 0
+
+    def update(self, *given, **named):
+        Audited.updates += 1
+        super().update(*given, **named)
+
+
 def dict_that_counts_its_updates():
-    class Audited(dict):
-        updates = 0
-
-        def update(self, *given, **named):
-            Audited.updates += 1
-            super().update(*given, **named)
-
     audited = Audited()
     return lambda: audited.update(n=len(audited)), lambda: (Audited.updates, len(audited))
 
