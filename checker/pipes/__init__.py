@@ -5,7 +5,7 @@
 
     report = check(PipeSystem(["./node"]), properties=[one_holder], bounds=Bounds({"want": 2}))
 
-docs/other_languages.md describes the lines. `program.py` runs the program, and `system.py` reads its answers.
+docs/your_code.md describes the lines. `program.py` runs the program, and `system.py` reads its answers.
 """
 
 from __future__ import annotations

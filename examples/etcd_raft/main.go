@@ -1,7 +1,7 @@
 // Command etcd_raft runs servers that use etcd's Raft library, for the checker: events in, states and messages out.
 //
 // The library cannot be put into a state. So each request has all events of a server since its start, and a new server
-// handles them again. docs/other_languages.md describes the protocol.
+// handles them again. docs/your_code.md describes the protocol.
 package main
 
 import (

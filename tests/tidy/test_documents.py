@@ -11,7 +11,7 @@ from .pictures import refuse_old_pictures
 from .repository import ROOT, files, shown
 
 PAGES = [path for path in files() if path.suffix == ".md" and path.parent in {ROOT, ROOT / "docs"}]
-NEEDS = {"pysyncobj.md": "pysyncobj"}  # packages that only the tests install
+NEEDS = {"pysyncobj.md": "pysyncobj", "your_code.md": "aiohttp"}  # packages that only the tests install
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES])
