@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Mapping
 from typing import Any
 
-from checker.objects import ObjectSystem
+from checker import ObjectSystem
 
 SERVER, PORT = "server", 7000
 

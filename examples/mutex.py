@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from checker.objects import ObjectSystem
+from checker import ObjectSystem
 
 
 class Mutex:
