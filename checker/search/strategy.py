@@ -65,7 +65,7 @@ class Full:
 
 @frozen
 class Distributed:
-    """Search every state with `workers` processes of a Ray cluster (docs/search.md).
+    """Search every state with `workers` processes of a Ray cluster.
 
     `address` is HOST:PORT of the cluster. Without it, the search uses the cluster that this process is connected to,
     else that of RAY_ADDRESS, else it starts one on this machine and ends it afterwards.
@@ -87,7 +87,7 @@ def _is_count(_strategy: object, _field: Attribute[int | None], runs: int | None
 
 @frozen(kw_only=True)
 class Unbounded:
-    """Search without bounds until `Limits.time_s`, by default for 30 s (docs/search.md).
+    """Search without bounds until `Limits.time_s`, by default for 30 s.
 
     Complete searches of growing bounds take turns with deep runs that are sampled. A budget that `bounds` names keeps
     its bound; all others have none.

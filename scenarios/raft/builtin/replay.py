@@ -87,7 +87,8 @@ class BuiltInReplayer(RaftReplayer):
         idle = [name for name in cluster.names if cluster.is_running(name) and not cluster.leads(name)]
         if retry is not None and idle and retried_serial(cluster.parts.states.options) > 1:
             _, _, client, text = retry.kind.split(" ", 3)
-            self._at(idle[0], request_event(client, text, idle[0], 1))
+            self._at(idle[0], refused := request_event(client, text, idle[0], 1))
+            cluster.recorder.replayable_events.append(refused)  # the cluster leaves out what has no effect
 
     def _keep_a_copy(self, action: Delivery, later: Sequence[Action]) -> None:
         copies = sum(envelope.message == action.message for envelope in self.cluster.messages.live)

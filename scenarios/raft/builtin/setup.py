@@ -47,6 +47,8 @@ RECORDING = "raftframe.api.app:RecordingApp"
 _BANK_COMMANDS = frozenset({"credit", "debit", "query"})
 _SWITCH = {"on": True, "off": False}
 
+_TIMER_RULE = "checker.raft.timers:votes_restart_the_timer"  # it takes the system, unlike a user's function
+
 
 @frozen
 class RaftParts:
@@ -109,7 +111,11 @@ def errors_in_parts(instance: Instance, folders: Folders, state_map: str | None)
         lambda: _timing(dict(header.options)),
         lambda: check_application(header.app, folders),
         lambda: check_state_map(rules, folders),
-        *(partial(check_reference, "invariant", each, folders, problem_with_parameters) for each in header.invariants),
+        *(
+            partial(check_reference, "invariant", each, folders, problem_with_parameters)
+            for each in header.invariants
+            if each != _TIMER_RULE
+        ),
     )
     for check in checks:
         try:

@@ -53,6 +53,8 @@ def in_a_folder(tmp_path, monkeypatch):
             for words in (
                 "--mutant assumes_followers_are_equal",
                 "--mutant reads_at_any_follower --option linearizable_reads=on",
+                "--mutant applies_what_has_expired --option sessions=on --option most_sessions=1",
+                "--mutant stands_against_its_candidate",
                 "--mutant counts_learners --option membership=on",
                 "--mutant acknowledges_before_it_is_stored --option async_storage=on",
                 "--state-map planted_rules.py:Stuck",
