@@ -203,7 +203,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     def _run_turn(self) -> None:
         """Run the callbacks that are ready now. Those that they schedule belong to the next turn."""
         if self._due:
-            self._ready += sorted(self._due, key=lambda timer: timer.when())
+            self._due.sort(key=asyncio.TimerHandle.when)
+            self._ready += self._due
             self._due.clear()
         for _ in range(len(self._ready)):
             self._run_handle(self._ready.popleft())

@@ -114,7 +114,7 @@ class ViewMaker:
         self._viewer.copying.clear()
 
     def _fill(self, view: ObjectView, thing: Any) -> None:
-        kind = type(thing)
+        kind: Any = type(thing)
         if not _is_data_class(kind):
             return
         parts = parts_of(view)

@@ -168,7 +168,7 @@ class NodeState(_State):
         return NotImplemented if self.__class__.__eq__ is object.__eq__ else self._as_view().__eq__(other)
 
     # The search takes a value with a method `__eq__` apart to number it. A state needs no more than its identity.
-    __eq__ = property(lambda self: self._equals)  # type: ignore[assignment]
+    __eq__ = property(lambda self: self._equals)
     __hash__ = object.__hash__
 
     @property  # type: ignore[misc]  # unittest.mock does the same

@@ -25,7 +25,7 @@ from checker.objects.values import ATOMS
 Question = Callable[[Any], Any]
 ABSENT: Final = object()
 _SNAPSHOTTER: Final = Snapshotter()
-_LIST_ITERATOR: Final = type(iter([]))
+_LIST_ITERATOR: Final[type] = type(iter([]))
 _NOT_FORWARDED: Final = ("__deepcopy__", "__copy__", "__getstate__", "__setstate__", "__getnewargs__", "__wrapped__")
 _ORDERS: Final = ("lt", "le", "gt", "ge")
 _ARITHMETIC: Final = ("add", "sub", "mul", "truediv", "floordiv", "mod", "pow", "and", "or", "xor", "lshift", "rshift")
