@@ -67,7 +67,7 @@ def seconds_of_three_servers() -> tuple[float, float]:
 def main() -> None:
     """Print one line for each measurement."""
     mutex = microseconds_a_step(mutexes, Bounds({"want": 2, "free": 1}))
-    lock = microseconds_a_step(mended_locks, Bounds({"acquire": 3, "release": 1}), "fifo")
+    lock = microseconds_a_step(mended_locks, Bounds({"acquire": 2}), "fifo")
     print(f"examples/mutex.py: {mutex:.0f} microseconds a step")
     print(f"examples/async_lock.py: {lock:.0f} microseconds a step")
     if find_spec("pysyncobj") is None:

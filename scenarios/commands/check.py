@@ -140,7 +140,9 @@ COUNT = click.IntRange(1)
 )
 @click.option("--html", "html_file", type=FILE, metavar="FILE", help="Draw the counterexample as a web page.")
 @click.option("--trace", "trace_file", type=FILE, metavar="FILE", help="Write the counterexample as JSON.")
-@click.option("--graph", "graph_file", type=FILE, metavar="FILE", help="Write all states: .graphml, .dot or .json.")
+@click.option(
+    "--graph", "graph_file", type=FILE, metavar="FILE", help="Write all states: .html, .svg, .graphml, .dot, .json."
+)
 @click.option("--coverage", is_flag=True, help="Count events and marks. The default is then --reduce none.")
 @click.option("-v", "--verbose", is_flag=True, help="Also print how the engine has searched: reductions and samples.")
 @format_option
