@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import TypeAlias
 
-from attrs import field, frozen
+from attrs import astuple, field, frozen
 
 from raftframe.completions import ApplyCompleted, StorageCompleted
 from raftframe.entries import Entry
@@ -14,7 +14,7 @@ from raftframe.ids import ClientId, Index, ServerId, Term
 from raftframe.log import Log
 from raftframe.messages import Message
 from raftframe.server_state import DurableState, OwnFields, Snapshot
-from raftframe.values import key_of
+from raftframe.values import key_of, text_of
 
 
 @frozen
@@ -142,6 +142,12 @@ class Reply:
     client: ClientId
     serial: int
     outcome: Outcome
+
+    def __str__(self) -> str:
+        """The reply as traces show it, with the outcome in the words of a scenario: `c1#2 ok 10`."""
+        word = "ok" if isinstance(self.outcome, Done) else type(self.outcome).__name__.lower()
+        details = (text_of(value) for value in astuple(self.outcome, recurse=False) if value is not None)
+        return " ".join((f"{self.client}#{self.serial}", word, *details))
 
 
 class Timer(StrEnum):

@@ -213,7 +213,7 @@ class BuiltInCluster(RaftCluster):
                     self.clock.carry_out(name, effect)
         checked_step = Step(after, tuple(sends), tuple(map(str, step.marks)), tuple(replies))
         self.recorder.remember_reaction(self.servers[name], event, checked_step)
-        outputs = tuple(f"{reply.client} {reply.serial}: {reply.outcome}" for reply in replies)
+        outputs = tuple(map(str, replies))
         return self._record_step(name, checked_step, cause, outputs), replies
 
     def _record_exception(self, name: str, reason: str, label: str, envelope: Envelope | None) -> None:

@@ -176,3 +176,10 @@ def test_a_file_from_an_editor_runs_and_fmt_mends_it(call, tmp_path, saved):  # 
 )
 def test_a_hint_says_what_to_write(line, hint):
     assert hint in [error.label for error in load(text=f"scenario: a\n\n{line}\n").errors]
+
+
+def test_a_trace_shows_an_answer_as_a_scenario_writes_it():
+    result = passes("elect s1\nsettle\nclient c1 credit 10 to s2\nsettle\nclient c2 credit 10 to s1 => ok 10")
+
+    outputs = [output for step in result.log_steps for output in step.outputs]
+    assert outputs == ["c1#1 redirected s1", "c2#1 ok 10"]
