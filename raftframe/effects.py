@@ -145,9 +145,20 @@ class Reply:
 
     def __str__(self) -> str:
         """The reply as traces show it, with the outcome in the words of a scenario: `c1#2 ok 10`."""
-        word = "ok" if isinstance(self.outcome, Done) else type(self.outcome).__name__.lower()
-        details = (text_of(value) for value in astuple(self.outcome, recurse=False) if value is not None)
-        return " ".join((f"{self.client}#{self.serial}", word, *details))
+        outcome = self.outcome
+        details = (str(value) for value in astuple(outcome, recurse=False) if value is not None)
+        words = (
+            words_of_answer(outcome.answer) if isinstance(outcome, Done) else (type(outcome).__name__.lower(), *details)
+        )
+        return " ".join((f"{self.client}#{self.serial}", *filter(None, words)))
+
+
+def words_of_answer(answer: object) -> tuple[str, str]:
+    """Split an application's answer into outcome and text: `ok 10` is ok, `refused: too little` is refused, 7 is ok."""
+    text = text_of(answer)
+    first, _, rest = text.partition(" ")
+    word = first.rstrip(":")
+    return (word, rest) if word in ("ok", "refused", "failed") else ("ok", text)
 
 
 class Timer(StrEnum):

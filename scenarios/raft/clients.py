@@ -20,7 +20,7 @@ from raftframe import Command
 from raftframe import effects as fx
 from raftframe.api import AppAPI
 from raftframe.checked_app import ApplicationError
-from raftframe.values import copy_of, key_of, text_of
+from raftframe.values import copy_of, key_of
 from scenarios.raft.words import AGAIN
 from scenarios.runner.errors import ActionError, Undecided
 
@@ -186,7 +186,7 @@ class Clients:
         """Give *operation* its outcome. Return the server to ask next, if *reply* is a redirect."""
         match reply.outcome:
             case fx.Done(answer):
-                operation.outcome, operation.answer_text = words_of(answer)
+                operation.outcome, operation.answer_text = fx.words_of_answer(answer)
                 operation.answer, operation.returned = answer, self._tick()
             case fx.Refused(reason):
                 operation.outcome, operation.answer_text = "refused", reason
@@ -288,11 +288,3 @@ class Clients:
     def _tick(self) -> int:
         self.moment += 1
         return self.moment
-
-
-def words_of(answer: object) -> tuple[str, str]:
-    """Split an application's answer into outcome and text: `ok 10` is ok, `refused: too little` is refused, 7 is ok."""
-    text = text_of(answer)
-    first, _, rest = text.partition(" ")
-    word = first.rstrip(":")
-    return (word, rest) if word in ("ok", "refused", "failed") else ("ok", text)
