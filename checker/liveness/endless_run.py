@@ -26,7 +26,7 @@ from checker.model.temporal import (
     conditions_of,
     describe_violation,
 )
-from checker.traces.replay import Execution, Properties, actions_of, replay_rules
+from checker.traces.replay import Execution, Properties, actions_of, replay_in_space
 from checker.traces.schedule import Schedule
 from checker.traces.trace import Trace, Violation
 
@@ -62,7 +62,9 @@ class EndlessRun:
         if len(actions) < len(schedule.lines):
             return None
         loop = len(actions) if schedule.loop is None else schedule.loop
-        return cls(given, space, Fairness(system, fairness, network), replay_rules(space, Properties(), actions), loop)
+        return cls(
+            given, space, Fairness(system, fairness, network), replay_in_space(space, Properties(), actions), loop
+        )
 
     @property
     def repeated(self) -> tuple[GlobalState, ...]:

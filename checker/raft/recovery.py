@@ -24,7 +24,7 @@ from checker.model.temporal import AlwaysEventually, Eventually, EventuallyAlway
 from checker.raft.synchronous import SynchronousCluster, SynchronousRaft, leaders
 from checker.search.liveness import violation_masks
 from checker.search.report import Counterexample, Report
-from checker.traces.replay import Properties, replay_rules
+from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Violation
 from raftframe import ServerState
 from raftframe.ids import ServerId
@@ -232,7 +232,7 @@ def _counterexample(given: RecoveryProperty, graph: ClusterGraph, fair: FairGrap
     network = StateSpace(
         system=raft, bounds=Bounds({**many, DROPS: len(actions)}), start=evolve(graph.space.start, monitors=())
     )
-    run = replay_rules(network, Properties(), actions)
+    run = replay_in_space(network, Properties(), actions)
     loop = sum(map(len, parts[: len(lasso.stem)]))
     reason = _reason(given)
     run = evolve(run, violation=Violation(given.name, reason, len(actions)))

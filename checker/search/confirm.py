@@ -12,7 +12,7 @@ from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.search.report import Counterexample, Witness
 from checker.traces.minimise import minimise
-from checker.traces.replay import Execution, Properties, ReplayError, all_violations, first_violations, replay_rules
+from checker.traces.replay import Execution, Properties, ReplayError, all_violations, first_violations, replay_in_space
 from checker.traces.trace import Violation
 
 FOUND_BY_COMPARING = frozenset({DETERMINISTIC_STEP, UNCHANGED_INPUT})  # a replay does not compare steps
@@ -32,7 +32,7 @@ class CounterexampleReplay:
         """
         silenced = evolve(self.properties, invariants=())
         try:
-            run = replay_rules(self.space, silenced, [*schedule], stop_at_first=False)
+            run = replay_in_space(self.space, silenced, [*schedule], stop_at_first=False)
         except ReplayError as error:
             return self._diverged(discovery, error.run, str(error))
         again = all_violations(self.space, self.properties, run)
@@ -49,10 +49,10 @@ class CounterexampleReplay:
         only = evolve(self.properties, silent=frozenset(others - {name}), invariants=self._invariants(name))
 
         def attempt(schedule: Sequence[Action]) -> tuple[Action, ...] | None:
-            again = replay_rules(self.space, only, schedule, tolerant=True)
+            again = replay_in_space(self.space, only, schedule, tolerant=True)
             return None if again.violation is None else again.schedule
 
-        run = replay_rules(self.space, only, minimise(failure.schedule, attempt, stop).events)
+        run = replay_in_space(self.space, only, minimise(failure.schedule, attempt, stop).events)
         return self._failure(name, all_violations(self.space, self.properties, run).get(name, failure.reason), run)
 
     def _invariants(self, name: str) -> tuple[Invariant, ...]:
@@ -60,7 +60,7 @@ class CounterexampleReplay:
 
     def witness(self, discovery: Discovery, schedule: Iterable[Action]) -> Witness:
         """Return the run to the goal, to which *schedule* leads."""
-        run = replay_rules(self.space, self.properties, [*schedule], stop_at_first=False)
+        run = replay_in_space(self.space, self.properties, [*schedule], stop_at_first=False)
         return Witness(discovery.name, run.schedule, run.trace(f"reach {discovery.name}", self._about()))
 
     def _diverged(self, discovery: Discovery, run: Execution, how: str) -> Counterexample:

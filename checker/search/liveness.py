@@ -35,7 +35,7 @@ from checker.model.temporal import (
 from checker.search.problem import LivenessProblem
 from checker.search.report import Counterexample, Report
 from checker.search.strategy import EveryTransition, ExactStates, Full, Reduced, Strategy
-from checker.traces.replay import Properties, ReplayError, replay_rules
+from checker.traces.replay import Properties, ReplayError, replay_in_space
 from checker.traces.trace import Violation
 
 
@@ -158,7 +158,7 @@ class _LivenessSearch:
         actions = [self.graph.event(self.fair.origin(edge)) for edge in (*lasso.stem, *lasso.loop)]
         name, begin = given.name, len(lasso.stem)
         try:
-            run = replay_rules(self.space, Properties(silent=silent), actions, stop_at_first=False)
+            run = replay_in_space(self.space, Properties(silent=silent), actions, stop_at_first=False)
             reason = _reason(given, self._optional_events(lasso), self._spent_events(run.states[-1]))
             if self.space.network == "ever-sent" and run.states[-1].channels and DELIVER not in self.fairness.chosen:
                 reason += "; on the network ever-sent a message may never arrive, unless `deliver` has fairness"

@@ -23,7 +23,7 @@ from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.search.run_search import report_of
 from checker.search.slices import search_slice
-from checker.traces.replay import replay_rules
+from checker.traces.replay import replay_in_space
 
 STATES_PER_STEP = 96  # expanding so many states of the full space takes about as long as one step of the system's code
 STEPS_PER_LEVEL = 8  # even a level of one state takes as long as so many steps
@@ -176,7 +176,7 @@ class ProofMethod(Method):
             watch=self.watch,
             with_symmetry=SYMMETRY in reductions,
             discoveries=problem.new_discoveries(),
-            replay=lambda actions: replay_rules(problem.space, problem.properties, actions, tolerant=True),
+            replay=lambda actions: replay_in_space(problem.space, problem.properties, actions, tolerant=True),
             search_slice=partial(search_slice, problem, reductions),
         )
 

@@ -138,7 +138,7 @@ def replay(
         monitors=sorted_properties.monitors,
         step_rules=sorted_properties.step_rules,
     )
-    return replay_rules(space, sorted_properties, wanted, tolerant=tolerant, stop_at_first=stop_at_first)
+    return replay_in_space(space, sorted_properties, wanted, tolerant=tolerant, stop_at_first=stop_at_first)
 
 
 def replay_schedule(
@@ -153,7 +153,7 @@ def replay_schedule(
         monitors=checked.monitors,
         step_rules=checked.step_rules,
     )
-    return replay_rules(space, checked, actions_of(space, schedule))
+    return replay_in_space(space, checked, actions_of(space, schedule))
 
 
 def actions_of(space: StateSpace, schedule: Schedule) -> list[Action]:
@@ -168,7 +168,7 @@ def actions_of(space: StateSpace, schedule: Schedule) -> list[Action]:
     return actions
 
 
-def replay_rules(
+def replay_in_space(
     space: StateSpace,
     properties: Properties,
     events: Sequence[Action],

@@ -25,7 +25,7 @@ from checker.reductions.steps import LocalSteps
 from checker.reductions.symmetry import ReducedState, reduced_state
 from checker.search.problem import Predicates, SearchProblem
 from checker.search.slices import search_slice
-from checker.traces.replay import Properties, replay_rules
+from checker.traces.replay import Properties, replay_in_space
 from raftframe import Options
 
 from .crashing_systems import draw_crashing
@@ -50,7 +50,7 @@ def abstraction(
         watch=problem.watch,
         with_symmetry=with_symmetry,
         discoveries=problem.new_discoveries(),
-        replay=lambda actions: replay_rules(rules, checked, actions, tolerant=True),
+        replay=lambda actions: replay_in_space(rules, checked, actions, tolerant=True),
         search_slice=partial(search_slice, problem, REDUCTIONS if with_symmetry else WITHOUT_SYMMETRY),
     )
     proof.advance(work)

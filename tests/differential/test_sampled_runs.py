@@ -15,7 +15,7 @@ from checker.search.phases.sampler import METHODS
 from checker.search.phases.search import without_bounds
 from checker.search.phases.steps import StepMemo
 from checker.search.problem import Predicates
-from checker.traces.replay import Properties, replay_rules
+from checker.traces.replay import Properties, replay_in_space
 from tests.differential.random_systems import draw_rules, explore_plainly
 
 
@@ -40,7 +40,7 @@ def test_the_state_space_replays_every_sampled_run(network, has_bounds):
         memo.muted = {"no_handler_error", "rule", "moves"}
         runs = (run for method in METHODS for run in islice(method(Guide(), memo, random.Random(seed)), 2))
         for run in (run for run in runs if len(run.moves) < 150):
-            end = replay_rules(space, Properties(), run.actions(), stop_at_first=False).states[-1]
+            end = replay_in_space(space, Properties(), run.actions(), stop_at_first=False).states[-1]
             moves += len(run.moves)
 
             assert end.states == tuple(run.values())

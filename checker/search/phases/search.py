@@ -44,7 +44,7 @@ from checker.search.phases.workers import SamplerPool
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.strategy import Unbounded
-from checker.traces.replay import Properties, replay_rules
+from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Violation
 
 DEFAULT_TIME_S: Final = 30.0
@@ -279,8 +279,8 @@ class _UnboundedSearch:
             discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
             return self._replay(finding).failure(discovery, finding.actions)
         space = evolve(_space_of(self._problem.space, finding.actions), monitors=(), step_rules=())
-        replay_rules(space, Properties(), finding.actions)
-        shown = replay_rules(space, Properties(), finding.actions[: finding.calm_from + SHOWN_OF_RECOVERY])
+        replay_in_space(space, Properties(), finding.actions)
+        shown = replay_in_space(space, Properties(), finding.actions[: finding.calm_from + SHOWN_OF_RECOVERY])
         reason, about = finding.reason, {"faults end after step": str(finding.calm_from), **finding.about}
         run = evolve(shown, violation=Violation(RECOVERS, reason, len(shown.transitions)))
         trace = run.trace(f"{RECOVERS}: {reason}", {"network": space.network, **about})

@@ -163,14 +163,14 @@ def test_a_depth_of_n_has_the_runs_of_n_events(options: dict[str, Any]) -> None:
 def test_runs_are_shortened_while_there_is_time(monkeypatch: pytest.MonkeyPatch) -> None:
     """Ending the search also ends the shortening of its runs, and returns the runs as they are."""
     replays: list[int] = []
-    replay = confirm.replay_rules
+    replay = confirm.replay_in_space
 
     def counted(*given: Any, **more: Any) -> Execution:
         run = replay(*given, **more)
         replays.append(len(run.schedule))
         return run
 
-    monkeypatch.setattr(confirm, "replay_rules", counted)
+    monkeypatch.setattr(confirm, "replay_in_space", counted)
     whole, long_enough = shopping(strategy=Reduced("confluent")), len(replays)
     replays.clear()
     ended = shopping(strategy=Reduced("confluent"), stop=lambda: len(replays) >= 3)
