@@ -91,8 +91,8 @@ def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioS
         session = ScenarioSession(loaded.instances[0], text)
 
         def trace() -> Trace:
-            first, *others = [failure.violation for failure in session.failures] or [None]
-            return evolve(session.trace(), violation=first, others=tuple(filter(None, others)))
+            found = [failure.violation for failure in session.failures]
+            return evolve(session.trace(), violation=found[0] if found else None, others=tuple(found[1:]))
 
         runs.append(_WatchedRun(lambda: [str(failure) for failure in session.failures], trace))
         return session

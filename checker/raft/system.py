@@ -34,7 +34,7 @@ from checker.model.system import (
     State,
     Step,
 )
-from checker.raft.failed_writes import FAIL_WRITE, after_failed_write, handles_failed_writes
+from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.features import command_features, option_features, request_features
 from checker.raft.logs import describe_log, describe_terms
 from checker.traces.trace import ActorLog
@@ -42,6 +42,7 @@ from raftframe import Command, Configuration, DurableState, Options, Role, Serve
 from raftframe import effects as fx
 from raftframe import events as ev
 from raftframe import messages as msg
+from raftframe.api.storage import StorageError
 from raftframe.checked_app import CheckedApp, checked
 from raftframe.completions import StorageCompleted
 from raftframe.ids import Index, Term
@@ -371,11 +372,26 @@ class RaftSystem:
         if kind == STORE:
             return _step_of(*self.complete_store(server))
         if kind == FAIL_WRITE:
-            survived = after_failed_write(self, server, "the disk fails")
+            survived = self.fail_writes(server, "the disk fails")
             crashed = Step(self.crashed(server, losing_unsynced=False), marks=("crashed",))
             return crashed if survived is None else _step_of(*survived)
         count = TORN.index(kind) + 1
         return Step(self.torn(server, count), marks=("crashed",)) if count <= len(server.stores[0].writes) else None
+
+    def fail_writes(
+        self, server: RaftServer, reason: str, effects: Iterable[fx.Effect] = ()
+    ) -> tuple[RaftServer, ProtocolStep] | None:
+        """Return the running *server* and its step after its writes have failed, or None if its rules end it.
+
+        The writes are its pending ones, or without `async_storage` those among the *effects* of a step that it has not
+        taken.
+        """
+        pending = [write for store in server.stores for write in store.writes]
+        writes = tuple(pending or (effect for effect in effects if isinstance(effect, fx.Write)))
+        try:
+            return self.take(evolve(server, stores=()), ev.WriteFailed(writes, reason))
+        except StorageError:
+            return None
 
     def handle(self, server: RaftServer, event: ev.Event) -> Step:
         """Let the running *server* handle *event*, and return the step as the checker sees it."""

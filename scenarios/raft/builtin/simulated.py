@@ -11,7 +11,7 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import describe_error
 from checker.model.system import Local
-from checker.raft.failed_writes import FAIL_WRITE, after_failed_write, handles_failed_writes
+from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
 from raftframe import effects as fx
 from raftframe import events as ev
@@ -168,7 +168,7 @@ class SimCluster(BuiltInCluster):
         """Tell the rules of *name* that a write has failed. Return False if they end it, or make another such write."""
         cause = StepCause(Local(FAIL_WRITE), FAIL_WRITE, send_at_once=cause.send_at_once)
         try:
-            survived = after_failed_write(self.system, self.servers[name], problem, failed.effects)
+            survived = self.system.fail_writes(self.servers[name], problem, failed.effects)
         except (Exception, SystemExit) as error:
             self._record_exception(name, f"raised {describe_error(error)}", cause.label, None)
             return False
