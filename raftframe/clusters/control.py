@@ -74,7 +74,8 @@ class Remote:
         self._calls = 0
         self._ready: Future[ServerStatus] = Future()
         self._waiting: dict[int, Future[Any]] = {READY: self._ready}
-        context, name = multiprocessing.get_context(method), spec.identity
+        name = spec.identity
+        context = multiprocessing.get_context("spawn") if method == "spawn" else multiprocessing.get_context(method)
         self._connection, theirs = context.Pipe()
         self._process = context.Process(target=agent.main, args=(spec, theirs), name=f"raftframe {name}", daemon=True)
         start = partial(start_spawned, name, self._process.start)
