@@ -82,7 +82,7 @@ def test_a_wrong_answer_is_marked_where_it_was_given() -> None:
 
     step = next(failure.step for failure in result.failures if failure.check == "linearizable")
     assert result.trace is not None and step < result.steps
-    assert any("c2 " in output for output in result.trace.steps[step - 1].outputs)
+    assert any("c2#" in output for output in result.trace.steps[step - 1].outputs)
 
 
 def test_the_trace_of_a_failed_exploration_is_the_run_that_it_found() -> None:
