@@ -18,6 +18,7 @@ from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
 FIRST_SLICE_S: Final = 1.0
+PATIENCE: Final = 3  # a slice counts processor time, but ends after so many times as much on the wall clock
 MOST_MEMORY_BYTES: Final = 1 << 30
 
 Explore: TypeAlias = Callable[[SearchProblem], Report]
@@ -82,7 +83,7 @@ class Rounds:
         for raised in () if name is None else (name, *self._companions.get(name, ())):
             bounds[raised] = min(limit(raised), bounds.get(raised, 0) + 1)
         report = self._search(bounds, is_over)
-        is_idle = self.report is not None and report.states == self.report.states and limit(name or "") >= NO_BOUND
+        is_idle = report.states == (1 if self.report is None else self.report.states) and limit(name or "") >= NO_BOUND
         if report.complete and not is_idle:  # a bound that adds no state would only seem to cover more
             self.bounds, self.report = {name: count for name, count in bounds.items() if count}, report
         elif name is not None:
@@ -103,9 +104,13 @@ class Rounds:
     def _search(self, bounds: Mapping[str, int], is_over: Callable[[], bool]) -> Report:
         problem, begin_s = self._problem, time.perf_counter()
         memory = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES
-        end_s = begin_s + self.slice_s
-        watch = Watchdog(Limits(memory_bytes=memory), should_stop=lambda: time.perf_counter() > end_s or is_over())
+        end_of_work_s, end_s = time.process_time() + self.slice_s, begin_s + PATIENCE * self.slice_s
+
+        def should_stop() -> bool:
+            return time.process_time() > end_of_work_s or time.perf_counter() > end_s or is_over()
+
+        watch = Watchdog(Limits(memory_bytes=memory), should_stop=should_stop)
         space = evolve(problem.space, bounds=Bounds(dict(bounds)))
         report = self._explore(evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[]))
-        self.spent_s += min(time.perf_counter() - begin_s, 2 * self.slice_s)  # more went to loading the engine
+        self.spent_s += min(time.perf_counter() - begin_s, PATIENCE * self.slice_s)  # more is the engine's start
         return report

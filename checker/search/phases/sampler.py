@@ -113,10 +113,9 @@ class Sampler:
         """The violations so far, one for each property, and the run to the goal."""
         return self._own.findings
 
-    @property
-    def recorded(self) -> list[RecordedStep]:
-        """Some steps with their results."""
-        return self._table.recorded
+    def take_recorded(self) -> list[RecordedStep]:
+        """Return some of the steps since the last call, with their results."""
+        return self._table.take_recorded()
 
     def tally(self) -> Tally:
         """Return what was done so far."""

@@ -96,6 +96,7 @@ class _UnboundedSearch:
         self._differing: list[Finding] = []
         self._begin_s = time.perf_counter()
         self._time_s = problem.watch.limits.time_s or (DEFAULT_TIME_S if strategy.runs is None else math.inf)
+        self._compare_at_s = min(COMPARE_AFTER_S, self._time_s / 2)
 
     def run(self) -> SampledReport:
         strategy, watch = self._strategy, self._problem.watch
@@ -107,7 +108,7 @@ class _UnboundedSearch:
                 self._take_turn()
             workers.raise_failure()
             workers.finish(waits=not self._is_decided())
-            if not self._is_decided() and not self._is_interrupted():
+            if not self._comparison and not self._is_decided() and not self._is_interrupted():
                 self._compare()
             return self._report(self._tally())
 
@@ -141,7 +142,7 @@ class _UnboundedSearch:
     def _samples_here(self) -> bool:
         """With Ray, this process takes only the steps that another process is to repeat."""
         if self._strategy.ray:
-            return self._strategy.runs is None and not self._comparison and len(self._sampler.recorded) < RECORDED_STEPS
+            return self._strategy.runs is None and self._sampler.tally().steps < RECORDED_STEPS and not self._comparison
         return not self._sampler.is_spent
 
     def _take_turn(self) -> None:
@@ -156,23 +157,24 @@ class _UnboundedSearch:
             self._sampler.work(lambda: time.perf_counter() > now_s + TURN_S, self._is_interrupted, self._is_late)
         else:
             time.sleep(TURN_S)
-        if now_s - self._begin_s > min(COMPARE_AFTER_S, self._time_s / 2) and not self._is_decided():
+        if now_s - self._begin_s > self._compare_at_s and not self._is_over():
+            self._compare_at_s *= 2
             self._compare()
         tally = self._tally()
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
 
     def _compare(self) -> None:
-        """Let a process with another hash seed repeat some steps, once. If one differs, find a run to it."""
-        steps = self._sampler.recorded
-        if self._comparison or not steps:
+        """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
+        steps = self._sampler.take_recorded()
+        if "not_compared" in self._comparison or self._differing or not steps:
             return
         begin(self._system)
         try:
             difference = find_difference(self._system, steps)
         except CannotCompare as error:
-            self._comparison = {"not_compared": str(error)}
+            self._comparison |= {"not_compared": str(error)}
             return
-        self._comparison = {"steps_compared": len(steps)}
+        self._comparison = {"steps_compared": self._comparison.get("steps_compared", 0) + len(steps)}
         if difference is not None:
             actor, state, event, here = steps[difference.place]
             results = describe_result(self._system, here), difference.description

@@ -25,7 +25,8 @@ from checker.traces.replay import Properties
 
 MOST_OPEN_CALLS: Final = 4  # the monitor `linearizable` takes time exponential in the calls that wait
 STEP_WORK: Final = 12  # a step that runs the system's code takes about as long as so many that are looked up
-RECORDED_STEPS: Final = 1_000  # that another process takes again
+RECORDED_STEPS: Final = 2_000  # that another process takes again, at a time
+RECORDED_ALIKE: Final = 150  # of these with the same event and marks, so that rare steps get their share
 
 REFUSED: Final = -1
 """The state of a monitor after a step that no real system takes."""
@@ -90,6 +91,7 @@ class StepMemo:
         self.work = self.moves = 0
         self.must_end: Callable[[], bool] = never_stop  # asked before each new step, since steps may be slow
         self.steps: dict[tuple[int, int], tuple[Outcome, ...]] = {}
+        self._recorded_sorts: Counter[Hashable] = Counter()
         self._interner = Interner()
         self._runner = StepRunner(space.system, space.observers, self._interner.number)
         self._histories = space.system if isinstance(space.system, SupportsHistories) else None
@@ -181,9 +183,20 @@ class StepMemo:
             return ()
         self.work += STEP_WORK
         self.events[stimulus.label] += 1
-        if is_tested and len(self.recorded) < RECORDED_STEPS and self._is_whole(outcomes):
+        sort = stimulus.label, tuple(outcomes[0].step.marks)
+        if self._is_worth_recording(sort) and self._is_whole(outcomes):
+            self._recorded_sorts[sort] += 1
             self.recorded.append((actor, *given, as_result(tuple(outcome.step for outcome in outcomes))))
         return tuple([self._numbered(state, stimulus.target, outcome) for outcome in outcomes])
+
+    def _is_worth_recording(self, sort: Hashable) -> bool:
+        return len(self.recorded) < RECORDED_STEPS and self._recorded_sorts[sort] < RECORDED_ALIKE
+
+    def take_recorded(self) -> list[RecordedStep]:
+        """Return the recorded steps, and begin to record others."""
+        taken, self.recorded = self.recorded, []
+        self._recorded_sorts.clear()
+        return taken
 
     def _is_whole(self, outcomes: Sequence[StepOutcome]) -> bool:
         """Check whether *outcomes* are what the system has returned."""
