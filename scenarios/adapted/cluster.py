@@ -140,7 +140,7 @@ class AdaptedCluster(RaftCluster):
 
     def own_work(self, group: Collection[str]) -> Action | None:
         """Return an event without a budget that would do something at a server in *group*."""
-        free = self.system.stepper.free_kinds
+        free = self.system.background_kinds
         return next(
             (
                 partial(self.work, name, kind)

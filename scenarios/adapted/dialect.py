@@ -79,7 +79,9 @@ class AdaptedRaft(RaftDialect):
 
     @property
     def standard_properties(self) -> tuple[Property, ...]:
-        return (*self.system.properties, *self.system.rules)
+        """A Raft that stores too little would fail every scenario. So that rule holds in those about persistence."""
+        rules = (rule for rule in self.system.rules if rule.name != "persistence" or rule.name in self.needs)
+        return (*self.system.properties, *rules)
 
     def problem_in(self, mode: str) -> str | None:
         reason = super().problem_in(mode)

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import cast
 
+from checker.raft.adapter import RaftAdapter
 from scenarios.adapted.cluster import READ
 from scenarios.adapted.vocabulary import RULE_NAMES
 from scenarios.language import tree
@@ -25,7 +27,7 @@ class AdaptedPlan(Plan):
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
         """Let the servers do their own work, and search on to the damage that a departure from figure 2 does."""
         self.properties = [each for each in self.properties if each.name not in RULE_NAMES]
-        free = [kind.name for kind in self.run.setup.kinds.values() if kind.budget is None]
+        free = cast(RaftAdapter, self.run.setup.system).background_kinds
         self.local |= {
             (kind, name) for kind in free for name in self.run.cluster.names if self.run.cluster.is_running(name)
         }

@@ -87,7 +87,8 @@ class RaftAdapter:
         self._declared, self.network = frozenset(as_tuple("features", features)), network
         self._check_arguments()
         self._sizes: dict[int, RaftAdapter] = {}  # shared by all sizes of this Raft
-        self._original, self._is_valid = self, False
+        self._original = self
+        self._worked: frozenset[str] | None = None  # in the trial
         self._module = _calling_modules()
 
     def _check_arguments(self) -> None:
@@ -168,9 +169,16 @@ class RaftAdapter:
     def validate(self) -> None:
         """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
         original = self._original
-        if not original._is_valid:
-            run_trial(original.with_servers(3).stepper, self.features)
-            original._is_valid = True
+        if original._worked is None:
+            original._worked = run_trial(original.with_servers(3).stepper, self.features)
+
+    @cached_property
+    def background_kinds(self) -> tuple[str, ...]:
+        """The events in which a server does its own work. Few Rafts need `timer` for that, and trying it is slow."""
+        self.validate()
+        return tuple(
+            kind for kind in self.stepper.free_kinds if kind != "timer" or kind in (self._original._worked or ())
+        )
 
     # --- properties ---------------------------------------------------------------------------------------------------
 

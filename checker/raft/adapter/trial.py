@@ -37,8 +37,8 @@ MOST_MESSAGES: Final = 2_000
 MOST_ROUNDS: Final = 8
 
 
-def run_trial(stepper: Stepper, features: Collection[str]) -> None:
-    """Raise AdapterError if the adapter's views do not fit a run without faults."""
+def run_trial(stepper: Stepper, features: Collection[str]) -> frozenset[str]:
+    """Return the events without a budget that did something. Raise AdapterError if the views do not fit the run."""
     trial = _Trial(stepper, features)
     trial.check_start()
     trial.check_election()
@@ -52,6 +52,7 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> None:
             trial.check_second_election()
         if "persistence" in features:
             trial.check_restart()
+    return frozenset(trial.worked)
 
 
 class _RaftRaised(Exception):
@@ -72,6 +73,7 @@ class _Trial:
         self.wire: deque[tuple[str, str, Message]] = deque()
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
         self.answers: list[Confirmation] = []
+        self.worked: set[str] = set()
         self.cut_off, self.has_elected = "", False
 
     # --- the run ------------------------------------------------------------------------------------------------------
@@ -99,7 +101,9 @@ class _Trial:
 
     def works(self, name: str, kind: str) -> bool:
         before = self.servers[name]
-        return self.take(name, Local(kind)) and self.servers[name] != before
+        has_worked = self.take(name, Local(kind)) and self.servers[name] != before
+        self.worked |= {kind} if has_worked else set()
+        return has_worked
 
     def settle(self) -> None:
         for _ in range(MOST_MESSAGES):
