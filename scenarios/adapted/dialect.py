@@ -75,7 +75,9 @@ class AdaptedRaft(RaftDialect):
         events = dict.fromkeys(
             (*ADAPTED_RAFT.events, *(kind for kind in own.events if " " not in kind and kind != "expire"))
         )
-        return evolve(ADAPTED_RAFT, actors=own.actors, events=(*events,), budgets=own.budgets, built=system.features)
+        return evolve(
+            ADAPTED_RAFT, default_servers=len(own.actors), events=(*events,), budgets=own.budgets, built=system.features
+        )
 
     @property
     def standard_properties(self) -> tuple[Property, ...]:

@@ -48,7 +48,9 @@ def _check_adapter(reference: str) -> None:
         named = load_name(reference, "a RaftAdapter")
         adapter = named if isinstance(named, RaftAdapter) else load_system(reference, None)
         if not isinstance(adapter, RaftAdapter):
-            raise UsageError(f"{reference} is no RaftAdapter, which the portable suite needs; see docs/your_raft.md")
+            raise UsageError(
+                f"{reference} is no RaftAdapter, which the portable suite needs; see `raftframe help your_raft`"
+            )
         adapter.validate()
 
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection
 from typing import Final, TypeAlias
 
 from checker.model.system import Disconnected
+from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.views import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
 from raftframe.effects import Timer
 from scenarios.adapted import vocabulary as adapted
@@ -239,11 +240,17 @@ def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
 
 
 def disk(run: AdaptedRun, statement: raft.Disk) -> None:
-    """Hold or release the background work of servers. This changes nothing for a Raft that has none."""
-    if statement.action not in ("hold", "release") or statement.kind is not None or statement.count is not None:
-        raise ActionError("an adapter has no faults of disks; write `disk s1 hold` or `disk s1 release`")
+    """Hold, release or fail the background work of servers. A hold changes nothing for a Raft that has none."""
+    if statement.action not in ("hold", "release", "fail") or statement.kind is not None or statement.count is not None:
+        raise ActionError("an adapter knows only `disk s1 hold`, `disk s1 release` and `disk s1 fail`")
     names, slow = set(run.resolver(statement).servers(statement.servers)), run.cluster.slow_disks
-    run.cluster.slow_disks = slow | names if statement.action == "hold" else slow - names
+    if statement.action != "fail":
+        run.cluster.slow_disks = slow | names if statement.action == "hold" else slow - names
+    elif FAIL_WRITE not in run.setup.kinds:
+        raise ActionError(f"this Raft has no event {FAIL_WRITE}; write `requires: disk_faults`")
+    else:
+        for name in sorted(names):
+            run.cluster.work(name, FAIL_WRITE)
 
 
 def restart(run: AdaptedRun, statement: tree.Restart) -> None:

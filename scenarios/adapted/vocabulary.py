@@ -22,6 +22,7 @@ from scenarios.raft.vocabulary import ANY_RAFT
 FEATURES: Final[Mapping[str, str]] = {
     "persistence": "servers restart from their disks",
     "reordering": "the network may reorder and duplicate messages",
+    "disk_faults": "the event `fail write` lets a write in the background fail",
     "prevote": "a server asks for pre-votes before it starts an election",
     "check_quorum": "a leader that cannot reach a quorum steps down",
     "snapshots": "log compaction and InstallSnapshot",
@@ -161,10 +162,10 @@ _VERBS: Final = {
     ),
     "faults": (
         Verb(
-            "disk n hold|release",
+            "disk n hold|release|fail",
             raft.Disk,
             "disk s1 hold",
-            "stop the work that n does in the background, or let it go on",
+            "stop the work that n does in the background, let it go on, or let its write fail",
         ),
     ),
     "clients": (

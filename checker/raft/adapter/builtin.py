@@ -6,6 +6,7 @@ from collections.abc import Hashable, Sequence
 from typing import Any, Final
 
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
+from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from raftframe import Command, Options, Role, StandardStateMap
@@ -54,6 +55,7 @@ class _Cluster:
         self.actors: tuple[ActorId, ...] = tuple(names)
         plain = ("timeout", "heartbeat", "compact", "crash", "restart", *["expire"] * states.options.check_quorum)
         deferred = [EventKind(name) for name in (STORE, RECEIPT, APPLY) if states.options.async_storage]
+        deferred += [kind for kind in self._raft.local_kinds if kind.name == FAIL_WRITE]
         self.local_kinds = (*(EventKind(name, name, name in _NUMBERED) for name in (*plain, *_NUMBERED)), *deferred)
 
     def initial(self, actor: ActorId) -> RaftServer:

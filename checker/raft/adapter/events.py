@@ -24,6 +24,7 @@ FEATURES: Final[Mapping[str, tuple[str, ...]]] = {  # each with the events that 
     "transfer": ("transfer",),
     "membership": ("add", "remove"),
 }
+FAIL_WRITE: Final = "fail write"  # a system with this event has the feature disk_faults
 TARGETED: Final = {"transfer": "transfer to", "add": "add", "remove": "remove"}  # a server's name follows
 _NUMBERS: Final = {
     "command": "the number of the command, which makes it differ from all others",
@@ -88,5 +89,5 @@ def adapted_kinds(
         EventKind("crash", "crashes"),
         *([EventKind("restart", "restarts")] if "restart" in events else []),
     ]
-    taken = {*events.values(), *(kind.name for kind in kinds), *DEFAULT_EVENTS}
+    taken = {*events.values(), *(kind.name for kind in kinds), *DEFAULT_EVENTS, "power_failure"}  # it can be `restart`
     return (*kinds, *(kind for kind in system.local_kinds if kind.name not in taken))

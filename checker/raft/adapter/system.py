@@ -29,7 +29,7 @@ from checker.model.system import (
     System,
     as_result,
 )
-from checker.raft.adapter.events import DEFAULT_EVENTS, FEATURES, adapted_kinds, find_events
+from checker.raft.adapter.events import DEFAULT_EVENTS, FAIL_WRITE, FEATURES, adapted_kinds, find_events
 from checker.raft.adapter.properties import safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.steps import Stepper
@@ -144,8 +144,9 @@ class RaftAdapter:
 
     @cached_property
     def features(self) -> frozenset[str]:
-        """The declared features, `persistence` if servers restart, and `reordering` if the network may reorder."""
+        """The declared features, and those that follow: `persistence`, `reordering` and `disk_faults`."""
         implied = {"persistence": "restart" in self.stepper.events, "reordering": self.network not in ("fifo", "tcp")}
+        implied["disk_faults"] = any(kind.name == FAIL_WRITE for kind in self.system.local_kinds)
         return self._declared | {name for name, has in implied.items() if has}
 
     def with_servers(self, count: int) -> RaftAdapter:

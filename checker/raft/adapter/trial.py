@@ -41,9 +41,8 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> frozenset[str]:
     """Return the events without a budget that did something. Raise AdapterError if the views do not fit the run."""
     trial = _Trial(stepper, features)
     trial.check_start()
-    trial.check_election()
-    trial.has_elected = True
     with suppress(_RaftRaised):
+        trial.check_election()
         trial.check_commands()
         if len(trial.servers) > 1:
             trial.check_messages()
@@ -94,6 +93,7 @@ class _Trial:
             raise self.wrong(f"{name} raised {describe_error(error)} on {what}") from error
         for step in steps[:1]:
             self.servers[name] = server_of(step.state)
+            self.has_elected |= self.view(name).role == LEADER
             self.wire += [(name, str(send.target), send.message) for send in step.sends]
             self.sent += [(self.stepper.reader.message(s.message), before.view, self.view(name)) for s in step.sends]
             self.answers += [output for output in step.outputs if isinstance(output, Confirmation)]

@@ -1,0 +1,245 @@
+"""The portable suite passes on correct Rafts, whatever their habits, and fails on wrong ones."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from checker import RaftAdapter
+from checker.raft.adapter.builtin import adapt
+from checker.raft.adapter.rules import RULES
+from checker.raft.mutants import MUTANTS, find_mutant
+from examples import small_raft
+from raftframe import Options
+from scenarios.adapted.portable import FOLDER, TOPICS
+from scenarios.adapted.vocabulary import RULE_NAMES
+from scenarios.runner import run_file
+
+ROOT = Path(__file__).parents[3]
+FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
+under_test = None
+
+
+@pytest.fixture
+def run(monkeypatch):
+    """Return a function that runs files on an adapter, and returns the result of each by its name."""
+
+    def results(adapter, files=FILES):
+        monkeypatch.setattr(sys.modules[__name__], "under_test", adapter)
+        ran = {f"{path.parent.name}/{path.stem}": run_file(path, system=f"{__name__}:under_test") for path in files}
+        assert not [error for result in ran.values() for error in result.errors]
+        return {name: result.instances[0] for name, result in ran.items()}
+
+    return results
+
+
+def failures_of(results):
+    return {name: [failure.check for failure in result.failures] for name, result in results.items() if not result.ok}
+
+
+def passed(results):
+    return Counter(str(result.verdict) for result in results.values())["pass"]
+
+
+def command(*words, cwd=ROOT):
+    return subprocess.run(
+        [Path(sys.executable).with_name(words[0]), *words[1:]], cwd=cwd, capture_output=True, text=True, check=False
+    )
+
+
+def test_the_suite_has_a_hundred_files_in_its_topics():
+    assert len(FILES) >= 100
+    assert {path.name for path in FOLDER.iterdir() if path.is_dir()} == {*TOPICS, "lib"}
+
+
+def test_each_file_names_its_section_and_pins_no_habit():
+    habit = re.compile(
+        r"\bcount\(|\bmark |\b(index|commit|applied|last|term|entries) *[=!<>]+ *\d|^\s*(given|set) ", re.M
+    )
+    texts = {path.name: path.read_text(encoding="utf-8") for path in FILES}
+
+    assert [name for name, text in texts.items() if not re.search(r"^section: (Raft|dissertation) ", text, re.M)] == []
+    assert [name for name, text in texts.items() if habit.search(text)] == []
+
+
+def test_the_language_knows_each_rule_of_figure_2():
+    assert tuple(RULES) == RULE_NAMES
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options",
+    [
+        Options(),
+        Options(batch=1),
+        Options(noop=False, announce_commit=False),
+        Options(noop=False, batch=1),
+        Options(async_storage=True, snapshots=True),
+        Options(check_quorum=True, linearizable_reads=True, lease_reads=True, pipelining=True, membership=True),
+    ],
+    ids=["default", "batch", "no no-op", "no no-op, batch", "async storage", "leases"],
+)
+def test_the_built_in_raft_passes(run, options):
+    results = run(adapt(options))
+
+    assert failures_of(results) == {}
+    assert passed(results) >= 100
+
+
+class Unhurried(small_raft.Server):
+    """A legal Raft that sends one entry at a time, and only with its heartbeats."""
+
+    def propose(self, command):
+        self.log.append([self.term, command])
+        self.save()
+
+    def entries_behind(self, index):
+        return self.log[index : index + 1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("program", "network"), [(small_raft.Server, "unordered"), (Unhurried, "tcp")])
+def test_a_raft_with_other_habits_passes(run, program, network):
+    results = run(
+        RaftAdapter(lambda names: small_raft.cluster(names, program), server=small_raft.server, network=network)
+    )
+
+    assert failures_of(results) == {}
+    assert passed(results) >= 100
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["raft", "without_prevote"])
+@pytest.mark.parametrize(("example", "fetch"), [("etcd_raft", "go mod download"), ("raft_rs", "cargo fetch")])
+def test_a_library_in_another_language_passes(run, example, fetch, name):
+    tool = fetch.split()[0]
+    if shutil.which(tool) is None:
+        pytest.skip(f"{tool} is not installed")
+    fetched = subprocess.run(
+        fetch.split(), cwd=ROOT / "examples" / example, capture_output=True, text=True, check=False
+    )
+    if fetched.returncode:
+        pytest.skip(f"`{fetch}` fails: {fetched.stderr.strip()}")
+
+    results = run(getattr(pytest.importorskip(f"examples.{example}.adapter"), name))
+
+    assert failures_of(results) == {}
+    assert passed(results) >= 150
+
+
+@pytest.mark.slow
+def test_the_lost_entry_of_pysyncobj_is_found(run):
+    pytest.importorskip("pysyncobj")
+    from examples.pysyncobj import adapter
+
+    failures = failures_of(run(adapter.raft))
+
+    assert len(Path(adapter.__file__).read_text(encoding="utf-8").splitlines()) <= 40
+    assert {"truncation", "commit_on_majority"} <= set(failures["replication/repeated_repair_keeps_entries"])
+    assert len(failures) == 6
+
+
+KILLERS = {
+    "counts_stale_votes": "messages/votes_of_a_won_election",
+    "counts_duplicate_votes": "messages/duplicated_vote",
+    "forgets_vote_on_step_down": "messages/conceding_keeps_the_vote",
+    "forgets_vote_on_restart": "persistence/vote_survives",
+    "forgets_own_vote_on_restart": "persistence/own_vote_survives",
+    "forgets_term_on_restart": "persistence/whole_cluster_restarts",
+    "ignores_candidate_log": "elections/missing_entry_loses",
+    "compares_log_length_only": "elections/longer_log_of_an_older_term_loses",
+    "votes_for_everybody": "elections/one_vote_for_two_candidates",
+    "claims_a_newer_log": "elections/missing_entry_loses",
+    "leads_with_half": "elections/half_is_no_majority",
+    "counts_refusals": "elections/candidates_refuse_each_other",
+    "truncates_always": "messages/late_entries_before_the_commit",
+    "compares_with_message_term": "messages/late_repair_before_the_commit",
+    "keeps_conflicting_entries": "replication/conflicting_entry_is_replaced",
+    "skips_consistency_check": "replication/same_index_other_term",
+    "commits_unverified_entries": "commit/next_leader_commits_no_stale_entry",
+    "commit_index_goes_back": "messages/late_commit_index",
+    "acknowledges_own_last_index": "commit/stale_tail_commits_nothing",
+    "acknowledges_before_sync": "persistence/acknowledged_entry_survives",
+    "commits_old_term_by_counting": "commit/figure_8",
+    "counts_stale_acknowledgements": "messages/acknowledgement_of_an_earlier_leadership",
+    "backs_up_without_floor": "commit/committed_entry_outlives_its_leader",
+    "counts_entries_not_carried": "commit/old_acknowledgement_covers_no_new_entry",
+    "counts_own_entry_before_sync": "persistence/leader_has_stored_what_it_counts",
+    "assumes_followers_are_equal": "commit/next_leader_commits_no_stale_entry",
+    "commits_alone": "commit/leader_alone_commits_nothing",
+    "overwrites_its_own_log": "replication/leader_keeps_its_own_entries",
+    "applies_only_the_last": "commit/heartbeat_commits_no_stale_entry",
+    "votes_before_it_is_stored": "persistence/vote_survives",
+    "stands_before_it_is_stored": "persistence/candidate_with_a_slow_disk",
+    "acknowledges_before_it_is_stored": "persistence/follower_with_a_slow_disk",
+    "counts_itself_before_it_is_stored": "persistence/leader_with_a_slow_disk",
+    "leads_on_after_a_failed_write": "persistence/leader_whose_write_fails",
+}
+OUT_OF_REACH = {
+    # They break only the bookkeeping of a server, or what it applies before a crash: none of the paper's properties.
+    *("match_index_goes_back", "believes_late_rejections"),
+    *("applies_before_it_is_stored", "keeps_what_is_overwritten", "accepts_completions_of_earlier_terms"),
+    "accepts_completions_by_index",
+    # They need a lone voter with a learner, and an adapter has no learners.
+    *("leads_before_it_is_stored", "counts_its_vote_before_it_is_stored"),
+}
+
+
+def test_each_mutant_of_the_core_topics_has_a_killer_or_a_reason():
+    topics = ("elections", "replication", "commit", "async_storage")
+
+    names = {mutant.name for mutant in MUTANTS if mutant.rules.__module__.rpartition(".")[2] in topics}
+
+    assert names == {*KILLERS, *OUT_OF_REACH}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", KILLERS)
+def test_a_mutant_is_killed_by_more_than_a_rule_of_figure_2(run, name):
+    mutant, files = find_mutant(name), [FOLDER / f"{KILLERS[name]}.scenario"]
+
+    correct, mutated = (run(adapt(mutant.options, mixin=mixin), files) for mixin in (None, mutant.rules))
+
+    assert failures_of(correct) == {}
+    assert set(failures_of(mutated)[KILLERS[name]]) - {*RULES, "setup"}
+
+
+def test_a_system_of_a_fixed_size_skips_scenarios_of_other_sizes(run):
+    adapter = RaftAdapter(small_raft.cluster(("a", "b", "c")), server=small_raft.server)
+
+    (result,) = run(adapter, [FOLDER / "elections" / "split_vote.scenario"]).values()
+
+    assert result.reason == "it needs 4 servers, and the system has 3; give RaftAdapter a function of the names"
+
+
+@pytest.mark.slow
+def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
+    system = f"{small_raft.__file__}:raft"
+
+    done = command("raftframe", "run", "portable/clients", "portable/reads", "--system", system, cwd=tmp_path)
+
+    assert done.returncode == 0, done.stderr
+    assert re.search(r"^clients +7 +0 +0$", done.stdout, re.M)
+    assert re.search(r"^reads +0 +0 +7  requires reads, which this system lacks \(7\)$", done.stdout, re.M)
+
+
+@pytest.mark.slow
+def test_pytest_runs_the_suite_by_its_name(tmp_path):
+    done = command("pytest", "-q", "portable/clients", f"--scenario-system={small_raft.__file__}:raft", cwd=tmp_path)
+
+    assert "7 passed" in done.stdout, done.stdout + done.stderr
+
+
+@pytest.mark.slow
+def test_a_system_that_is_no_adapter_is_refused_once(tmp_path):
+    (tmp_path / "own.py").write_text("from examples.small_raft import cluster\nsystem = cluster('abc')\n")
+
+    done = command("raftframe", "run", "portable", "--system", f"{tmp_path / 'own.py'}:system")
+
+    assert (done.returncode, done.stderr.count("is no RaftAdapter")) == (2, 1)

@@ -1,0 +1,67 @@
+"""A user's own scenarios on an adapted Raft."""
+
+from __future__ import annotations
+
+import pytest
+
+from scenarios.runner import run_file
+
+
+@pytest.fixture
+def run(tmp_path):
+    def result(text, system="examples.small_raft:raft"):
+        path = tmp_path / "own.scenario"
+        path.write_text(f"scenario: an example\nsystem: raft\n\n{text}\n", encoding="utf-8")
+        return run_file(path, system=system)
+
+    return result
+
+
+def test_the_words_of_raft_work(run):
+    (instance,) = run(
+        "elect s1\nclient c1 write to leader as x => ok\nexchange\n"
+        "expect followers.log contains x and s2.voted_for == s1 and s2.ticks == 0\n"
+        "crash leader\neventually one leader\nexpect leader has x\nshow leader log"
+    ).instances
+
+    assert instance.ok, instance.failures[0]
+    assert instance.shown == ("s2 log 1:1 0",)
+    assert any(step.logs for step in instance.trace.steps)
+
+
+@pytest.mark.parametrize(
+    ("line", "label"),
+    [
+        ("expect s2 has x", "s2 lacks x"),
+        ("expect s1 lacks x", "s1 has x"),
+        ("expect s1 has committed x", "s1 has x at index 1, and has committed only up to 0"),
+        ("exchange s2 s3 until s2 has x", "the servers have nothing new to say, and s2 lacks x"),
+        ("client c1 write to s2", "s2 takes no command: it is follower"),
+        ("resend RequestVote s2 -> s3", "no message matches `RequestVote s2 -> s3` on a link that works"),
+    ],
+)
+def test_a_line_that_does_not_hold_says_why(run, line, label):
+    (instance,) = run(f"elect s1\nclient c1 write to s1 as x\n{line}").instances
+
+    assert [failure.diagnostic.label for failure in instance.failures] == [label]
+
+
+def test_an_unknown_name_behind_has_is_an_error(run):
+    (error,) = run("elect s1\nclient c1 write as first\nexpect s1 lacks frist").errors
+
+    assert error.message == "no client statement is named `frist`"
+
+
+@pytest.mark.slow
+def test_a_search_from_a_scenario_finds_the_damage_and_marks_its_cause(run):
+    text = (
+        "elect s1\nisolate s1\nclient c1 write to s1\nelect s2\nclient c1 write to s2 => ok\nrestart s1\n"
+        "partition s2 | s1 s3\nexplore\n  vary deliver, timeout s1, client write\n  limit timeouts 2"
+    )
+
+    (careless,), (correct,) = (run(text, f"examples.small_raft:{name}").instances for name in ("careless", "raft"))
+
+    assert correct.verdict == "pass"
+    assert careless.failures[0].check == "leader_completeness"
+    reasons = [departure.differences[0].here for departure in careless.trace.departures.values()]
+    assert reasons == ["s3 granted its vote to a candidate with an older log (§5.4.1)"]
