@@ -20,7 +20,7 @@ from checker import Bounds, Full, ObjectSystem, check
 PORTS = {"a": 8468, "b": 8469}
 
 
-class Peer:
+class KademliaPeer:
     """A peer of kademlia, used as its README shows."""
 
     def __init__(self, name: str) -> None:
@@ -29,7 +29,7 @@ class Peer:
         self.name, self.server = name, Server(node_id=name.encode() * 20)
         self.has_joined = name == "a"
 
-    async def start(self) -> Peer:
+    async def start(self) -> KademliaPeer:
         """Listen for datagrams."""
         await self.server.listen(PORTS[self.name], "127.0.0.1")
         return self
@@ -44,7 +44,7 @@ def peers() -> ObjectSystem:
     """Return a new system of two peers, which knows no step yet."""
     return ObjectSystem(
         PORTS,
-        make=lambda name, _node: Peer(name).start(),
+        make=lambda name, _node: KademliaPeer(name).start(),
         events={
             "join": lambda peer: not peer.has_joined and peer.join(),
             "set": lambda peer, number: peer.has_joined and peer.server.set("key", number),

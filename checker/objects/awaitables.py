@@ -103,6 +103,10 @@ def _read_settings(*names: str, can_change: bool = True) -> Callable[[Any], Cont
 
 
 _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
+    # Each host has one address in a search, so the position in its `itertools.cycle` does not matter.
+    "aiohttp.connector._DNSCacheTable": lambda table: Contents(
+        (tuple(table._addrs_rr), table._timestamps), has_attributes=False
+    ),
     "builtins.getset_descriptor": _read_settings("__qualname__", can_change=False),
     "checker.objects.stand_ins.RecordedStream": _read_settings("digest"),
     "concurrent.futures.thread.ThreadPoolExecutor": _read_settings("_max_workers", "_shutdown"),

@@ -43,14 +43,14 @@ def _fields(data: bytes) -> str | None:
     return None
 
 
-def _decode(data: bytes) -> Any:
+def _decode(data: bytes, kinds: tuple[type, ...] = (dict, list)) -> Any:
     """Return the dict or list that *data* is in JSON or msgpack. A single number would be a guess."""
     for load in (lambda: json.loads(data.decode()), lambda: msgpack.unpackb(data, strict_map_key=False)):
         try:
             value = load()
         except (ValueError, TypeError, RecursionError, msgpack.UnpackException):
             continue
-        if isinstance(value, dict | list) and (value or data.startswith((b"{", b"["))):
+        if isinstance(value, kinds) and (value or data.startswith((b"{", b"["))):
             return value
     return _NOTHING
 
@@ -78,9 +78,10 @@ def _split_by_lengths(data: bytes, size: int) -> list[bytes]:
 def _behind_header(data: bytes) -> str | None:
     """Describe msgpack or JSON behind a binary header, whose first bytes are shown too."""
     for size in range(1, min(_MAX_HEADER, len(data) - 3)):
-        value = _decode(data[size:])
+        value = _decode(data[size:], (dict, list, bytes, str))
         if value is not _NOTHING and not data[:size].decode("latin-1").isprintable():
-            return f"{_line(value)} header={data[: min(size, 4)].hex()}{'…' if size > 4 else ''}"
+            line = f"data {shorten(repr(value))}" if isinstance(value, bytes | str) else _line(value)
+            return f"{line} header={data[: min(size, 4)].hex()}{'…' if size > 4 else ''}"
     return None
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
-from checker import Bounds, Full, ObjectSystem, check
+from checker import Bounds, Full, LeadsTo, ObjectSystem, check
 
 
 def search(make, rule, budget=2, *, event="go", **named):
@@ -246,3 +248,35 @@ def test_two_connections_race_across_sleep_zero():
     report = check(system, properties=[is_covered], bounds=Bounds({"pay": 2}), network="fifo", strategy=Full())
 
     assert report.violations[0].property == "is_covered"
+
+
+def test_a_paused_loop_and_a_slow_thread_go_on_in_every_fair_run():
+    class Worker:
+        has_begun = is_done = False
+
+        async def go(self):
+            self.has_begun = True
+            await asyncio.sleep(0)
+            await asyncio.to_thread(int)
+            self.is_done = True
+
+    ends = LeadsTo(lambda nodes: nodes["it"].has_begun, lambda nodes: nodes["it"].is_done)
+
+    assert search(Worker, ends, 1).verdict == "pass"
+
+
+class UnixClient:
+    async def go(self):
+        with suppress(Exception):
+            await asyncio.open_unix_connection("service.sock")
+
+
+class BlockingClient:
+    async def go(self):
+        with suppress(Exception), socket.socket() as sock:
+            sock.connect(("it", 1))
+
+
+@pytest.mark.parametrize(("kind", "call"), [(UnixClient, "create_unix_connection"), (BlockingClient, "socket.connect")])
+def test_a_socket_that_is_not_modelled_is_refused_although_the_code_catches_errors(kind, call):
+    assert call in search(kind, lambda _: True, 1).violations[0].reason

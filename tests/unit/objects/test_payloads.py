@@ -30,6 +30,7 @@ def deflated(data):
         (JSON + b"\n" + JSON + b"\n", "vote term=4711 + vote term=4711"),
         (len(JSON).to_bytes(4, "big") + JSON, "vote term=4711"),
         (b"\0" + bytes(range(20)) + msgpack.packb(["ping", [7]]), "ping [7] header=00000102…"),
+        (b"\1" + bytes(20) + msgpack.packb(b"name"), "data b'name' header=01000000…"),
         (b"POST /votes HTTP/1.1\r\nHost: a\r\n\r\n" + JSON, "POST /votes vote term=4711"),
         (b"HTTP/1.1 409 Conflict\r\n\r\ntaken", "HTTP 409 Conflict b'taken'"),
         (b"\x81\x82\x01\x02\x03\x04" + bytes([ord("m") ^ 1, ord("e") ^ 2]), "text b'me'"),
