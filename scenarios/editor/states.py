@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from scenarios.language.tree import Statement
 from scenarios.runner.run import AnyRun
 
-LONGEST_HINT: Final = 110  # characters
+LONGEST_HINT: Final = 180  # characters
 LONGEST_FIELD: Final = 18  # characters of one value in a hint
 LONGEST_DETAIL: Final = 200  # and below the mouse
 MOST_DETAILED: Final = 15  # servers

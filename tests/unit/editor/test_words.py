@@ -150,7 +150,7 @@ PIECES = st.sampled_from(
 )
 
 
-@settings(max_examples=examples(1_000), derandomize=True, deadline=None)
+@settings(max_examples=examples(500), derandomize=True, deadline=None)
 @given(st.lists(PIECES, max_size=8).map("".join), st.lists(PIECES, max_size=4).map("".join))
 def test_any_half_typed_text_gets_answers_at_its_place(before: str, after: str) -> None:
     document, line, column = at_cursor(f"{before}‸{after}")

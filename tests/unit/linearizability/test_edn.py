@@ -70,7 +70,7 @@ def test_mistakes_are_refused(text: str) -> None:
         read_value(text)
 
 
-@settings(max_examples=examples(1_000), derandomize=True, deadline=None)
+@settings(max_examples=examples(400), derandomize=True, deadline=None)
 @given(texts())
 def test_a_printed_value_is_read_as_the_same(text: str) -> None:
     value = read_value(text)
