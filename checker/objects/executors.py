@@ -31,7 +31,7 @@ class ThreadCall:
         self.is_ready = False  # it runs in the next turn of the loop
 
     def __repr__(self) -> str:
-        return f"{name_of(self.function)} in a thread"
+        return f"{name_of(self.function).replace('.<locals>', '')} in a thread"
 
 
 class Threads:
