@@ -69,7 +69,7 @@ COUNT = click.IntRange(1)
     "--eventually",
     multiple=True,
     metavar="NAME",
-    help="Check what must happen in the end (docs/checking.md): leader, majority or equal_logs for Raft, or"
+    help="Check what must happen in the end (raftframe help checking): leader, majority or equal_logs for Raft, or"
     " FILE.py:NAME for your --system.",
 )
 @click.option("--fairness", multiple=True, metavar="EVENT=KIND", help="For --eventually: none, weak or strong.")
@@ -103,7 +103,9 @@ COUNT = click.IntRange(1)
 @network_option
 @click.option("--reduce", metavar="NAMES", help="Use these reductions: all (default), none, or a list.")
 @click.option("--test-every-step", is_flag=True, help="Run every step twice to test it, not only a sample.")
-@click.option("--reuse-steps", is_flag=True, help="Keep the results of steps on disk, for the next run (docs/ci.md).")
+@click.option(
+    "--reuse-steps", is_flag=True, help="Keep the results of steps on disk, for the next run (raftframe help ci)."
+)
 @click.option("--exact", is_flag=True, help="Compare whole states instead of 64-bit fingerprints.")
 @click.option("--walks", type=COUNT, metavar="N", help="Take N random walks instead of a complete search.")
 @click.option("--walk-length", type=COUNT, metavar="N", help="Largest number of events in a walk (default 100).")

@@ -54,7 +54,7 @@ class GroupedCommand(click.Command):
 def json_option(command: Callable[..., None]) -> Callable[..., None]:
     """Add the option `--json` to *command*, which takes it as `as_json` and prints its result with `print_json`."""
 
-    @click.option("--json", "as_json", is_flag=True, help="Print only one JSON object (docs/json.md).")
+    @click.option("--json", "as_json", is_flag=True, help="Print only one JSON object (raftframe help json).")
     @wraps(command)
     def with_json(*, as_json: bool, **options: Any) -> None:
         if as_json:

@@ -34,7 +34,12 @@ def with_project_defaults(context: click.Context, command: click.Command, words:
         return [*(f"{flag}={value}" for flag, value in _subject(settings, values) if flag in flags), *words]
     if "" not in values:
         return [*words, *(settings.seen_from(Path.cwd(), path) for path in settings.paths)]
-    if values[""] == ("portable",) and command.name == "run" and settings.system and "--system" not in values:
+    if (
+        all(Path(path).parts[:1] == ("portable",) for path in values[""])
+        and command.name == "run"
+        and settings.system
+        and "--system" not in values
+    ):
         return [f"--system={settings.seen_from(Path.cwd(), settings.system)}", *words]
     return words
 

@@ -60,7 +60,7 @@ def format_option(command: Callable[..., None]) -> Callable[..., None]:
         "form",
         type=click.Choice(list(OUTPUT_FORMATS)),
         metavar="FORMAT",
-        help="Output: text (default), json (docs/json.md), github or sarif (docs/ci.md).",
+        help="Output: text (default), json, github or sarif (raftframe help ci).",
     )
     @click.option("--json", "as_json", is_flag=True, help="The same as --format json.")
     @wraps(command)

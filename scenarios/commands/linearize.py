@@ -53,8 +53,8 @@ def command(
 ) -> None:
     """Judge the recorded history in FILE: does some order of the calls explain every answer that clients got?
 
-    Reads raftframe's JSON lines, and Jepsen's history.edn, history.txt, jepsen.log and JSON (docs/recordings.md). FILE
-    may be compressed, a pipe, or - for the standard input.
+    Reads raftframe's JSON lines, and Jepsen's history.edn, history.txt, jepsen.log and JSON (raftframe help
+    recordings). FILE may be compressed, a pipe, or - for the standard input.
 
     \b
     raftframe linearize calls.jsonl

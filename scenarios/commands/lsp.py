@@ -18,7 +18,7 @@ from scenarios.commands.output import print_document
 @click.option("--grammar", is_flag=True, help="Print the TextMate grammar of scenario files instead, as JSON.")
 @click.option("--stdio", is_flag=True, hidden=True, expose_value=False)  # some editors always add it
 def command(grammar: bool) -> None:
-    """Serve an editor through the Language Server Protocol, on standard input and output (docs/editors.md).
+    """Serve an editor through the Language Server Protocol, on standard input and output (raftframe help editors).
 
     Code of your project is imported only when you run or explore a scenario, and in another process.
     """

@@ -25,8 +25,9 @@ MOST_SHOWN = 10  # places where events are missing
 def command(paths: tuple[Path, ...], as_json: bool) -> None:
     """Check that the events in LOG are a behaviour of Raft, and name the first one that is not.
 
-    Reads the logs of raftframe's servers (docs/recordings.md) and the traces of etcd's raft. Several files, or a folder
-    of *.jsonl or *.ndjson files, are the logs of several servers of one cluster. A file may be compressed, or a pipe.
+    Reads the logs of raftframe's servers (raftframe help recordings) and the traces of etcd's raft. Several files, or a
+    folder of *.jsonl or *.ndjson files, are the logs of several servers of one cluster. A file may be compressed, or a
+    pipe.
 
     \b
     raftframe validate events

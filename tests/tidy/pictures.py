@@ -93,7 +93,7 @@ def draw(documents: Iterable[Path]) -> None:
                 continue
             with tempfile.TemporaryDirectory() as place:
                 folder = Path(place)
-                lay_out(folder)
+                lay_out(folder, document)
                 os.chdir(folder)
                 run_page(document, folder)
                 for name in names:

@@ -19,7 +19,7 @@ def test_what_a_page_shows_is_what_happens(page: Path, tmp_path: Path, monkeypat
     """The blocks of each page run in order and show what they show."""
     if page.name in NEEDS:
         pytest.importorskip(NEEDS[page.name])
-    lay_out(tmp_path)
+    lay_out(tmp_path, page)
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
 

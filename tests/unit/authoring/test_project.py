@@ -1,6 +1,7 @@
 """`raftframe init` and `[tool.raftframe]`."""
 
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -169,3 +170,13 @@ def test_bash_completes_commands_and_flags():
         COMP_WORDS=(raftframe check --mut); COMP_CWORD=2; _raftframe_completion {program}; echo "${{COMPREPLY[@]}}" """
 
     assert subprocess.run(["bash", "-c", script], capture_output=True, text=True).stdout.split() == ["--mutant"]
+
+
+def test_help_points_only_to_pages_that_it_can_print():
+    context = click.Context(raftframe)
+    texts = " ".join(invoke(name, "--help")[1] for name in raftframe.list_commands(context))
+    words = set(re.findall(r"\(raftframe help (\w+)\)", " ".join(texts.split())))
+
+    assert "docs/" not in texts and {"ci", "recordings"} <= words
+    assert [word for word in words if invoke("help", word)[0] != 0] == []
+    assert invoke("help", "tutorial")[1].startswith("# Tutorial")

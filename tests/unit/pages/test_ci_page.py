@@ -29,11 +29,12 @@ def workflows() -> list[Any]:
 
 @pytest.fixture
 def project(tmp_path: Path) -> Path:
-    """The shop of docs/first_steps.md, which ships some orders twice."""
-    page = (ROOT / "docs" / "first_steps.md").read_text(encoding="utf-8")
-    for block in blocks(page):
-        if block.file:
-            (tmp_path / block.file).write_text(block.code, encoding="utf-8")
+    """The inventory of docs/tutorial.md with its bug, and one scenario that does not show it."""
+    subprocess.run([Path(sys.executable).with_name("raftframe"), "init"], cwd=tmp_path, check=True, capture_output=True)
+    code = tmp_path / "inventory.py"
+    code.write_text(code.read_text().replace('count > state["free"]', 'state["free"] == 0'))
+    for name in ("reserve.scenario", "test_inventory.py"):
+        (tmp_path / "tests" / name).unlink()
     return tmp_path
 
 
@@ -66,8 +67,8 @@ def test_the_workflow_runs_tests_and_finds_the_bug(project: Path) -> None:
     assert install["run"] == "pip install -r requirements.txt"
     assert tested.returncode == 0 and "1 passed" in tested.stdout, tested.stdout + tested.stderr
     assert searched.returncode == 1, searched.stdout + searched.stderr
-    assert "::error file=shop.py,line=" in searched.stdout
-    assert "ships\\_once" in (project / "summary.md").read_text("utf-8")
+    assert "::error file=inventory.py,line=" in searched.stdout
+    assert "never\\_oversold" in (project / "summary.md").read_text("utf-8")
     assert [path.name for path in (project / uploaded).iterdir()] == ["check.html"]
     assert list((project / cache).rglob("steps*")), "the next run begins with these"
 
