@@ -46,7 +46,7 @@ class LeaderAloneRemembers(FollowerState):
 
 @Mutant(
     breaks="linearizable",
-    steps=5,
+    steps=6,
     bounds={"commands": 3},
     options=Options(noop=False, announce_commit=False, sessions=True, most_sessions=1),
     requests=(Request("c1", "x", "again 2", 2), Request("c2", "y", "y")),
