@@ -12,10 +12,7 @@ from typing import Any, Final
 
 from attrs import evolve, frozen
 
-from checker import Event, EventKind, EventuallyAlways, LeadsTo, Local, Step
-from checker.model.properties import Predicate
-from checker.model.system import ActorId, State
-from checker.model.temporal import Strength
+from checker import ActorId, Event, EventKind, EventuallyAlways, LeadsTo, Local, Predicate, State, Step, Strength
 
 VALUES: Final = ("x", "y")
 LONGEST: Final = 2  # messages in a channel

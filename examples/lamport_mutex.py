@@ -15,8 +15,7 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
-from checker import Deliver, Event, EventKind, Invariant, Local, Send, Step
-from checker.model.system import ActorId, State
+from checker import ActorId, Deliver, Event, EventKind, Invariant, Local, Send, State, Step
 
 
 @frozen(cache_hash=True)

@@ -16,10 +16,22 @@ from typing import Any
 
 from attrs import evolve, field, frozen
 
-from checker import Deliver, Event, EventKind, Monitor, MonitorMove, Send, Step
-from checker.history import Call, Return, linearizable
-from checker.model.state_space import GlobalState, make_state
-from checker.model.system import ActorId, State
+from checker import (
+    ActorId,
+    Call,
+    Deliver,
+    Event,
+    EventKind,
+    GlobalState,
+    Monitor,
+    MonitorMove,
+    Return,
+    Send,
+    State,
+    Step,
+    linearizable,
+    make_state,
+)
 
 Value = str | None  # None until the first write
 

@@ -12,10 +12,7 @@ from itertools import combinations
 
 from attrs import field, frozen
 
-from checker import AlwaysEventually, Event, EventKind, LeadsTo, Local, Step
-from checker.model.properties import Predicate
-from checker.model.system import ActorId, State
-from checker.model.temporal import Strength
+from checker import ActorId, AlwaysEventually, Event, EventKind, LeadsTo, Local, Predicate, State, Step, Strength
 
 Resources = frozenset[int]
 

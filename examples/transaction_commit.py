@@ -16,8 +16,7 @@ from typing import Any
 
 from attrs import field, frozen
 
-from checker import Deliver, Event, EventKind, Send, Step
-from checker.model.system import ActorId, State
+from checker import ActorId, Deliver, Event, EventKind, Send, State, Step
 
 MANAGER = "manager"
 

@@ -145,6 +145,7 @@ class Disconnect:
 
 
 Action: TypeAlias = LocalEvent | Delivery | Drop | Duplication | Disconnect
+"""One choice of a search: a local event, or something that the network does."""
 
 
 # --- states -----------------------------------------------------------------------------------------------------------

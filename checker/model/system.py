@@ -30,8 +30,11 @@ from attrs import field, frozen
 from checker.errors import UsageError
 
 ActorId: TypeAlias = Hashable
+"""The name of an actor: any hashable value."""
 State: TypeAlias = Hashable
+"""The local state of an actor."""
 Message: TypeAlias = Hashable
+"""The content of a message."""
 Mark: TypeAlias = str
 
 
@@ -80,6 +83,7 @@ class Disconnected:
 
 
 Event: TypeAlias = Deliver | Local | Disconnected
+"""The input of one step of an actor."""
 
 
 @frozen

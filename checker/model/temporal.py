@@ -33,6 +33,7 @@ from checker.model.properties import AnyPredicate, AnyProperty, Predicate, as_pr
 from checker.model.system import Disconnected, Message, System
 
 Strength: TypeAlias = Literal["none", "weak", "strong"]
+"""The fairness of a kind of event."""
 STRENGTHS: tuple[str, ...] = get_args(Strength)
 DELIVER = "deliver"
 DISCONNECTED = "disconnected"

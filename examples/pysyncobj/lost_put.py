@@ -13,11 +13,7 @@ from typing import Any
 from attrs import frozen
 from pysyncobj import replicated
 
-from checker import Bounds, Event, Local, check
-from checker.explore import EventFilter
-from checker.history import Call, Return, linearizable
-from checker.model.state_space import Action
-from checker.traces.replay import Execution, replay
+from checker import Action, Bounds, Call, Event, EventFilter, Execution, Local, Return, check, linearizable, replay
 from examples.pysyncobj.store import EVENTS, SMALL_BATCH, Store, cluster
 
 NAMES = ("s1", "s2", "s3")

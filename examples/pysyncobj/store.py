@@ -14,7 +14,7 @@ from pysyncobj import SyncObj, SyncObjConf, replicated
 from pysyncobj.node import Node as Member
 from pysyncobj.transport import Transport
 
-from checker.objects import Node, ObjectSystem
+from checker import Node, ObjectSystem
 
 TIMES = {"raftMinTimeout": 10, "raftMaxTimeout": 11, "leaderFallbackTimeout": 1e9, "logCompactionMinTime": 1e9}
 IRRELEVANT = ("startTime", "numOneSecondDumps", "lastSerializedTime", "lastResponseTime")
