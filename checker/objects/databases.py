@@ -21,6 +21,7 @@ from checker.objects.redirects import RUNNING, outside, redirect
 
 _DATE_FUNCTIONS: Final = ("date", "time", "datetime", "julianday", "strftime", "unixepoch")
 _PRESENT: Final = {"current_date": "date", "current_time": "time", "current_timestamp": "datetime"}
+_SETTINGS: Final = ("synchronous", "journal_mode", "foreign_keys", "query_only", "recursive_triggers")
 _IN_MEMORY: Final = ("", ":memory:")
 _ATTACH: Final = "attaches the database {!r}, which would be a real file: open it with a connection of its own"
 
@@ -28,9 +29,9 @@ _ATTACH: Final = "attaches the database {!r}, which would be a real file: open i
 class Cursor(sqlite3.Cursor):
     """A cursor that fetches all rows at once, so that no statement stays open."""
 
-    connection: Connection
+    connection: DatabaseConnection
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: DatabaseConnection) -> None:
         super().__init__(connection)
         self.row_factory = connection.row_factory
         self._rows: list[Any] = []
@@ -59,12 +60,15 @@ class Cursor(sqlite3.Cursor):
 
     def _run(self, run: Callable[..., Any], *given: Any) -> Cursor:
         self._rows = []
-        self.connection.load()
+        self.connection.load_file()
         try:
             run(*given)
             self._rows = super().fetchall()
+            if self.description and str(given[0]).lstrip().lower().startswith("pragma journal_mode"):
+                super().execute("SELECT ? AS journal_mode", (self.connection.note_journal_mode(),))
+                self._rows = super().fetchall()
         finally:
-            self.connection.store(has_read=self.description is not None)
+            self.connection.store_file(has_read=self.description is not None)
         return self
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
@@ -86,15 +90,15 @@ class Cursor(sqlite3.Cursor):
             raise StopIteration
         return self._rows.pop(0)
 
-    def contents(self) -> tuple[Any, ...]:
+    def read_contents(self) -> tuple[Any, ...]:
         """Return what tells this cursor from others, beside its attributes."""
         return self.connection, self.lastrowid, self.rowcount, self.description
 
 
-class Connection(sqlite3.Connection):
+class DatabaseConnection(sqlite3.Connection):
     """A connection to a file of the node, or to a database that only it has."""
 
-    def attach(self, file: disk.File | None, is_read_only: bool) -> None:
+    def use_file(self, file: disk.File | None, is_read_only: bool) -> None:
         """Begin to use *file*."""
         self._file, self._is_closed = file, False
         self._loaded = self._clean = b""  # the file and the image, when they last had the same contents
@@ -120,7 +124,7 @@ class Connection(sqlite3.Connection):
         image = self.serialize()
         return image[:24] + bytes(4) + image[28:40] + bytes(4) + image[44:92] + bytes(4) + image[96:]
 
-    def load(self) -> None:
+    def load_file(self) -> None:
         """Take over what other connections have committed."""
         file = self._file
         if file is None or file.data == self._loaded or self._process.writers.get(file) is self:
@@ -136,6 +140,15 @@ class Connection(sqlite3.Connection):
         if was_in_transaction:
             self._ask("BEGIN")
 
+    def note_journal_mode(self) -> str:
+        """Return the mode that a real file would have. A write-ahead log, unlike other modes, lasts with the file."""
+        pragmas, file = self._settings.pragmas, self._file
+        if file is None:
+            return "memory"
+        if "journal_mode" in pragmas:
+            file.has_log = pragmas["journal_mode"] == "wal"
+        return pragmas.get("journal_mode", "wal" if file.has_log else "delete")
+
     def _copy_from(self, data: bytes) -> None:
         """Replace the database. After `deserialize` on this connection, its image would lack open transactions."""
         with outside(), closing(sqlite3.connect(":memory:")) as source:
@@ -143,7 +156,7 @@ class Connection(sqlite3.Connection):
             self._ask(f"PRAGMA page_size = {source.execute('PRAGMA page_size').fetchone()[0]}")
             source.backup(self)
 
-    def store(self, *, has_read: bool = False) -> None:
+    def store_file(self, *, has_read: bool = False) -> None:
         """Write the database into its file if no transaction is open. Raise if another connection is writing."""
         file = self._file
         if file is None or self._is_closed or not self._is_current:
@@ -162,7 +175,7 @@ class Connection(sqlite3.Connection):
             del writers[file]
         if has_changed:
             file.data = self._loaded = self._clean = image
-            if self._settings.is_durable:
+            if self._settings.is_durable(file):
                 disk.sync_file(file)
 
     @property
@@ -191,24 +204,24 @@ class Connection(sqlite3.Connection):
 
     def backup(self, target: Any, **named: Any) -> None:
         """Copy the database into another one."""
-        self.load()
-        target.load()
+        self.load_file()
+        target.load_file()
         super().backup(target, **named)
-        target.store()
+        target.store_file()
 
     def commit(self) -> None:
         """Commit the open transaction."""
         super().commit()
         if getattr(self, "autocommit", -1) is False:  # the next transaction has begun at once
             self._ask("COMMIT")
-            self.store()
+            self.store_file()
             self._ask("BEGIN")
-        self.store()
+        self.store_file()
 
     def rollback(self) -> None:
         """Take back the open transaction."""
         super().rollback()
-        self.store()
+        self.store_file()
 
     def __exit__(self, kind: Any, *_error: object) -> Any:
         self.commit() if kind is None else self.rollback()
@@ -224,7 +237,7 @@ class Connection(sqlite3.Connection):
     def __del__(self) -> None:
         sqlite3.Connection.close(self)  # else Python warns about each state that the search forgets
 
-    def contents(self) -> tuple[Any, ...]:
+    def read_contents(self) -> tuple[Any, ...]:
         """Return what tells this connection from others, beside its attributes."""
         if self._is_closed:
             return ()
@@ -237,32 +250,31 @@ class _Process:
     """The databases of a node between two restarts. `writers` has the connection that has locked each file."""
 
     def __init__(self) -> None:
-        self.writers: dict[disk.File | None, Connection] = {}
+        self.writers: dict[disk.File | None, DatabaseConnection] = {}
 
 
 class _Settings:
-    """What the statements of a connection have set, as far as it decides what is durable."""
+    """What the statements of a connection have set, as far as later statements depend on it."""
 
     def __init__(self) -> None:
-        self.pragmas = {"synchronous": "full", "journal_mode": "delete"}
+        self.pragmas = {"synchronous": "full"}
         self.has_read = False  # in the open transaction
 
-    @property
-    def is_durable(self) -> bool:
-        """Check whether a commit survives a power failure."""
+    def is_durable(self, file: disk.File) -> bool:
+        """Check whether a commit to *file* survives a power failure."""
         level = self.pragmas["synchronous"]
-        return level not in ("0", "off") and not (level in ("1", "normal") and self.pragmas["journal_mode"] == "wal")
+        return level not in ("0", "off") and not (level in ("1", "normal") and file.has_log)
 
     def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> int:
         if action == sqlite3.SQLITE_ATTACH and first not in _IN_MEMORY:
             StepInterrupted(_ATTACH.format(first))  # SQLite would swallow it; the user's next line raises it
             return sqlite3.SQLITE_DENY
-        if action == sqlite3.SQLITE_PRAGMA and second and str(first).lower() in self.pragmas:
+        if action == sqlite3.SQLITE_PRAGMA and second and str(first).lower() in _SETTINGS:
             self.pragmas[str(first).lower()] = second.lower()
         return sqlite3.SQLITE_OK if further is None else int(further(action, first, second, *rest))
 
 
-def connect(database: Any, *given: Any, **named: Any) -> Connection:
+def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
     """Do what `sqlite3.connect` does."""
     order = ("timeout", "detect_types", "isolation_level", "check_same_thread", "factory", "cached_statements", "uri")
     named |= dict(zip(order, given, strict=False))
@@ -271,10 +283,10 @@ def connect(database: Any, *given: Any, **named: Any) -> Connection:
         address = urlsplit(name)
         name, mode = unquote(address.path), parse_qs(address.query).get("mode", [mode])[0]
     file = None if name in _IN_MEMORY or mode == "memory" else _file_at(disk.resolve(name), mode == "rwc")
-    kind = _combined(named.pop("factory", Connection), Connection)
+    kind = _combined(named.pop("factory", DatabaseConnection), DatabaseConnection)
     with outside():
-        connection: Connection = kind(":memory:", **{**named, "check_same_thread": False})
-    connection.attach(file, mode == "ro")
+        connection: DatabaseConnection = kind(":memory:", **{**named, "check_same_thread": False})
+    connection.use_file(file, mode == "ro")
     return connection
 
 

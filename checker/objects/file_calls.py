@@ -57,7 +57,7 @@ class Status:
         return int(getattr(self, f"st_{fields[place]}"))
 
 
-class Entry:
+class FolderEntry:
     """Does what `os.DirEntry` does."""
 
     def __init__(self, name: Any, path: Any, absolute: str) -> None:
@@ -89,21 +89,21 @@ class Entry:
         return int(self.stat().st_ino)
 
 
-class Entries:
+class FolderEntries:
     """The iterator that `os.scandir` returns."""
 
-    def __init__(self, entries: list[Entry]) -> None:
+    def __init__(self, entries: list[FolderEntry]) -> None:
         self._entries = entries
 
-    def __iter__(self) -> Iterator[Entry]:
+    def __iter__(self) -> Iterator[FolderEntry]:
         return self
 
-    def __next__(self) -> Entry:
+    def __next__(self) -> FolderEntry:
         if not self._entries:
             raise StopIteration
         return self._entries.pop(0)
 
-    def __enter__(self) -> Entries:
+    def __enter__(self) -> FolderEntries:
         return self
 
     def close(self, *_error: object) -> None:
@@ -173,7 +173,9 @@ def scandir(path: Any = None) -> Any:
         with outside():
             return os.scandir(path)
     start = "" if isinstance(path, int) else os.fspath(path)
-    return Entries([Entry(name, join(start, name), join(folder, os.fsdecode(name))) for name in listdir(path)])
+    return FolderEntries(
+        [FolderEntry(name, join(start, name), join(folder, os.fsdecode(name))) for name in listdir(path)]
+    )
 
 
 def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:

@@ -16,7 +16,7 @@ from typing import Any, Final
 from checker.objects.awaitables import Contents
 from checker.objects.holders import BASIC, CACHE, Holder, read_cache
 from checker.objects.key_parts import Marker
-from checker.objects.libraries import LIBRARIES
+from checker.objects.libraries import LIBRARIES, is_service_module
 from checker.objects.paths import identity
 from checker.objects.restoring import depth_of, put_lock, put_rlock
 from checker.objects.saved_contents import OtherContents, Walk
@@ -70,7 +70,7 @@ class ForeignObjects:
         self.met_statics: set[int] = set()
         self.kinds: set[type] = set()
         self.weak_targets: list[Any] = []
-        self.is_opaque = False
+        self.is_opaque = self.has_weak_callbacks = False
         self.last_opaque: type | None = None
         self._is_hidden = False  # the walk is in an attribute that `ignore` names
         self._identities: dict[int, tuple[Any, Marker]] = {}
@@ -162,6 +162,7 @@ class ForeignObjects:
         is_lasting = owner is None or identity(owner) in self.statics or isinstance(owner, type)
         if not is_lasting and _CARRIERS.isdisjoint(base.__module__.partition(".")[0] for base in type(owner).__mro__):
             self.weak_targets.append(owner)
+        self.has_weak_callbacks |= has_callback(thing)
         self._follow(target)
 
     def _follow(self, target: Any) -> None:
@@ -221,6 +222,13 @@ def _reduce(thing: Any) -> Any:
     if isinstance(saved, str):
         return saved
     return (*saved[1:3], *(None if items is None else tuple(items) for items in saved[3:5]))
+
+
+def has_callback(reference: Any) -> bool:
+    """Check whether the death of a weak reference's object calls code of the user."""
+    callback = reference.__callback__ if issubclass(type(reference), weakref.ref) else None
+    module = getattr(getattr(callback, "func", callback), "__module__", None)
+    return module is not None and is_service_module(module)
 
 
 def _target_of(reference: Any) -> Any:

@@ -168,7 +168,7 @@ def _collection(base: Any, fill: Any) -> Holder:
 
 
 _DIGEST: Final = Holder(_read_digest)
-_DATABASE: Final = Holder(lambda thing: thing.contents())
+_DATABASE: Final = Holder(lambda thing: thing.read_contents())
 _BY_CLASS: Final[dict[type, Holder]] = {
     array.array: Holder(lambda numbers: (numbers.typecode, numbers.tobytes()), _write_array),
     io.BytesIO: Holder(_read_stream, _write_stream),
@@ -179,7 +179,7 @@ _BY_CLASS: Final[dict[type, Holder]] = {
 }
 _BY_NAME: Final = {
     "numpy.ndarray": Holder(_read_numbers, _write_numbers),
-    "checker.objects.databases.Connection": _DATABASE,
+    "checker.objects.databases.DatabaseConnection": _DATABASE,
     "checker.objects.databases.Cursor": _DATABASE,
     "sqlite3.Row": Holder(lambda row: (*row.keys(), *row)),
     **dict.fromkeys(("_hashlib.HASH", "_hashlib.HMAC", "_blake2.blake2b", "_blake2.blake2s"), _DIGEST),

@@ -13,9 +13,10 @@ import weakref
 from functools import lru_cache
 from typing import Any, Final
 
+from checker.objects.foreign import has_callback
 from checker.objects.libraries import LIBRARIES
 from checker.objects.paths import identity
-from checker.objects.redirects import mark_finalized, original, redirect
+from checker.objects.redirects import mark_finalized, original, redirect, replace_callback
 from checker.objects.snapshots import Snapshotter
 
 _ONLY_CLEAN_UP: Final = LIBRARIES | {"asyncio", "checker", "_pyio"}
@@ -45,7 +46,7 @@ def has_finalizer(kind: type) -> bool:
 def _is_disarmed(kind: type) -> bool:
     """Check whether a class has a finalizer that could reach the real world. A generator has one for `finally`."""
     is_needed = any(base.__module__ in _NEEDED for base in kind.__mro__)
-    return hasattr(kind, "__del__") and not is_needed
+    return (hasattr(kind, "__del__") and not is_needed) or issubclass(kind, weakref.ref)
 
 
 def disarm_finalizers(first: object | None) -> None:
@@ -61,8 +62,12 @@ def disarm_finalizers(first: object | None) -> None:
         for thing in reversed(young if kinds else ()):
             if thing is first:
                 break
-            if type(thing) in kinds:
+            if type(thing) not in kinds:
+                continue
+            if not issubclass(type(thing), weakref.ref):
                 mark_finalized(thing)
+            elif has_callback(thing):
+                replace_callback(thing, bool)
 
 
 def has_pending_finalizers() -> bool:

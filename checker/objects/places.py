@@ -66,7 +66,7 @@ class Way:
 
 
 @define(eq=False)
-class Place:
+class StatePlace:
     """Something that a step can change. `first` has the contents that every node begins with.
 
     A place without a `holder` is a namespace: `thing` is a dict of variables, and `first` a copy of it. `owner` is the
@@ -92,7 +92,7 @@ class PlaceFinder:
     def __init__(self, packages: Iterable[str], ignore: Iterable[str]) -> None:
         self._packages = tuple(f"{package}." for package in packages)
         self._ignore = frozenset(ignore)
-        self.places: list[Place] = []
+        self.places: list[StatePlace] = []
         self.statics: dict[int, Marker] = {}  # the word in a snapshot for each object that exists before the steps
         self.caches: list[tuple[Way, Any]] = []  # of `lru_cache` with a size
         self.resources: list[tuple[Way, Any]] = []  # open files and databases, and functions of `ctypes`
@@ -115,12 +115,12 @@ class PlaceFinder:
                 self._visited[identity(thing)] = thing
                 self._visit(thing, way)
 
-    def watch(self, thing: Any, way: Way, holder: Holder) -> Place:
+    def watch(self, thing: Any, way: Way, holder: Holder) -> StatePlace:
         """Add a place with a holder."""
-        self.places.append(Place(len(self.places), way, thing, holder, holder.read(thing)))
+        self.places.append(StatePlace(len(self.places), way, thing, holder, holder.read(thing)))
         return self.places[-1]
 
-    def visit_contents(self, place: Place) -> None:
+    def visit_contents(self, place: StatePlace) -> None:
         """Walk through what *place* has now."""
         if place.holder is None:
             self._push_variables(place, everything=not isinstance(place.owner, types.ModuleType))
@@ -207,14 +207,14 @@ class PlaceFinder:
             ]
             self.add((one, Way(f"{kind.__name__}.{name}")) for name, one in plain)
 
-    def _namespace(self, space: dict[str, Any], owner: Any, way: Way) -> Place:
+    def _namespace(self, space: dict[str, Any], owner: Any, way: Way) -> StatePlace:
         if identity(space) in self.statics:
             return next(place for place in self.places if place.thing is space)
         self.statics[identity(space)] = Marker(f"vars({way.text})")
-        self.places.append(Place(len(self.places), way, space, None, dict(space), owner))
+        self.places.append(StatePlace(len(self.places), way, space, None, dict(space), owner))
         return self.places[-1]
 
-    def _push_variables(self, place: Place, *, everything: bool) -> None:
+    def _push_variables(self, place: StatePlace, *, everything: bool) -> None:
         for name, value in place.first.items():
             if type(value) in ATOMS or identity(value) in self._visited or type(name) is not str:
                 continue
@@ -323,7 +323,7 @@ class PlaceFinder:
             self.unreadable += [] if is_constant else [way]
         return True
 
-    def _push_items(self, place: Place, names: tuple[str, ...] = ()) -> None:
+    def _push_items(self, place: StatePlace, names: tuple[str, ...] = ()) -> None:
         way, items = place.way, place.first
         if ATOMS.issuperset(map(type, items)):
             return

@@ -244,6 +244,14 @@ def mark_finalized(thing: Any) -> None:
     ctypes.c_size_t.from_address(id(thing) - ctypes.sizeof(_WORD)).value |= 1  # the lowest bit before the object
 
 
+def replace_callback(reference: Any, callback: Function) -> None:
+    """Give a weak reference that has a callback another one."""
+    old = reference.__callback__
+    _c_function("Py_IncRef", None, ctypes.py_object)(callback)
+    _WORD.from_address(id(reference) + object.__basicsize__ + ctypes.sizeof(_WORD)).value = id(callback)
+    _c_function("Py_DecRef", None, ctypes.py_object)(old)
+
+
 def raise_in_thread(thread: int, kind: type[BaseException]) -> None:
     """Make another thread raise an exception when it next runs Python code."""
     _raise_in(thread, id(kind))

@@ -87,7 +87,7 @@ class Reaction:
 
 
 @frozen
-class Program:
+class UserProgram:
     """The user's code and settings, as `ObjectSystem` has got them. `numbered` names the events that take a number."""
 
     make: Make
@@ -115,7 +115,7 @@ class ObjectRunner:
     impossible, by making the object anew and repeating its events.
     """
 
-    def __init__(self, actors: Iterable[ActorId], program: Program) -> None:
+    def __init__(self, actors: Iterable[ActorId], program: UserProgram) -> None:
         self._program = program
         self._on_disconnect, self._timers_in_order = program.on_disconnect, program.timers_in_order
         self._make, self._on_message, self._events = program.make, program.on_message, program.events
@@ -538,6 +538,7 @@ class ObjectRunner:
         if self._kinds_seen != len(snapshotter.kinds):
             self._kinds_seen = len(snapshotter.kinds)
             self.has_finalizers |= any(map(lifetimes.has_finalizer, snapshotter.kinds))
+        self.has_finalizers |= snapshotter.has_weak_callbacks
         self.always_replays |= self.has_finalizers or lifetimes.has_pending_finalizers()
         if not self._has_begun_anew and (
             self.always_replays or (snapshotter.weak_targets and self._strong.loses_object(node.memory))

@@ -34,7 +34,7 @@ from checker.objects.judge import Judge
 from checker.objects.messages import unpack
 from checker.objects.node import Node
 from checker.objects.packets import describe_packet
-from checker.objects.runner import POWER_FAILURE, RESTART, START, TIMER, History, ObjectRunner, Program
+from checker.objects.runner import POWER_FAILURE, RESTART, START, TIMER, History, ObjectRunner, UserProgram
 from checker.objects.state import NodeState, Outcome, RaisedError, Record, Result, record_of
 from checker.objects.superfluous import find_superfluous
 from checker.objects.time_jumps import CLOCK_GAP, TIME_JUMP, TIME_JUMPS
@@ -108,7 +108,7 @@ class ObjectSystem:
         if interleave not in ("awaits", "all", "none"):
             raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all' or 'none'")
         self._allows_time_jumps, self.takes_commands = False, on_command is not None
-        self._program = Program(
+        self._program = UserProgram(
             make,
             on_message or _refuse_message,
             on_disconnect,

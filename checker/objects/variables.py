@@ -17,7 +17,7 @@ from typing import Any, Final
 from checker.errors import CannotCheckError
 from checker.objects.holders import BASIC, Holder, Items, read_cache
 from checker.objects.paths import identity
-from checker.objects.places import ABSENT, Place, PlaceFinder, Way, is_special
+from checker.objects.places import ABSENT, PlaceFinder, StatePlace, Way, is_special
 from checker.objects.redirects import addresses_in
 from checker.objects.values import ATOMS
 
@@ -49,15 +49,15 @@ class Variables:
 
     def __init__(self, finder: PlaceFinder) -> None:
         self.finder = finder
-        self._hot: dict[int, Place] = {}  # the places that are compared one by one
-        self._dirty: list[tuple[Place, Items | None]] | None = []  # the differences of places, if they are known
+        self._hot: dict[int, StatePlace] = {}  # the places that are compared one by one
+        self._dirty: list[tuple[StatePlace, Items | None]] | None = []  # the differences of places, if they are known
         self._sorted = -1  # how many places there were when the groups were made
         self._containers: list[Any] = []  # whose contents the garbage collector lists
         self._views: list[Any] = []
         self._sized: list[Any] = []
         self._first: list[Any] = []
         self._signature: object = None
-        self._extra: dict[tuple[int, Holder], Place] = {}
+        self._extra: dict[tuple[int, Holder], StatePlace] = {}
         self.was_reconfigured = False  # other code has replaced a function or a constant
 
     def watch(self, thing: Any, text: str, holder: Holder) -> None:
@@ -125,7 +125,7 @@ class Variables:
         """Say that code has run since `read`."""
         self._dirty = None
 
-    def _note(self, place: Place, items: Items, found: tuple[list[Any], list[Any]]) -> None:
+    def _note(self, place: StatePlace, items: Items, found: tuple[list[Any], list[Any]]) -> None:
         assert self._dirty is not None, "`read` has begun"
         self._dirty.append((place, items))
         if place.number not in self._hot:
@@ -147,7 +147,7 @@ class Variables:
 
     # --- comparing ----------------------------------------------------------------------------------------------------
 
-    def _suspects(self) -> Iterable[Place]:
+    def _suspects(self) -> Iterable[StatePlace]:
         """Return the places that may have changed, in order."""
         if self._sorted == len(self.finder.places) and self._measure()[1] == self._signature:
             return self._hot.values()
@@ -180,7 +180,7 @@ class Variables:
         self._first, self._signature = self._measure()  # the contents stay alive, so no other object gets their address
         self._sorted = len(self.finder.places)
 
-    def _difference(self, place: Place) -> Items | None:
+    def _difference(self, place: StatePlace) -> Items | None:
         """Return the contents of *place*, or the variables that differ in a namespace. Return None if nothing does."""
         first = place.first
         if place.holder is not None:
@@ -219,7 +219,7 @@ def is_same(one: Items, other: Items) -> bool:
     return True
 
 
-def _write(place: Place, items: Items) -> None:
+def _write(place: StatePlace, items: Items) -> None:
     if place.holder is not None:
         if place.holder.write is not None:
             is_packed = place.holder is _SET and items is not place.first
@@ -229,7 +229,7 @@ def _write(place: Place, items: Items) -> None:
         _assign(place, name, value)
 
 
-def _assign(place: Place, name: str, value: Any) -> None:
+def _assign(place: StatePlace, name: str, value: Any) -> None:
     """Set or delete a variable. A class must hear of it, since Python caches its attributes."""
     if isinstance(place.owner, type):
         type.__delattr__(place.owner, name) if value is ABSENT else type.__setattr__(place.owner, name, value)
@@ -239,7 +239,7 @@ def _assign(place: Place, name: str, value: Any) -> None:
         place.thing[name] = value
 
 
-def _has_new_code(place: Place) -> bool:
+def _has_new_code(place: StatePlace) -> bool:
     """Check whether a function or a CONSTANT of a module or class was replaced, or a class has got a method."""
     for name, value in place.thing.items():
         old = place.first.get(name, ABSENT)
@@ -283,7 +283,7 @@ class Sharing:
         return gap
 
 
-def _changes_only(place: Place, items: Items, key: Hashable) -> bool:
+def _changes_only(place: StatePlace, items: Items, key: Hashable) -> bool:
     """Check whether *items* differ from the first contents of a dict under *key* only."""
     if place.holder is not _DICT:
         return False

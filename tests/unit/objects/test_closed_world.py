@@ -18,6 +18,7 @@ import sqlite3
 import tempfile
 import time
 import uuid
+import weakref
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -170,11 +171,16 @@ def suspended():
     return generator
 
 
+def watched():
+    subject = Subject()
+    return [weakref.ref(subject, lambda _reference: Cleaner.__del__(None)), subject]
+
+
 def temporary_file():
     return tempfile.NamedTemporaryFile(dir=".")
 
 
-@pytest.mark.parametrize("act", [lambda: bool(Cleaner()), suspended, temporary_file])
+@pytest.mark.parametrize("act", [lambda: bool(Cleaner()), suspended, watched, temporary_file])
 def test_a_finalizer_does_not_run_in_the_real_world(act, folder):
     (folder / "tmp00000000").touch()
     verdict = run(act)[0].verdict

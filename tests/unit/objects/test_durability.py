@@ -84,6 +84,14 @@ def test_a_power_failure_keeps_what_sqlite_has_synced(script, after_power_failur
     assert found == after_power_failure
 
 
+def test_a_write_ahead_log_lasts_with_its_file():
+    def save():
+        assert sqlite3.connect("log.db").execute("PRAGMA journal_mode = WAL").fetchone() == ("wal",)
+        sqlite3.connect("log.db").executescript("PRAGMA synchronous = NORMAL; INSERT INTO log VALUES (1)")
+
+    assert found_after("power_failure", save, rows, files={}) == {0, 1}
+
+
 def test_equal_rows_are_one_state_however_many_commits_made_them():
     def make(_name, _node):
         database = sqlite3.connect("log.db", isolation_level=None)
