@@ -1,6 +1,6 @@
 """Compares commands with an empty cache of machine code and with a full one: `python -m benchmarks.cold_start`.
 
-Times are processor times of the whole command, with the processes that it starts: the least of three runs.
+Times are processor times of the whole command, with the processes that it waits for: the least of three runs.
 """
 
 from __future__ import annotations
