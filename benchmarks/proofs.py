@@ -1,6 +1,6 @@
 """Measures `raftframe check` on the real Raft, in processor time, with default options and properties.
 
-    python -m benchmarks.proofs                                    every search of the table, in about five minutes
+    python -m benchmarks.proofs                                    every search of the table, in about two minutes
     python -m benchmarks.proofs --bound timeouts=2                 one search, with any options of `raftframe check`
     python -m benchmarks.proofs --steps                            only the cost of a distinct step
 
@@ -30,9 +30,7 @@ SEARCHES = (
     "--bound timeouts=2 --bound commands=1",
     "--bound timeouts=2 --bound commands=2 --bound crashes=1",
     "--bound timeouts=3 --bound commands=1",
-    "--bound timeouts=3 --bound commands=2",
     "--servers 5 --bound timeouts=2",
-    "--servers 5 --bound timeouts=2 --bound commands=1",
 )
 STEPS = (  # few states for each distinct step
     "--bound timeouts=2 --bound commands=1 --reduce none --limit states=60000",

@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 from benchmarks.proofs import SEARCHES
 from benchmarks.running import run
 from benchmarks.spaces import table
-from checker.engine.native.compiled import FOLDER
+from checker.engine.native.compiled import FOLDER, KERNELS
 from checker.search.stored_steps import PREFIX
 
 ROUNDS = 5
@@ -26,7 +26,7 @@ ROUNDS = 5
 def seconds_of(options: str, cache: Path) -> float:
     """Return the processor time of `raftframe check` with *options* and the folder *cache*."""
     command = [str(Path(sys.executable).with_name("raftframe")), "check", "--reuse-steps", *shlex.split(options)]
-    ended = run(command, Path.cwd(), {FOLDER: str(cache)})
+    ended = run(command, Path.cwd(), {FOLDER: str(cache), KERNELS: "native"})
     if ended.exit_code:
         sys.exit(f"raftframe check {options} did not pass:\n{ended.output}")
     return ended.processor_seconds
@@ -49,7 +49,7 @@ def row(options: str, cache: Path) -> tuple[str, ...]:
 
 def main() -> None:
     """Print the table."""
-    searches = [shlex.join(sys.argv[1:])] if sys.argv[1:] else SEARCHES[:-1]
+    searches = [shlex.join(sys.argv[1:])] if sys.argv[1:] else SEARCHES
     with TemporaryDirectory() as cache:
         print(table(("options", "first", "second", "ratio"), [row(options, Path(cache)) for options in searches]))
 

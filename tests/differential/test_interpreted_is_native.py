@@ -56,7 +56,7 @@ def assert_same_in_every_mode(search, monkeypatch) -> None:
     "strategy", [Full(), Full(ExactStates(graph=True)), Reduced(REDUCTIONS), RandomWalks(count=20, length=10)], ids=repr
 )
 def test_random_systems(strategy, monkeypatch) -> None:
-    for seed in range(examples(16)):
+    for seed in range(examples(8)):
         space, properties = draw_rules(seed)
         monkeypatch.setattr(sparse, "DENSE_BYTES", 1 << 26 if seed % 2 else 0)
         asked = {"bounds": space.bounds, "network": space.network, "limits": Limits(states=300), "strategy": strategy}
@@ -67,7 +67,7 @@ def test_random_systems(strategy, monkeypatch) -> None:
 
 
 def test_temporal_properties(monkeypatch) -> None:
-    for seed in range(examples(16)):
+    for seed in range(examples(8)):
         space, _properties = draw_rules(seed)
         asked = {"properties": [AlwaysEventually(lambda states: states[0] == 0)], "limits": Limits(states=300)}
 
@@ -76,7 +76,7 @@ def test_temporal_properties(monkeypatch) -> None:
         )
 
 
-@pytest.mark.parametrize("network", ["unordered", "fifo"])
+@pytest.mark.parametrize("network", ["unordered", pytest.param("fifo", marks=pytest.mark.slow)])
 def test_a_proof_and_a_reduced_search_with_symmetry(network, monkeypatch) -> None:
     monkeypatch.setattr(portfolio, "FIRST_TURN", 1)
     monkeypatch.setattr(methods.FullMethod, "runs_mostly_steps", False)

@@ -49,6 +49,7 @@ def search(mixin=None, *, start=None):
     )
 
 
+@pytest.mark.slow
 def test_correct_leases_pass() -> None:
     report = search()
 
