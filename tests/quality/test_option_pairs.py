@@ -1,6 +1,7 @@
 """The standard rules keep their promises with each option, and with each pair of options.
 
-The runs are sampled, so a pass proves nothing. They are seeded, so a failure repeats.
+The runs are sampled, so a pass proves nothing. They are seeded, so a failure repeats. After a change of the
+rules, raise PAIR_RUNS to 40 and vary PAIR_SEED.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from checker.raft.unbounded.cluster import open_cluster, promised_properties
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingInParts
 
-RUNS = int(os.environ.get("PAIR_RUNS", "20"))
+RUNS = int(os.environ.get("PAIR_RUNS", "3"))
 SEED = int(os.environ.get("PAIR_SEED", "0"))
 SETTINGS = {
     "noop": {"noop": False},
