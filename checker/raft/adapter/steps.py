@@ -13,6 +13,7 @@ from checker.raft.adapter.timers import Test, fire_until, joined, sequences
 from checker.raft.adapter.views import (
     APPENDED,
     CANDIDATE,
+    FOLLOWER,
     INSTALLED,
     LEADER,
     PRE_CANDIDATE,
@@ -157,10 +158,10 @@ class Stepper:
         if "expire" in self.events:
             return self._own(name, server.state, Local(self.events["expire"]))
         assert self.timer is not None  # see `expires`
-        if server.role != LEADER:
+        if server.role == FOLLOWER:
             found = sequences(self.system, self._actors[name], server.state, self.timer, self._campaigns)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
-        if "check_quorum" not in self._features:
+        if server.role != LEADER or "check_quorum" not in self._features:
             return ()
         return self._until(
             name, server.state, self.timer, lambda _, step: self.reader.server(step.state).role != LEADER
@@ -175,7 +176,8 @@ class Stepper:
 
         def costs(before: State, step: Step) -> bool:
             asks = any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
-            return asks or self._campaigns(before, step) or self._beats(before, step)
+            gives_up = self.reader.server(before).role != FOLLOWER == self.reader.server(step.state).role
+            return asks or gives_up or self._campaigns(before, step) or self._beats(before, step)
 
         found = sequences(self.system, self._actors[name], state, timer, lambda s, t: works(s, t) or costs(s, t))
         return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))

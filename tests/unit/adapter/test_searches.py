@@ -22,6 +22,21 @@ def test_idle_ticks_are_part_of_the_timeout():
     assert [raft.describe_message(send.message) for send in step.sends] == ["RequestVote term=1 index=0 log_term=0"] * 2
 
 
+def test_a_candidate_that_gives_up_does_so_in_its_next_timeout():
+    class Modest(small_raft.Server):
+        def tick(self):
+            if self.role == "candidate":
+                self.role = "follower"
+            else:
+                super().tick()
+
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, Modest), server=small_raft.server)
+    candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
+
+    assert [raft.step("s1", candidate, Local(kind)) for kind in ("timer", "expire")] == [None, None]
+    assert raft.step("s1", candidate, Local("timeout")).state.term == 2
+
+
 def test_elections_and_heartbeats_have_bounds_of_their_own():
     raft = small_raft.raft.with_servers(2)
 
