@@ -45,6 +45,7 @@ MAX_OPAQUE_STATES: Final = 20_000
 MAX_REFUSALS_COMPARED: Final = 16  # of each event: how often the state is compared after it has returned False
 _KEPT_BY_A_CRASH: Final = frozenset({"files", "synced", "draws", "loop", "object", "variables", "ignored"})
 _LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
+_MOST_YOUNG_OBJECTS: Final = 1_000
 _OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
 
 Make = Callable[[Any, Node], Any]
@@ -341,6 +342,8 @@ class ObjectRunner:
     def _controlled(self, node: Node, act: Callable[[], Any]) -> Any:
         """Return what *act* returns, with the user's modules under control."""
         collects = gc.isenabled()
+        if collects and gc.get_count()[0] > _MOST_YOUNG_OBJECTS:
+            gc.collect(0)  # each run ends with a look at all young objects, and a caller may collect seldom
         gc.disable()  # it runs finalizers, and would do so in some runs only
         first_object = self._first_object = []
         self._is_plain_run = False

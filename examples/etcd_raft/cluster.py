@@ -1,4 +1,4 @@
-"""Servers in Go that use etcd's Raft library, and what must hold for them. docs/etcd_raft.md has the results."""
+"""Servers in Go that use etcd's Raft library, and what must hold for them. README.md has the results."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """PySyncObj 0.3.17 as it comes from PyPI, on servers that the checker steps. `pip install pysyncobj==0.3.17` first.
 
 PySyncObj lets its users replace the network, and it can be ticked by hand. So its code runs unchanged, without sockets
-and threads. docs/pysyncobj.md shows what the checker finds.
+and threads. README.md shows what the checker finds.
 """
 
 from __future__ import annotations

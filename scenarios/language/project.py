@@ -11,6 +11,7 @@ from pathlib import Path
 
 SUFFIX = ".scenario"
 MARKERS = ("pyproject.toml", ".git")
+LIBRARY = Path(__file__).resolve().parents[1] / "library"
 _OWN_HEADER = re.compile(r"^\ufeff?[ \t\xa0]*(scenario|servers)[ \t\xa0]*:", re.MULTILINE)
 
 NO_SCENARIO = "this is not a scenario: the header line `scenario: TITLE` is missing"
@@ -27,6 +28,8 @@ def project_of(path: Path) -> Path:
     Without any, that is the current folder if the file is below it, else the file's own.
     """
     folders = path.resolve().parents
+    if LIBRARY in folders and not (LIBRARY.parents[1] / MARKERS[0]).exists():
+        return LIBRARY  # it is installed, wherever that is
     marked = next((folder for folder in folders if any((folder / name).exists() for name in MARKERS)), None)
     if marked is not None:
         return marked

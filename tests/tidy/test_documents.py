@@ -11,14 +11,15 @@ from .pictures import refuse_old_pictures
 from .repository import ROOT, files, shown
 
 PAGES = [path for path in files() if path.suffix == ".md" and path.parent in {ROOT, ROOT / "docs"}]
-NEEDS = {"pysyncobj.md": "pysyncobj", "your_code.md": "aiohttp"}  # packages that only the tests install
+PAGES.append(ROOT / "examples" / "pysyncobj" / "README.md")
+NEEDS = {"examples/pysyncobj/README.md": "pysyncobj", "docs/your_code.md": "aiohttp"}  # only the tests install them
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES])
 def test_what_a_page_shows_is_what_happens(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The blocks of each page run in order and show what they show."""
-    if page.name in NEEDS:
-        pytest.importorskip(NEEDS[page.name])
+    if shown(page) in NEEDS:
+        pytest.importorskip(NEEDS[shown(page)])
     lay_out(tmp_path, page)
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)

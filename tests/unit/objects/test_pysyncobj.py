@@ -1,4 +1,4 @@
-"""Each bug of PySyncObj 0.3.17 is found with a shortest trace. docs/pysyncobj.md explains them."""
+"""Each bug of PySyncObj 0.3.17 is found with a shortest trace. The README of the example explains them."""
 
 from __future__ import annotations
 
