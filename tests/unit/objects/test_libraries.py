@@ -36,6 +36,7 @@ def test_a_planted_bug_is_found_and_correct_code_passes(pair, is_broken, violate
     assert report.verdict == ("fail" if is_broken else "pass")
 
 
+@pytest.mark.slow
 def test_a_repeated_request_is_booked_twice_and_the_trace_shows_only_the_service():
     report = check(payments, properties=[booked_once], bounds=ONE_TIMEOUT, network="tcp", strategy=Full())
 
