@@ -51,6 +51,7 @@ def test_the_state_space_replays_every_sampled_run(network, has_bounds):
     assert moves > 100
 
 
+@pytest.mark.slow
 def test_sampling_finds_only_what_the_plain_search_finds_and_nearly_all_of_it():
     expected = found = 0
     for seed in range(16):

@@ -85,8 +85,9 @@ class Reigns(Style):
             if shapes[server].role == "down":
                 run.happen(server, guide.restart)
         is_handed_over = bool(leaders) and random.random() < 0.4 and self._hand_over(run, leaders[0], candidate)
+        has_begun = is_handed_over or self._stands_early(run, candidate, voters, leaders)
         for _ in range(ATTEMPTS):
-            if not is_handed_over:
+            if not has_begun:
                 prepare(run, candidate, self.table.kinds[run.rules.places[guide.timeout]], voters)
                 if not run.happen(candidate, guide.timeout, self.choice()):
                     return False
@@ -94,8 +95,28 @@ class Reigns(Style):
                 probe(run, candidate, random, is_short=True)
                 self.spread(run, candidate)
                 break
-            is_handed_over = False
+            has_begun = False
         return True
+
+    def _stands_early(self, run: SampledRun, candidate: int, voters: list[int], leaders: list[int]) -> bool:
+        """Now and then, let *candidate* stand right after its voters have renewed a lease. They may restart first.
+
+        The usual preparation ends all leases, so it cannot show whether voters respect them.
+        """
+        guide, random = self._guide, self.random
+        kind = self.table.kinds[run.rules.places[guide.timeout]]
+        if not any(is_everywhere for _, is_everywhere in guide.preparations(kind)) or random.random() < 0.6:
+            return False
+        for leader in leaders:
+            run.happen(leader, guide.heartbeat)
+            backers = {leader, *voters} - {candidate}
+            if self.wave(run, backers):
+                self.wave(run, backers)
+        for voter in voters:
+            if voter != candidate and random.random() < 0.5 and run.happen(voter, guide.crash):
+                run.happen(voter, guide.restart)
+            run.happen(voter, guide.expire)
+        return run.happen(candidate, guide.timeout, self.choice())
 
     def _hand_over(self, run: SampledRun, leader: int, successor: int) -> bool:
         """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""

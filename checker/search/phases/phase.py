@@ -95,7 +95,8 @@ class Style:
         stimulus, kind = run.local_stimulus(actor, place), self.table.kinds[place]
         if stimulus is None or not has_effect(run, stimulus, sends_count=True):
             return False
-        prepare(run, actor, kind, [other for other in range(len(run.states)) if self.random.random() < 0.85])
+        if not self._is_hasty(kind):
+            prepare(run, actor, kind, [other for other in range(len(run.states)) if self.random.random() < 0.85])
         if not run.happen(actor, kind.name, self.choice()):
             return False
         follow_up = self.table.guide.follow_up(kind)
@@ -103,6 +104,10 @@ class Style:
             run.happen(actor, follow_up, self.choice())
         self.spread(run, actor)
         return True
+
+    def _is_hasty(self, kind: EventKind) -> bool:
+        """Decide to leave out preparations that concern all actors. They would hide a bug in whatever they end."""
+        return any(everywhere for _, everywhere in self.table.guide.preparations(kind)) and self.random.random() < 0.3
 
     def _late_message(self, run: SampledRun) -> bool:
         """Deliver an old message. Most have no effect, so try some, and prefer those to the actor that acted last."""

@@ -163,6 +163,7 @@ def test_arguments_that_do_not_fit_are_refused(arguments, message):
         check(Ledger(), strategy=Unbounded(), **arguments)
 
 
+@pytest.mark.slow
 def test_workers_take_the_next_seeds():
     def moves(**settings):
         return check(Ledger(), bounds=ONCE, strategy=Unbounded(runs=20, **settings)).sampling.events
@@ -188,7 +189,10 @@ def test_a_seed_repeats_its_counterexample():
     assert first.schedule == again.schedule
 
 
-@pytest.mark.parametrize("name", ["reads_without_a_quorum", "knows_no_answers", "campaigns_as_a_learner"])
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param("reads_without_a_quorum", marks=pytest.mark.slow), "knows_no_answers", "campaigns_as_a_learner"],
+)
 def test_an_option_brings_the_events_that_its_bugs_need(name):
     mutant = find_mutant(name)
 
@@ -221,6 +225,7 @@ def test_recovery_can_be_left_out():
     assert search_raft(Options(), mixin=NeverStands, runs=20).verdict == "fail"
 
 
+@pytest.mark.slow
 def test_an_adapted_raft_gets_reigns_and_recovery():
     mutant = find_mutant("ignores_candidate_log")
     wrong, right = adapt(mutant.options, mixin=mutant.rules), adapt(mutant.options)
