@@ -87,6 +87,7 @@ TABLE = Deprecations(
         "checker.engine.graph:Graph": {"world": "state"},
         "checker.model.properties:Invariant": {"judge": "check"},
         "checker.model.state_space:Transition": {"event": "action", "findings": "violations", "world": "state"},
+        "checker.objects.system:ObjectSystem": {"HOLDS_SEARCH": "IS_ENVIRONMENT"},
         "checker.raft.spaces:Space": {
             "asked_before": "prelude_requests",
             "given": "initial_logs",

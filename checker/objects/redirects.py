@@ -158,9 +158,13 @@ def _redirect_python(function: types.FunctionType, real: Function, replacement: 
         real.__kwdefaults__ = function.__kwdefaults__
     space: dict[str, Any] = {}
     free = [f"_free{number}" for number in range(len(code.co_freevars))]
-    exec(compile(_FORWARDER.format(free=", ".join(free)), "<redirect>", "exec"), space)
+    switch, filename = _switch(real, replacement), "<redirect>"
+    if "importlib._bootstrap" in code.co_filename:  # warnings skip frames of this file, to name the line that imports
+        filename = code.co_filename
+        switch.__code__ = switch.__code__.replace(co_filename=filename)
+    exec(compile(_FORWARDER.format(free=", ".join(free)), filename, "exec"), space)
     forward = space["outer"](*free).__code__
-    constants = tuple(_switch(real, replacement) if one == "target" else one for one in forward.co_consts)
+    constants = tuple(switch if one == "target" else one for one in forward.co_consts)
     function.__code__ = forward.replace(co_consts=constants, co_name=code.co_name, co_qualname=code.co_qualname)
     vars(function).setdefault("__wrapped__", real)  # for `inspect.signature`
     return real

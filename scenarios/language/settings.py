@@ -97,7 +97,7 @@ def _problem_with(table: object) -> str | None:
     if table.get("network", NETWORKS[0]) not in NETWORKS:
         return f"unknown network {table['network']!r}; {did_you_mean(table['network'], NETWORKS)}"
     if "system" in table and (other := table.keys() & {"app", "options", "commands"}):
-        return f"{min(other)} is for the built-in Raft, and does not go together with system: remove one"
+        return f"{min(other)} does not go together with system: remove one"
     return None
 
 

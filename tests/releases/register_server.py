@@ -7,6 +7,7 @@ server that confuses a state with its encoding goes on with a wrong state.
 import json
 import logging
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 from raftframe import Configuration, Options, StandardStateMap
@@ -44,8 +45,9 @@ def main(name, addresses, folder):
     )
     server.start()
     for line in sys.stdin:
-        for serial, operation in json.loads(line):
-            server.submit(operation, client="ann", serial=serial).result(30)
+        with suppress(TimeoutError):  # a leader without a majority never answers
+            for serial, operation in json.loads(line):
+                server.submit(operation, client="ann", serial=serial).result(1)
         status = server.status()
         print(json.dumps([str(status.role), status.applied_index, server.state.app_state.hex()]), flush=True)
     server.stop()

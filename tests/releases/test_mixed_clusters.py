@@ -46,7 +46,11 @@ class MixedCluster:
 
         def is_written():
             leaders = [name for name in self.running if self.status(name)[0] == "leader"]
-            return leaders and self.status(leaders[0], [value, *[""] * 15])[2] == b"\xa3" + value.encode()
+            for name in leaders:
+                before, (_, after, state) = self.status(name)[1], self.status(name, [value, *[""] * 15])
+                if after >= before + 15 and state == b"\xa3" + value.encode():
+                    return True
+            return False
 
         wait_for(is_written)
 
