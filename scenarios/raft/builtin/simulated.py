@@ -92,6 +92,8 @@ class SimCluster(BuiltInCluster):
             case "apply":
                 has_work, take_step, event = bool(server.applies), system.complete_apply, APPLY
         if has_work:
+            if self._is_recorded_singly(name):
+                self.recorder.event("disk", name, f"release {kind} 1")
             cause = StepCause(Local(event), event, send_at_once=send_at_once)
             self._take_by(partial(take_step, server), name, Local(event), cause)
         return has_work
@@ -106,7 +108,8 @@ class SimCluster(BuiltInCluster):
 
     def hold_disk(self, name: str, kind: LaterKind) -> None:
         """Hold deferred work of *kind* at *name* until it is released."""
-        self.recorder.event("disk", name, f"hold {kind}")
+        if not self._is_recorded_singly(name):
+            self.recorder.event("disk", name, f"hold {kind}")
         self.held_disks.add((name, kind))
         self.note(f"disk {name} hold {kind}")
 
@@ -115,7 +118,8 @@ class SimCluster(BuiltInCluster):
 
         Return False if there were too few, or no hold.
         """
-        self.recorder.event("disk", name, f"release {kind}" if count is None else f"release {kind} {count}")
+        if not self._is_recorded_singly(name):
+            self.recorder.event("disk", name, f"release {kind}" if count is None else f"release {kind} {count}")
         if count is None:
             held = (name, kind) in self.held_disks
             self.held_disks.discard((name, kind))
@@ -133,13 +137,27 @@ class SimCluster(BuiltInCluster):
 
     def set_disk(self, name: str, fault: Fault | None) -> None:
         """Give the disk of *name* the *fault*, or repair it (None)."""
+        was_singly = self._is_recorded_singly(name)
         self.disks.pop(name, None)
         if fault is not None:
             self.disks[name] = fault
+        for kind in LATER_KINDS if self._is_recorded_singly(name) != was_singly else ():
+            if (name, kind) not in self.held_disks:
+                self.recorder.event("disk", name, f"{'release' if was_singly else 'hold'} {kind}")
         words = "ok" if fault is None else " ".join(filter(None, (fault.action, fault.kind)))
         if handles_failed_writes(self.system.states_of(name)):  # otherwise a replay has a crash in place of the fault
             self.recorder.event("disk", name, words)
         self.note(f"disk {name} {words}")
+
+    def _is_recorded_singly(self, name: str) -> bool:
+        """Check whether a deferred write can crash *name*.
+
+        The disk of a replay works, so it must not get that write. A replay therefore holds all deferred work while the
+        fault lasts, and releases each operation that succeeded.
+        """
+        can_fail = name in self.disks and self.disks[name].action != "slow"
+        is_deferred = self.parts.states.options.async_storage
+        return can_fail and is_deferred and not handles_failed_writes(self.system.states_of(name))
 
     def line_for(self, name: str, kind: str) -> str | None:
         """Return the line for a timer, an order that has an effect, or deferred work that a disk holds."""
