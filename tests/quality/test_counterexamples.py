@@ -128,8 +128,9 @@ def test_what_the_language_has_no_name_for_is_refused(mutant: Mutant) -> None:
 def test_a_run_that_its_text_does_not_repeat_is_refused() -> None:
     """The headers do not say which rules were broken: run as a file, nothing breaks."""
     found = _found(find_mutant("votes_for_everybody"))
+    setup = BuiltInRaft(evolve(found.setup.parts, headers={}))
     with pytest.raises(ValueError, match="should violate one_vote_per_term, but ends with pass"):
-        evolve(found, setup=evolve(found.setup, headers={})).example()
+        evolve(found, setup=setup).example()
 
 
 @pytest.mark.parametrize("line", ["given s1.log = [1 2]", "given logs\n  s1: 1 2"])
