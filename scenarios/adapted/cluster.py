@@ -13,6 +13,8 @@ from functools import partial
 from typing import Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
+from attrs import evolve
+
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
@@ -27,11 +29,13 @@ from scenarios.raft.cluster import TIMER_VERBS, RaftCluster
 from scenarios.raft.elections import likely_winners
 from scenarios.raft.setup import RaftSetup
 from scenarios.runner.cluster.controlled import Link, Scheduled, StepCause
-from scenarios.runner.cluster.messages import Envelope
+from scenarios.runner.cluster.messages import Envelope, Matcher
+from scenarios.runner.cluster.trace_recorder import name_of
 
 Action: TypeAlias = Callable[[], object]
 
 READ: Final = "read"
+RESEND: Final = "resend"
 ROUND_MS: Final = 50
 """The time between two timers of the scheduler."""
 PATIENCE: Final = 3
@@ -58,6 +62,7 @@ class AdaptedCluster(RaftCluster):
         self.slow_disks: set[str] = set()  # these servers do no work in the background
         self._numbers: dict[tuple[str, int], str] = {}  # the name of each command and read, by its number
         self._said: set[tuple[str, object, object]] = set()
+        self._resent: set[int] = set()  # the numbers of the copies that `resend` has made
         self._timeouts = 0
 
     # Reading the cluster
@@ -135,6 +140,11 @@ class AdaptedCluster(RaftCluster):
             if view.term != mine.term or done < mine.commit or not view.log.starts_with(mine.log):
                 return True
         return any(self.view(peer).role != FOLLOWER for peer in peers)
+
+    def ever_sent(self, matcher: Matcher) -> list[Envelope]:
+        """Return the last copy of each distinct match, in the order of their first copies, or only the `nth`."""
+        sent = {(one.source, one.target, one.message): one for one in self.messages.everything if matcher.matches(one)}
+        return [*sent.values()][slice(None) if matcher.nth is None else slice(matcher.nth - 1, matcher.nth)]
 
     # The scheduler
 
@@ -238,6 +248,30 @@ class AdaptedCluster(RaftCluster):
                 answer = f"ok {value}" if output.kind == READ else "ok"
                 replies.append(fx.Reply(operation.client, operation.serial, fx.Done(answer)))
         return replies
+
+    def resend(self, envelope: Envelope, choice: str | None = None) -> None:
+        """Deliver *envelope*, or a copy of it if it was handled or lost."""
+        if not envelope.live:
+            same = (envelope.source, envelope.target, envelope.message)
+            envelope = next(
+                one for one in reversed(self.messages.everything) if (one.source, one.target, one.message) == same
+            )
+            if envelope.live:  # it was sent anew, and a line `resend` would use it up
+                self.duplicate(envelope)
+            else:
+                envelope = self._copy(envelope)
+                self._resent.add(envelope.number)
+        self.deliver(envelope, choice=choice)
+
+    def _record_message_event(self, verb: str, envelope: Envelope, choice: str = "") -> None:
+        """Record the delivery of a resent copy as `resend`: in a replay, the copy exists only from that moment."""
+        if envelope.number not in self._resent:
+            super()._record_message_event(verb, envelope, choice)
+        elif verb == "deliver":
+            name = name_of(self.setup, envelope, [envelope])
+            rivals = [one.message for one in self.ever_sent(name.matcher(self.setup))]
+            name = evolve(name, nth=rivals.index(envelope.message) + 1 if len(rivals) > 1 else None)
+            self.recorder.event(RESEND, message=name, choice=choice, payload=envelope.message)
 
     def change_links(self, cut: Collection[Link], text: str) -> None:
         healed = self.cut - set(cut)

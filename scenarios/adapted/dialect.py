@@ -15,6 +15,7 @@ from checker.raft.adapter.properties import may_hold, server_of, state_machine_s
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
+from scenarios.adapted.replay import AdaptedReplayer
 from scenarios.adapted.vocabulary import ADAPTED_RAFT, Has
 from scenarios.language import terms
 from scenarios.language.vocabulary import Vocabulary
@@ -67,6 +68,7 @@ class AdaptedRaft(RaftDialect):
     system: RaftAdapter
     handlers: ClassVar[Handlers] = verbs.HANDLERS
     conditions_class = AdaptedConditions
+    replayer_class = AdaptedReplayer
 
     @classmethod
     def vocabulary_of(cls, system: System) -> Vocabulary:

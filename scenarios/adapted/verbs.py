@@ -176,12 +176,14 @@ def resend(run: AdaptedRun, statement: adapted.Resend) -> None:
     cluster, matcher = run.cluster, run.resolver(statement).matcher(statement.pattern)
     if run.setup.has_queues:
         raise NothingToActOn(f"the network {run.setup.network} repeats no message; write `requires: reordering`")
-    sent = {(one.source, one.target, one.message): one for one in cluster.messages.everything if matcher.matches(one)}
-    chosen = [one for one in sent.values() if not cluster.is_cut_off(one) and one.target not in cluster.pauses.paused]
+    sent = cluster.ever_sent(matcher)
+    chosen = [one for one in sent if not cluster.is_cut_off(one) and one.target not in cluster.pauses.paused]
     if not chosen:
         raise NothingToActOn(f"no message matches `{matcher.text}` on a link that works")
     for envelope in reversed(chosen) if statement.is_reversed else chosen:
-        cluster.deliver(envelope)
+        if statement.choice:
+            cluster.choose(envelope.target, cluster.event_of(envelope), statement.choice)  # raises before the copy
+        cluster.resend(envelope, statement.choice)
 
 
 # Clients and operators

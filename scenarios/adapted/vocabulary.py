@@ -13,6 +13,7 @@ from scenarios.language.diagnostics import suggest
 from scenarios.language.loaded import Header
 from scenarios.language.reader import Parts
 from scenarios.language.terms import Condition, Pattern, Selector, Selectors, Span
+from scenarios.language.text import unquoted
 from scenarios.language.tree import ServersStatement, Statement
 from scenarios.language.verbs import Verb, by_name
 from scenarios.raft import tree as raft
@@ -70,6 +71,7 @@ class Resend(Statement):
 
     pattern: Pattern
     is_reversed: bool = False
+    choice: str | None = None
 
 
 @frozen
@@ -98,9 +100,11 @@ class AdaptedReader(RaftReader):
         return {"servers": self._servers_only(parts[:-1]), "until": parts[-1]}
 
     def _resend(self, _span: Span, pattern: Pattern) -> Parts:
-        is_reversed = pattern.words[-1:] == ("reversed",)
-        words = pattern.words[: len(pattern.words) - is_reversed]
-        return {"pattern": evolve(pattern, words=words), "is_reversed": is_reversed}
+        words = [*pattern.words]
+        choice = unquoted(words.pop()[1:-1]) if words and words[-1][0] + words[-1][-1] == "()" else None
+        is_reversed = words[-1:] == ["reversed"]
+        pattern = evolve(pattern, words=tuple(words[: len(words) - is_reversed]))
+        return {"pattern": pattern, "is_reversed": is_reversed, "choice": choice}
 
     def _has(self, span: Span, *parts: Any) -> Has:
         names = [str(part) for part in parts if isinstance(part, Token)]
@@ -154,7 +158,7 @@ _VERBS: Final = {
             "deliver messages among the servers, with heartbeats and no elections, until nothing changes or C holds",
         ),
         Verb(
-            "resend P [reversed]",
+            "resend P [reversed] [(choice)]",
             Resend,
             "resend AppendEntries s1 -> s2",
             "deliver every matching message that was ever sent, the oldest or the newest first",

@@ -13,7 +13,7 @@ from scenarios.language.loader import load, load_if_fit
 from scenarios.raft.builtin.simulated import SimCluster
 from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.run import Run, StopRun
-from scenarios.runner.setting_up import dialect_of
+from scenarios.runner.setting_up import dialect_of, vocabulary_by_import
 from scenarios.runner.verbs import HANDLERS
 
 from .support import LIBRARY
@@ -93,3 +93,35 @@ def test_what_was_recorded_wrongly_happens_again(steps: str) -> None:
     assert loaded.ok, [str(error) for error in loaded.errors]
 
     assert not list(_differences(loaded.instances[0]))
+
+
+@pytest.mark.parametrize(
+    "steps",
+    [
+        "disk s1 fail\nclient c1 credit 1 to s1\ndisk s1 ok",
+        "disk s2 fail append\nclient c1 credit 1 to s1\nsettle\nrestart s2\nelect s3\nsettle\ndisk s2 ok",
+        "disk s1 hold\nclient c1 credit 1 to s1\nclient c2 credit 2 to s1\ndisk s1 release append 1\n"
+        "disk s1 full\ndisk s1 release\nsettle\ndisk s1 ok",
+    ],
+)
+def test_a_deferred_write_that_fails_happens_again(steps: str) -> None:
+    """The step that asked for the write has happened, and its messages may have left."""
+    header = "scenario: x\nservers: 3\nrequires: async_storage"
+    loaded = load(text=f"{header}\n\nelect s1\nsettle\n{steps}\ntry restart all\nadvance 1s\n")
+    assert loaded.ok, [str(error) for error in loaded.errors]
+
+    assert not list(_differences(loaded.instances[0]))
+
+
+def test_the_lines_of_resent_messages_lead_to_the_same_states() -> None:
+    """A counterexample file consists of these lines."""
+    header = "scenario: x\nsystem: raft\nservers: 3\n\n"
+    steps = "elect s1\nexchange\nclient c1 x to s1\nexchange\nresend AppendEntries s1 -> s2 reversed\nexchange\n"
+    cluster = _cluster_after(load(text=header + steps, vocabulary_of=vocabulary_by_import).instances[0])
+    lines = [str(event) for event in cluster.recorder.replayable_events]
+
+    again = _cluster_after(load(text=header + "\n".join(lines), vocabulary_of=vocabulary_by_import).instances[0])
+
+    assert "resend AppendEntries s1 -> s2 term=1 nth 2" in lines
+    assert [str(event) for event in again.recorder.replayable_events] == lines
+    assert again.servers == cluster.servers

@@ -103,7 +103,7 @@ class ReplayableEvent:
         actors = setup.actors
         if self.message is not None:
             ends = actors[self.message.source], actors[self.message.target], self.payload
-            if self.verb == "deliver":
+            if self.verb not in ("drop", "duplicate"):
                 return Delivery(*ends, self.choice)
             return Drop(*ends) if self.verb == "drop" else Duplication(*ends)
         if self.verb == "disconnect":
