@@ -222,6 +222,23 @@ def test_raftos_removes_entries_on_a_late_heartbeat(raftos_server):
     assert len(state.log) == 0
 
 
+def test_raftos_raises_on_its_own_refusal_of_an_earlier_term(raftos_server):
+    state, do, sent = raftos_server()
+    do(state.to_candidate), do("request_vote_response", term=1, vote_granted=True), do("append_entries", term=0)
+
+    with pytest.raises(KeyError, match="request_id"):
+        do("append_entries_response", term=sent[-1]["term"], success=sent[-1]["success"])
+    assert "request_id" not in sent[-1]
+
+
+def test_raftos_never_leads_alone(raftos_server):
+    state, do, _ = raftos_server(0)
+
+    do(state.to_candidate)
+
+    assert type(state.state).__name__ == "Candidate"
+
+
 def test_consensual_commits_an_entry_of_an_earlier_term_by_counting():
     library = pytest.importorskip("consensual.core.raft.node")
     from yarl import URL
