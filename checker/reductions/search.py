@@ -147,7 +147,8 @@ class ReducedSearch(Search):
 
     def memory(self) -> int:
         """Return the memory of everything that grows with the search, in bytes."""
-        levels = sum(column.nbytes for level in (self._now, self._new) for column in level)
+        has_begun = hasattr(self, "_now")
+        levels = sum(column.nbytes for level in (self._now, self._new) for column in level) if has_begun else 0
         images = 0 if self.symmetry is None else self.symmetry.bytes
         claims = CLAIMED_BYTES * self.tables.distinct_steps
         return self.visited_bytes + levels + bytes_of_tables(self.tables) + bytes_of(self._pairs) + images + claims
