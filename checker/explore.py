@@ -274,7 +274,7 @@ def _validate_limits(limits: Limits) -> None:
 
 def _validate_strategy(strategy: Strategy) -> None:
     if not isinstance(strategy, Reduced | Full | RandomWalks | Distributed | Unbounded):
-        known = "Reduced(...), Full(...), RandomWalks(...), Distributed(...) or Unbounded(...), from checker.explore"
+        known = "Reduced(...), Full(...), RandomWalks(...), Distributed(...) or Unbounded(...), from checker"
         raise UsageError(f"strategy is {strategy!r}; write {known}")
     if isinstance(strategy, Full) and not isinstance(
         strategy.storage, ExactStates | EveryTransition | Checkpoint | None

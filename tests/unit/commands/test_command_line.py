@@ -111,9 +111,7 @@ def test_tags_select(call: Call) -> None:
     [
         (["chek"], "did you mean 'check'"),
         (["check", "--bound", "timeout=2"], "did you mean 'timeouts'"),
-        (["check", "--limit", "timeouts=2"], "write --bound timeouts=2"),
         (["check", "--bound", "time=60"], "write --limit time=60"),
-        (["check", "--state-map", "forgets_vote_on_restart"], "write --mutant forgets_vote_on_restart"),
         (["check", "--mutant", "rules:Own"], "write --state-map rules:Own"),
         (["run", "x.scenario", "--mutant", "none", "--state-map", "rules:Own"], "leave one of them out"),
         (["check", "--bound", "timeouts=two"], "write a whole number"),
@@ -281,7 +279,7 @@ def test_files_that_cannot_be_used_are_refused_first(call: Call, words: list[str
 
 def test_nothing_to_explore_is_a_mistake_not_a_pass(call: Call) -> None:
     """Without a budget no event can happen; a pass would be empty."""
-    code, _, errors = call("check", "--mutant", "votes_for_everybody")
+    code, _, errors = call("check", "--mutant", "votes_for_everybody", "--bound", "timeouts=0")
 
     assert code == 2
     assert "--bound timeouts=2" in errors

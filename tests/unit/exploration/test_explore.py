@@ -313,7 +313,7 @@ def test_progress(monkeypatch: pytest.MonkeyPatch) -> None:
             {"initial": 3},
             r"initial is 3; write initial=GlobalState\(...\), from checker.model.state_space import GlobalState",
         ),
-        ({"strategy": 10}, r"strategy is 10; write Reduced\(...\), Full\(...\), RandomWalks\(...\) or Distributed"),
+        ({"strategy": 10}, r"strategy is 10; write Reduced\(...\), Full\(...\), RandomWalks\(...\), Distributed"),
         ({"strategy": Full("kept")}, r"storage is 'kept'; write ExactStates\(...\), Spill\(...\) or Checkpoint"),  # type: ignore[arg-type]
         ({"limits": 5}, r"limits is 5; write limits=Limits\(...\)"),
         ({"properties": sum_below_3}, r"write a list, as in properties=\[...\]"),
