@@ -44,7 +44,7 @@ def _cluster_after(instance: Instance) -> SimCluster:
 
 
 def _folders() -> list[str]:
-    return sorted({str(path.parent.relative_to(LIBRARY)) for path in LIBRARY.rglob("*.scenario")})
+    return sorted({path.parent.name for path in LIBRARY.glob("*/*.scenario")})  # `portable` is in the slow test
 
 
 @pytest.mark.parametrize("folder", _folders())
