@@ -75,7 +75,7 @@ class AdaptedRaft(RaftDialect):
         assert isinstance(system, RaftAdapter)
         own = super().vocabulary_of(system)
         events = dict.fromkeys(
-            (*ADAPTED_RAFT.events, *(kind for kind in own.events if " " not in kind and kind != "expire"))
+            (*ADAPTED_RAFT.events, *(kind for kind in own.events if kind.split()[-1] not in (*own.actors, "expire")))
         )
         return evolve(
             ADAPTED_RAFT, default_servers=len(own.actors), events=(*events,), budgets=own.budgets, built=system.features
@@ -107,6 +107,12 @@ class AdaptedRaft(RaftDialect):
         if field == "learners":
             return ()
         return super().field(name, state, {"voted_for": "vote", "config": "members"}.get(field, field))
+
+    def event_line(self, kind: str, name: str) -> str:
+        order, _, server = kind.rpartition(" ")
+        if server not in self.actors:
+            return super().event_line(kind, name)
+        return f"transfer {name} -> {server}" if order == "transfer to" else f"reconfigure {kind} to {name}"
 
     def is_down(self, name: str, state: State) -> bool:
         return not server_of(state).is_up

@@ -238,7 +238,7 @@ def test_pytest_runs_the_suite_by_its_name(tmp_path):
 
 @pytest.mark.slow
 def test_a_system_that_is_no_adapter_is_refused_once(tmp_path):
-    (tmp_path / "own.py").write_text("from examples.small_raft import cluster\nsystem = cluster('abc')\n")
+    (tmp_path / "own.py").write_text(Path(small_raft.__file__).read_text() + "system = cluster(('a', 'b'))\n")
 
     done = command("raftframe", "run", "portable", "--system", f"{tmp_path / 'own.py'}:system")
 
