@@ -83,12 +83,10 @@ def _enter(folders: Folders, surroundings: _Surroundings) -> None:
     ours = [str(Path(__file__).parents[2])] if same_names else []
     first = [*filter(_is_standard, sys.path), *ours, *surroundings.added, *map(str, folders)]
     sys.path[:] = [*first, *(path for path in sys.path if path not in first)]
-    hidden_tops = {name for name in sys.modules if _is_other(name, names_in)} | {
-        _top(name) for name in surroundings.modules
-    }
-    surroundings.hidden = {
-        name: module for name, module in sys.modules.items() if _top(name) in hidden_tops - NEVER_REPLACED
-    }
+    others = {name for names in names_in.values() for name in names.keys() & sys.modules if _is_other(name, names_in)}
+    hidden_tops = (others | {_top(name) for name in surroundings.modules}) - NEVER_REPLACED
+    loaded = sys.modules.items() if hidden_tops & sys.modules.keys() else ()
+    surroundings.hidden = {name: module for name, module in loaded if _top(name) in hidden_tops}
     for name in surroundings.hidden:
         del sys.modules[name]
     surroundings.names_before = frozenset(sys.modules)
