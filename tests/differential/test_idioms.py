@@ -25,9 +25,8 @@ IDIOMS = {
     if inspect.isfunction(function) and function.__module__ == module.__name__ and not name.startswith("_")
 }
 QUICK = (
-    *("weak_set", "destructor", "unpacker", "pool_submit", "module_that_a_step_imports", "stale_cache"),
-    *("context_variable", "log_file", "write_that_is_not_flushed", "temporary_folder", "two_writers"),
-    "factories_of_a_model",
+    *("weak_set", "pool_submit", "module_that_a_step_imports", "stale_cache", "context_variable"),
+    "write_that_is_not_flushed",
 )
 BUDGETS = ({"add": 2, "look": 2}, {"add": 2, "look": 1, "restart": 1})
 

@@ -7,6 +7,8 @@ import subprocess
 
 import pytest
 
+from tests.tidy.commands import run_raftframe
+
 from .support import BIN, FILES, RELEASES
 
 PROGRAMS = [
@@ -24,9 +26,13 @@ def test_a_program_of_a_release_works(commit, line, tmp_path):
     place = shutil.copytree(FILES / "programs" / commit, tmp_path / "programs")
     environment = os.environ | {"NO_COLOR": "1", "COLUMNS": "200", "PYTHONPATH": str(place)}
 
-    done = subprocess.run(
-        [BIN / program, *arguments], cwd=place, env=environment, capture_output=True, text=True, timeout=300
-    )
+    output = tmp_path / "output"
+    if program == "raftframe":
+        exit_code = run_raftframe([program, *arguments], place, environment, output)
+    else:
+        with output.open("w") as file:
+            command = [BIN / program, *arguments]
+            exit_code = subprocess.call(command, cwd=place, env=environment, stdout=file, stderr=file, timeout=300)
 
-    assert done.returncode == int(code), done.stdout + done.stderr
-    assert text in done.stdout + done.stderr
+    assert exit_code == int(code), output.read_text()
+    assert text in output.read_text()

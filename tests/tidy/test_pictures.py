@@ -25,9 +25,9 @@ def test_pictures_are_small_and_used() -> None:
 def test_a_picture_of_another_run_is_old(tmp_path: Path) -> None:
     """The text beside the picture differs from that of the page."""
     document = tmp_path / "page.md"
-    document.write_text("![A run](pictures/twice.png)\n", encoding="utf-8")
-    text = (FOLDER / "twice.txt").read_text(encoding="utf-8")
-    page = tmp_path / "twice.html"
+    document.write_text("![A run](pictures/oversold.png)\n", encoding="utf-8")
+    text = (FOLDER / "oversold.txt").read_text(encoding="utf-8")
+    page = tmp_path / "oversold.html"
 
     page.write_text(f"<style>b {{}}</style><pre>{text}</pre>", encoding="utf-8")
     refuse_old_pictures(document, tmp_path)

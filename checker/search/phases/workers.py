@@ -59,7 +59,7 @@ class SamplerLink(Protocol):
         """End it, even while it works."""
 
 
-class _Process:
+class _WorkerProcess:
     def __init__(self, packed: bytes, seed: int) -> None:
         program = f"import sys; sys.path[:] = {sys.path!r}; from {__name__} import serve; serve()"
         self._process = subprocess.Popen(  # in a session of its own, because Ctrl-C is for this process
@@ -139,7 +139,7 @@ class SamplerPool:
             cause = f"the system or a property cannot be sent to a worker: {describe_error(error)}"
             raise UsageError(f"{cause}; define it in a module, or search with one worker") from error
         if not ray:
-            return [_Process(packed, seed) for seed in seeds]
+            return [_WorkerProcess(packed, seed) for seed in seeds]
         from checker.distributed.ray_pool import RayCluster
 
         self._cluster = RayCluster(None if ray is True else ray, len(seeds))
