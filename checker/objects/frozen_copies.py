@@ -15,7 +15,7 @@ CONTAINERS: Final = (
     *(collections.OrderedDict, collections.Counter, collections.defaultdict, collections.deque),
     *(dict, list, tuple, set, frozenset, bytearray),
 )
-_DICT_VIEWS: Final = {type({}.keys()): "keys", type({}.items()): "items"}
+_DICT_VIEWS: Final[dict[type, str]] = {type({}.keys()): "keys", type({}.items()): "items"}
 
 
 def _refuse(self: Any, *_given: Any, **_named: Any) -> NoReturn:
@@ -52,7 +52,7 @@ class _SetCopy(_Copy, FrozenSet):
         return set(self)
 
 
-class _DequeCopy(_Copy, collections.deque[Any]):
+class _DequeCopy(_Copy, collections.deque[Any]):  # type: ignore[misc]  # a copy has a hash
     ORIGINAL = collections.deque
     append = appendleft = clear = extend = extendleft = insert = pop = popleft = remove = reverse = rotate = _refuse
     __delitem__ = __iadd__ = __imul__ = __setitem__ = _refuse
@@ -79,7 +79,7 @@ class _DictCopy(_Copy):
         return other | self.copy()
 
 
-class _OrderedCopy(_DictCopy, collections.OrderedDict[Any, Any]):
+class _OrderedCopy(_DictCopy, collections.OrderedDict[Any, Any]):  # type: ignore[misc]  # a copy has a hash
     ORIGINAL = collections.OrderedDict
 
     def __init__(self, items: dict[Any, Any]) -> None:
@@ -87,14 +87,14 @@ class _OrderedCopy(_DictCopy, collections.OrderedDict[Any, Any]):
             collections.OrderedDict.__setitem__(self, name, value)
 
 
-class _CounterCopy(_DictCopy, collections.Counter[Any]):
+class _CounterCopy(_DictCopy, collections.Counter[Any]):  # type: ignore[misc]  # a copy has a hash
     ORIGINAL = collections.Counter
 
     def __init__(self, items: dict[Any, Any]) -> None:
         dict.update(self, items)
 
 
-class _DefaultCopy(_DictCopy, collections.defaultdict[Any, Any]):
+class _DefaultCopy(_DictCopy, collections.defaultdict[Any, Any]):  # type: ignore[misc]  # a copy has a hash
     ORIGINAL = collections.defaultdict
 
     def __missing__(self, key: Any) -> Any:
@@ -151,7 +151,8 @@ def copy_as(base: type, thing: Any, other: Callable[[Any], Any]) -> Any:
     copies = [copy_data(one, other) for one in (_in_order(members) if base in (set, frozenset) else members)]
     if base is collections.deque:
         return _DequeCopy(copies, thing.maxlen)
-    return {list: FrozenList, set: _SetCopy}.get(base, base)(copies)
+    frozen_kinds: dict[type, type] = {list: FrozenList, set: _SetCopy}
+    return frozen_kinds.get(base, base)(copies)
 
 
 def _in_order(members: Iterable[Any]) -> list[Any]:

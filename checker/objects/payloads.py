@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import re
 import zlib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from itertools import cycle
 from typing import Any, Final
 
@@ -45,7 +45,11 @@ def _fields(data: bytes) -> str | None:
 
 def _decode(data: bytes, kinds: tuple[type, ...] = (dict, list)) -> Any:
     """Return the dict or list that *data* is in JSON or msgpack. A single number would be a guess."""
-    for load in (lambda: json.loads(data.decode()), lambda: msgpack.unpackb(data, strict_map_key=False)):
+    loads: list[Callable[[], Any]] = [
+        lambda: json.loads(data.decode()),
+        lambda: msgpack.unpackb(data, strict_map_key=False),
+    ]
+    for load in loads:
         try:
             value = load()
         except (ValueError, TypeError, RecursionError, msgpack.UnpackException):

@@ -281,7 +281,7 @@ class StreamConnection(_TransportBase, asyncio.Transport):
         if not isinstance(self.protocol, asyncio.BufferedProtocol):
             self.protocol.data_received(segment.data)
             return
-        with memoryview(self.protocol.get_buffer(-1)) as buffer:  # type: ignore[arg-type]  # it has the buffer protocol
+        with memoryview(self.protocol.get_buffer(-1)) as buffer:
             count = min(len(buffer), len(segment.data))
             buffer[:count] = segment.data[:count]
         if not count:

@@ -24,7 +24,7 @@ def with_project_defaults(context: click.Context, command: click.Command, words:
     if settings is None:
         return words
     parsed, _, _ = command.make_parser(click.Context(command, resilient_parsing=True)).parse_args(list(words))
-    values = {
+    values: dict[str, Any] = {
         one.opts[0] if isinstance(one, click.Option) else "": value
         for one in command.params
         if isinstance(value := parsed.get(str(one.name)), str | bool | list | tuple) and value
