@@ -106,8 +106,9 @@ class _Finder:
         public = getattr(current, "__all__", [one for one in vars(current) if not one.startswith("_")])
         vars(module).update(__all__=[*public, *renamed], __getattr__=self._getattr_of(name, current))
         if not _is_imported_as_parent(name):
-            changes = "".join(f", and {_shown(new)} for {old}" for old, new in renamed.items())
-            warn(f"the module {name}", _shown(current.__name__) + changes)
+            home = current.__name__
+            changes = ", ".join(f"{old} is {_shown(new).removeprefix(f'{home}.')}" for old, new in renamed.items())
+            warn(f"the module {name}", _shown(home) + (f" ({changes})" if changes else ""))
             self.warned_at = _users_line()
 
     def add_old_names(self, module: ModuleType) -> None:
