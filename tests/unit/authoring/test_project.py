@@ -73,7 +73,7 @@ def test_init_changes_no_file_and_its_scenarios_pass_without_the_table():
 
 def test_the_properties_of_the_table_are_checked_by_run_and_check():
     invoke("init")
-    Path("inventory.py").write_text(Path("inventory.py").read_text().replace('["free"] >= 0', '["free"] >= 2'))
+    Path("inventory.py").write_text(Path("inventory.py").read_text().replace(".free >= 0", ".free >= 2"))
 
     results = invoke("run"), invoke("check", "--bound", "timeouts=1", "--bound", "commands=1")
 

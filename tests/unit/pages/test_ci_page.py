@@ -32,7 +32,7 @@ def project(tmp_path: Path) -> Path:
     """The inventory of docs/tutorial.md with its bug, and one scenario that does not show it."""
     subprocess.run([Path(sys.executable).with_name("raftframe"), "init"], cwd=tmp_path, check=True, capture_output=True)
     code = tmp_path / "inventory.py"
-    code.write_text(code.read_text().replace('count > state["free"]', 'state["free"] == 0'))
+    code.write_text(code.read_text().replace("count > state.free", "state.free == 0"))
     for name in ("reserve.scenario", "test_inventory.py"):
         (tmp_path / "tests" / name).unlink()
     return tmp_path
