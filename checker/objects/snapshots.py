@@ -41,6 +41,7 @@ from checker.objects.foreign import CannotSnapshot, ForeignObjects, is_tool
 from checker.objects.holders import holder_of
 from checker.objects.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker
 from checker.objects.paths import frozen_fields, identity, ignored_names, is_python_class, is_value_class, slots_of
+from checker.objects.redirects import Running
 from checker.objects.restoring import put_bytes, put_cell, put_deque, put_factory, put_set, put_slots
 from checker.objects.saved_contents import ObjectSnapshot, SavedContents, Walk
 
@@ -92,6 +93,7 @@ class Snapshotter(ForeignObjects):
             types.BuiltinFunctionType: self._builtin,
             types.ModuleType: self._identity,
             types.CodeType: self._identity,
+            Running: self._identity,  # a redirected method refers to it; what it holds is the checker's
             types.CellType: self._cell,
             types.MappingProxyType: self._mapping_proxy,
             functools.partial: self._partial,
@@ -390,10 +392,16 @@ class Snapshotter(ForeignObjects):
         if len(getattr(thing, "__dict__", ())) > len(layout.order):  # `__post_init__` has added attributes
             self._slotted(slots_of(type(thing)), thing)
             return
+        try:
+            fields = [getattr(thing, name) for name in layout.order]
+        except AttributeError:  # a field may be set later, so no object of this class is a constant
+            handler = self._handlers[type(thing)] = functools.partial(self._slotted, slots_of(type(thing)))
+            handler(thing)
+            return
         can_repeat, self._walk.can_repeat = self._walk.can_repeat, False  # unless it is a constant
         start, before = len(self._out), len(self._numbers)
         self._out.append(layout)
-        self._each([getattr(thing, name) for name in layout.order])
+        self._each(fields)
         if len(self._numbers) == before and not _CONTEXTUAL.intersection(
             one for one in self._out[start:] if type(one) is Marker
         ):

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Mapping
 from typing import Any
 
+import attrs
 import pytest
 
 from checker import Bounds, Full, check
 from checker.objects import Node, ObjectSystem, foreign, snapshots
+from checker.objects.redirects import RUNNING
 from checker.objects.snapshots import Snapshotter
 
 from .toys import Hoarder, Sharing, Slotted, system_of
@@ -132,3 +135,27 @@ def test_members_of_a_set_are_told_apart_by_what_else_refers_to_them() -> None:
         return Snapshotter().take({"all": set(items), "also": set(items[:4]), "first": items[0]}).key
 
     assert len({repr(key()) for _ in range(50)}) == 1
+
+
+def test_a_frozen_object_may_lack_a_field() -> None:
+    @attrs.frozen
+    class Late:
+        value: int = attrs.field(init=False)
+
+    late, snapshotter = Late(), Snapshotter()
+    before = snapshotter.take([late])
+    object.__setattr__(late, "value", 1)
+
+    assert snapshotter.take([late]).key != before.key
+    before.put_back()
+    assert snapshotter.take([late]).key == before.key
+
+
+def test_a_redirected_method_does_not_lead_into_the_checker(monkeypatch: pytest.MonkeyPatch) -> None:
+    system_of(Hoarder).initial("a")  # redirects the generators
+    held, snapshotter = [random.Random(7).random], Snapshotter()
+    monkeypatch.setattr(RUNNING, "node", [1], raising=False)
+    before = snapshotter.take(held).key
+    RUNNING.node.append(2)
+
+    assert snapshotter.take(held).key == before
