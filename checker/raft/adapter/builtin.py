@@ -8,6 +8,7 @@ from typing import Any, Final
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
 from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.system import RaftAdapter
+from checker.raft.adapter.timers import joined
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import effects as fx
@@ -68,7 +69,18 @@ class _Cluster:
         if event.kind in _NUMBERED:
             return self._raft.handle(state, self._request(event))
         leads = state.state is not None and state.state.role is Role.LEADER
-        return self._raft.step(actor, state, Local("timeout") if leads and event.kind == "expire" else event)
+        return (
+            self._expire_leader(actor, state)
+            if leads and event.kind == "expire"
+            else self._raft.step(actor, state, event)
+        )
+
+    def _expire_leader(self, actor: ActorId, state: RaftServer) -> Step | None:
+        """Let an election timeout pass. A lease is shorter, and ends with the next heartbeat."""
+        has_lease = self._raft.states.options.lease_reads
+        beat = self._raft.step(actor, state, Local("heartbeat")) if has_lease else None
+        timeout = self._raft.step(actor, state if beat is None else beat.state, Local("timeout"))
+        return timeout if beat is None or timeout is None else joined(beat, timeout)
 
     def _request(self, event: Local) -> ev.Event:
         if event.kind in ("command", "read"):

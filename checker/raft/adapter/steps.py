@@ -119,11 +119,19 @@ class Stepper:
         leads = self.reader.server(state).role == LEADER
         return leads and (bool(step.sends) or self.reader.server(step.state).role != LEADER)
 
+    def _commits(self, state: State, step: Step) -> bool:
+        return self.reader.server(step.state).commit > self.reader.server(state).commit
+
     def _heartbeat(self, name: str, state: State) -> Steps:
         """Return the leader's next heartbeat. If each follower has a timer of its own, all of them fire."""
         kind = self.events["heartbeat"]
-        if len(self.reader.server(state).members or self._actors) == 1 and kind != self.timer:
-            return self._own(name, state, Local(kind))  # nobody to send to, but it may commit
+        view = self.reader.server(state)
+        if len(view.members or self._actors) == 1:  # nobody to send to, but it may commit
+            waits = view.commit < view.log.last_index
+            if waits and (steps := self._until(name, state, kind, self._commits)):
+                return steps
+            if kind != self.timer:
+                return self._own(name, state, Local(kind))
         steps = self._until(name, state, kind, self._beats) if len(self._actors) > 1 else ()
         while kind == self.timer and len(steps) == 1:
             reached = {send.target for send in steps[0].sends}
