@@ -12,6 +12,7 @@ import gzip
 import io
 import json
 import lzma
+import re
 import sys
 import tempfile
 import zlib
@@ -206,6 +207,12 @@ def _constant(name: str) -> object:
 _DECODER: Final = json.JSONDecoder(object_pairs_hook=_without_duplicates, parse_constant=_constant)
 
 
+def _depth(beginning: str) -> int:
+    """Return how many brackets are open after the *beginning* of a JSON value."""
+    bare = re.sub(r'"(?:[^"\\]|\\.)*+"?', "", beginning)
+    return bare.count("[") + bare.count("{") - bare.count("]") - bare.count("}")
+
+
 def json_at(text: str, place: int = 0) -> tuple[Any, int]:  # Any: JSON
     """Return the JSON value that begins at *place*, and its end. Raise ValueError if there is none, if it is nested too
     deep, or if an object has a key twice.
@@ -214,6 +221,10 @@ def json_at(text: str, place: int = 0) -> tuple[Any, int]:  # Any: JSON
         value, end = _DECODER.raw_decode(text, place)
     except RecursionError:
         raise ValueError(TOO_DEEP) from None
+    except json.JSONDecodeError as error:  # how deep the decoder goes depends on the version of Python
+        if _depth(text[place : error.pos]) > DEEPEST:
+            raise ValueError(TOO_DEEP) from None
+        raise
     if end - place > 2 * DEEPEST and text.count("[", place, end) + text.count("{", place, end) > DEEPEST:
         level = [value] if isinstance(value, list | dict) else []
         for _ in range(DEEPEST):

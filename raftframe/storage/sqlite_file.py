@@ -291,6 +291,8 @@ def _check_files(path: Path, owner: StoreIdentity, *, create: bool) -> None:
         raise StorageError(
             f"{path} exists already. The option `create` is only for the first start of a server: omit it"
         )
+    elif path.is_dir():  # SQLite's words for this depend on its version
+        raise StorageError(f"{path} cannot be opened, because it is a folder. Give the path of the log's file")
     elif path.stat().st_size == 0:
         raise StorageError(
             f"{path} is empty, although even a new log is not: term, vote and all entries are lost. {REPLACE_IT}"

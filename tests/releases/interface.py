@@ -8,12 +8,13 @@ Record a release in its checkout, with `python tests/releases/interface.py > tes
     key violations.property check ...       a path in the JSON that the command prints
 
 Rules are called by position, so their parameters are recorded as `_`. Nobody builds a report, so only its attributes
-are recorded.
+are recorded. The parameters of an enum are Python's, and differ between its versions.
 
 A module is public if it is a package, or if a document, an example or a sample program imports from it.
 """
 
 import contextlib
+import enum
 import functools
 import importlib
 import inspect
@@ -138,7 +139,8 @@ def _lines_of(place, thing, seen):
         return
     is_protocol = isinstance(thing, type) and typing.Protocol in thing.__bases__
     is_rule = inspect.isfunction(thing) and thing.__module__.startswith("raftframe.states.")
-    if isinstance(thing, type | FunctionType) and not is_protocol and not place.endswith(("Report", "Stats")):
+    is_built = not (is_protocol or isinstance(thing, enum.EnumType) or place.endswith(("Report", "Stats")))
+    if isinstance(thing, type | FunctionType) and is_built:
         for name, position in parameters_of(thing).items():
             yield f"parameter {place} {'_' if is_rule and position != '-' else name} {position}"
     if isinstance(thing, type) and "." not in place.partition(":")[2]:
