@@ -98,10 +98,11 @@ def test_the_keyboard_is_enough(open_page: Open, tmp_path: Path) -> None:
 def test_each_server_shows_the_state_of_its_application(open_page: Open, tmp_path: Path) -> None:
     page = open_page(new_servers(tmp_path))
 
-    for line in ("elect s1", "client c1 credit 10 to s1 => ok 10"):
+    lines = ("elect s1", "client c1 credit 10 to s1 => ok 10")
+    for count, line in enumerate(lines, 1):
         page.keyboard.type(f"/{line}")
         press(page, "Enter Escape")
-    wait_for_run(page, "elect s1", "client c1 credit 10 to s1 => ok 10")
+        wait_for_run(page, *lines[:count])
 
     assert page.locator(".card .application").all_inner_texts() == ["app 10", "app 0", "app 0"]
 

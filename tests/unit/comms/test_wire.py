@@ -224,7 +224,7 @@ def test_noise_is_refused_with_a_wire_error(data: bytes) -> None:
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [99, 2]]], 0], "no collection has the tag 99"),
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [4, 2, 1]]], 0], "in the order of their bytes, each once"),
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [4, 1, 1]]], 0], "in the order of their bytes, each once"),
-        ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [4, [1]]]], 0], "no collection: unhashable type"),
+        ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [4, [1]]]], 0], "no collection: .*unhashable type"),
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [2, 1, 2, 1, 3]]], 0], "a dict has each key once"),
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [2, 1]]], 0], "no collection: zip"),
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, [8, "open"]]], 0], "no collection: 'open'"),

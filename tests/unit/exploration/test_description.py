@@ -128,7 +128,9 @@ class Secretive:
         self.due = Instant(START) + 2.5
 
 
-def test_attributes_are_named_as_in_the_class_and_times_count_from_now() -> None:
+def test_attributes_are_named_as_in_the_class_and_times_count_from_now(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Instant, "now", START)
+
     assert describe(Secretive()).text == "Secretive(__term=1, due=now+2.5 s)"
 
 
@@ -137,8 +139,9 @@ def test_ignored_attributes_are_left_out(ignore: str) -> None:
     assert describe({"bob": Peer()}, ignore=[ignore, "Other.next"]).text == "{bob: Peer(next=3)}"
 
 
-def test_a_moment_that_comes_nearer_has_not_changed() -> None:
+def test_a_moment_that_comes_nearer_has_not_changed(monkeypatch: pytest.MonkeyPatch) -> None:
     """One that was moved has."""
+    monkeypatch.setattr(Instant, "now", START)
     sooner, later = describe([Instant(START) - 1]), describe([Instant(START) + 4])
 
     assert not list(differences(later, sooner))
