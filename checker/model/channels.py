@@ -1,4 +1,4 @@
-"""The contents of channels: bags, queues and sets of messages. `state_space.py` says how they change."""
+"""The contents of channels: bags, queues and sets of messages. `network.py` says how they change."""
 
 from __future__ import annotations
 
@@ -152,9 +152,3 @@ class EverSent(Bag):
 
 
 Content: TypeAlias = Bag | Fifo | EverSent
-
-
-def empty_content(network: str) -> Content:
-    """Return the content of a channel of *network* before anything was sent."""
-    contents: dict[str, Content] = {"unordered": Bag(), "fifo": Fifo(), "ever-sent": EverSent(), "tcp": Fifo()}
-    return contents[network]

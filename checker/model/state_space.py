@@ -3,19 +3,7 @@
 The compiled engine is tested against this module.
 
 A global state consists of the local state of each actor, the content of each channel, the number of times that each
-budget was spent, and the state of each monitor. A *channel* leads from one actor to another. All channels of a state
-space are of the same kind:
-
-* `unordered`: a bag. Any message in it can arrive next. Equal messages in a bag are one choice.
-* `fifo`: a queue. Only its head can arrive next.
-* `ever-sent`: a set that only grows. Any message that was ever sent can arrive at any time, any number of times, or
-  never. This includes loss, duplication and reordering, so this network has no budgets for them.
-* `tcp`: a queue. Every two actors have a connection, which can be lost as a whole. Single messages are never lost or
-  duplicated.
-
-If a connection is lost, the messages on it are gone in both directions, and both channels begin with the notice
-`Disconnected`. An actor is told when the notice arrives, before anything else from this peer. What it sends to the peer
-before that goes to the old connection and is lost. What it sends later goes to a new connection.
+budget was spent, and the state of each monitor. `network.py` has the rules of the channels.
 
 A state has one *transition* for each action that is possible in it, even if the action leads back to the same state:
 
@@ -38,7 +26,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import combinations
-from typing import Literal, TypeAlias, TypeGuard, get_args
+from typing import TypeAlias, TypeGuard
 
 from attrs import evolve, field, frozen
 
@@ -47,9 +35,15 @@ from checker.model.channels import Bag as Bag  # checkpoints name these classes 
 from checker.model.channels import Content as Content
 from checker.model.channels import EverSent as EverSent
 from checker.model.channels import Fifo as Fifo
-from checker.model.channels import empty_content as empty_content
 from checker.model.channels import place_of
 from checker.model.description import show
+from checker.model.network import DISCONNECTS as DISCONNECTS  # programs import these names from here too
+from checker.model.network import DROPS as DROPS
+from checker.model.network import DUPLICATES as DUPLICATES
+from checker.model.network import FAULTS as FAULTS
+from checker.model.network import NETWORKS as NETWORKS
+from checker.model.network import Network as Network
+from checker.model.network import NetworkRules, Traffic, rules_of, traffic_of_disconnect
 from checker.model.properties import Invariant, Monitor, StepRule, as_reason, failed_assertion
 from checker.model.step_runner import (
     StepObservers,
@@ -77,17 +71,6 @@ from checker.model.system import (
 )
 
 Channel: TypeAlias = tuple[ActorId, ActorId]
-Network: TypeAlias = Literal["unordered", "fifo", "ever-sent", "tcp"]
-NETWORKS: tuple[str, ...] = get_args(Network)
-DROPS = "drops"
-DUPLICATES = "duplicates"
-DISCONNECTS = "disconnects"
-FAULTS: Mapping[str, tuple[str, ...]] = {  # the budgets of each network
-    "unordered": (DROPS, DUPLICATES),
-    "fifo": (DROPS, DUPLICATES),
-    "ever-sent": (),
-    "tcp": (DISCONNECTS,),
-}
 
 
 # --- actions ----------------------------------------------------------------------------------------------------------
@@ -201,7 +184,7 @@ class EventFilter:
 class Transition:
     """One action, and the state that follows. `step` is the reaction of the actor, or None if no actor took part.
 
-    `observations` has what each monitor has seen of the step, or None.
+    `observations` has what each monitor has seen of the step, or None. `traffic` has what the action has sent.
     """
 
     action: Action
@@ -209,6 +192,7 @@ class Transition:
     step: Step | None = None
     violations: tuple[StepViolation, ...] = ()
     observations: tuple[Hashable | None, ...] = ()
+    traffic: Traffic = field(default=Traffic(), eq=False, repr=False)
 
 
 def _as_channels(channels: Iterable[Channel]) -> frozenset[Channel]:
@@ -239,6 +223,11 @@ class StateSpace:
 
     def __attrs_post_init__(self) -> None:
         _validate(self)
+
+    @property
+    def network_rules(self) -> NetworkRules:
+        """Return the rules of the network."""
+        return rules_of(self.network)
 
     @property
     def observers(self) -> StepObservers:
@@ -281,7 +270,7 @@ class StateSpace:
                 for actor in self.system.actors:
                     if self.allow.allows(kind.name, actor):
                         yield LocalEvent(actor, kind.name)
-        loses = self.network != "tcp"
+        loses = not self.network_rules.has_connections
         drops = loses and self.allow.drop and self.remaining(state, DROPS) > 0
         duplicates = loses and self.allow.duplicate and self.remaining(state, DUPLICATES) > 0
         for (source, target), content in state.channels:
@@ -292,7 +281,7 @@ class StateSpace:
                     yield Drop(source, target, message)
                 if duplicates:
                     yield Duplication(source, target, message)
-        if self.network == "tcp" and self.remaining(state, DISCONNECTS) > 0:
+        if not loses and self.remaining(state, DISCONNECTS) > 0:
             for source, target in combinations(self.system.actors, 2):
                 yield Disconnect(source, target)
 
@@ -315,8 +304,8 @@ class StateSpace:
         if isinstance(action, LocalEvent):
             return self._local(state, action)
         if isinstance(action, Disconnect):
-            after = self._disconnect(state.spend(DISCONNECTS), action.source, action.target)
-            return (Transition(action, self._disconnect(after, action.target, action.source)),)
+            traffic = traffic_of_disconnect(action.source, action.target)
+            return (Transition(action, self._carry(state.spend(DISCONNECTS), traffic), traffic=traffic),)
         channel = (action.source, action.target)
         content = dict(state.channels)[channel]
         if isinstance(action, Duplication):
@@ -341,32 +330,31 @@ class StateSpace:
         """
         index = self.system.actors.index(actor)
         transitions = []
+
+        def awaits_notice(peer: ActorId) -> bool:
+            return any(map(_is_notice, dict(state.channels).get((peer, actor), Fifo()).choices()))
+
         for outcome in run_step(self.system, actor, state.states[index], event, self.observers):
             step = outcome.step
             states = (*state.states[:index], step.state, *state.states[index + 1 :])
-            after, violations = self._observe(self._send(evolve(state, states=states), actor, step), outcome)
+            traffic = self.network_rules.traffic_of_step(self.system.actors, actor, step, awaits_notice)
+            after, violations = self._observe(self._carry(evolve(state, states=states), traffic), outcome)
             chosen = evolve(action, choice=step.choice)
             found = outcome.violations + violations
-            transitions.append(Transition(chosen, after, step, found, outcome.observations))
+            transitions.append(Transition(chosen, after, step, found, outcome.observations, traffic))
         return transitions
 
-    def _send(self, state: GlobalState, actor: ActorId, step: Step) -> GlobalState:
-        """Return the state after *actor* has lost its connections, if it does, and sent the messages of *step*."""
-        if step.disconnects and self.network == "tcp":
-            for peer in self.system.actors:
-                if peer != actor:
-                    state = self._put(self._disconnect(state, actor, peer), (peer, actor), Fifo())
-        for send in step.sends:
-            channels = dict(state.channels)
-            if any(map(_is_notice, channels.get((send.target, actor), Fifo()).choices())):
-                continue  # *actor* does not know yet that the connection was lost
-            content = channels.get((actor, send.target), empty_content(self.network))
-            state = self._put(state, (actor, send.target), content.add(send.message))
+    def _carry(self, state: GlobalState, traffic: Traffic) -> GlobalState:
+        """Return the state whose channels *traffic* has changed."""
+        empty = self.network_rules.empty
+        for first, second in traffic.broken:
+            state = self._put(self._put(state, (first, second), empty), (second, first), empty)
+        for source, target, message, is_lost in traffic.postings:
+            if not is_lost:
+                state = self._put(
+                    state, (source, target), dict(state.channels).get((source, target), empty).add(message)
+                )
         return state
-
-    def _disconnect(self, state: GlobalState, source: ActorId, target: ActorId) -> GlobalState:
-        """Return the state in which *target* will be told that its connection to *source* was lost."""
-        return self._put(state, (source, target), Fifo((Disconnected(source),)))
 
     def _observe(
         self, global_state: GlobalState, outcome: StepOutcome
@@ -460,7 +448,7 @@ def make_state(
     known = states or {}
     channels: dict[Channel, Content] = {}
     for source, target, message in in_flight:
-        content = channels.get((source, target), empty_content(network))
+        content = channels.get((source, target), rules_of(network).empty)
         channels[source, target] = content.add(message)
     return GlobalState(
         states=tuple(known[actor] if actor in known else initial_state(system, actor) for actor in system.actors),
@@ -508,36 +496,35 @@ def _validate_reference(system: System) -> None:
         raise UsageError(f"{reference.name} has the actors {reference.system.actors!r}, not {system.actors!r}")
 
 
-def _validate(rules: StateSpace) -> None:
-    validate_system(rules.system)
-    expect("bounds", rules.bounds, Bounds)
-    expect("allow", rules.allow, EventFilter)
-    if rules.start is not None:
-        expect("initial", rules.start, GlobalState)
-    actors = rules.system.actors
+def _validate(space: StateSpace) -> None:
+    validate_system(space.system)
+    expect("bounds", space.bounds, Bounds)
+    expect("allow", space.allow, EventFilter)
+    if space.start is not None:
+        expect("initial", space.start, GlobalState)
+    actors = space.system.actors
     if not actors or len(set(actors)) != len(actors):
         raise UsageError(f"a system needs actors with different names, not {actors!r}")
-    if rules.network not in NETWORKS:
-        raise UsageError(f"network is {rules.network!r}; {did_you_mean(rules.network, NETWORKS)}")
-    _validate_bounds(rules)
-    if isinstance(rules.system, SupportsNetworkValidation):
-        rules.system.validate_network(rules.network, rules.bounds)
-    _validate_names(actors, rules)
-    names = [monitor.name for monitor in rules.monitors]
+    rules_of(space.network)
+    _validate_bounds(space)
+    if isinstance(space.system, SupportsNetworkValidation):
+        space.system.validate_network(space.network, space.bounds)
+    _validate_names(actors, space)
+    names = [monitor.name for monitor in space.monitors]
     if len(set(names)) != len(names):
         raise UsageError(f"two monitors share a name: {', '.join(names)}")
-    if rules.start is not None:
-        _validate_start(rules, rules.start, actors)
+    if space.start is not None:
+        _validate_start(space, space.start, actors)
 
 
-def _validate_bounds(rules: StateSpace) -> None:
-    faults = {DROPS, DUPLICATES, DISCONNECTS} - {kind.budget for kind in rules.system.local_kinds}
-    for budget, amount in rules.bounds.budgets.items():
+def _validate_bounds(space: StateSpace) -> None:
+    faults = {DROPS, DUPLICATES, DISCONNECTS} - {kind.budget for kind in space.system.local_kinds}
+    for budget, amount in space.bounds.budgets.items():
         if budget in faults:
             if amount:
-                _validate_fault(budget, rules.network)
-        elif budget not in rules.budgets:
-            raise UsageError(f"bounds name {budget!r}, which nothing spends; {did_you_mean(budget, rules.budgets)}")
+                _validate_fault(budget, space.network)
+        elif budget not in space.budgets:
+            raise UsageError(f"bounds name {budget!r}, which nothing spends; {did_you_mean(budget, space.budgets)}")
         if not isinstance(amount, int) or isinstance(amount, bool) or amount < 0:
             raise UsageError(f"the budget {budget!r} is {amount!r}; write a number of times, 0 or more")
 
@@ -557,23 +544,23 @@ def _validate_fault(budget: str, network: str) -> None:
     )
 
 
-def _validate_names(actors: Collection[ActorId], rules: StateSpace) -> None:
-    for source, target in rules.blocked:
+def _validate_names(actors: Collection[ActorId], space: StateSpace) -> None:
+    for source, target in space.blocked:
         for actor in (source, target):
             if actor not in actors:
                 raise UsageError(f"blocked names the actor {actor!r}; {did_you_mean(actor, actors)}")
-    kinds = {kind.name for kind in rules.system.local_kinds}
-    for kind, actor in rules.allow.local or ():
+    kinds = {kind.name for kind in space.system.local_kinds}
+    for kind, actor in space.allow.local or ():
         if kind not in kinds:
             raise UsageError(f"allow names the local event {kind!r}; {did_you_mean(kind, sorted(kinds))}")
         if actor not in actors:
             raise UsageError(f"allow names the actor {actor!r}; {did_you_mean(actor, actors)}")
 
 
-def _validate_start(rules: StateSpace, start: GlobalState, actors: Collection[ActorId]) -> None:
+def _validate_start(space: StateSpace, start: GlobalState, actors: Collection[ActorId]) -> None:
     if len(start.states) != len(actors):
         raise UsageError(f"the initial state has {len(start.states)} states for {len(actors)} actors")
-    nature = type(empty_content(rules.network))
+    nature = type(space.network_rules.empty)
     for (source, target), content in start.channels:
         if source not in actors or target not in actors:
             raise UsageError(
@@ -582,5 +569,5 @@ def _validate_start(rules: StateSpace, start: GlobalState, actors: Collection[Ac
         if type(content) is not nature:
             raise UsageError(
                 f"the channel from {source} to {target} holds a {type(content).__name__}, "
-                f"but the network is {rules.network!r}"
+                f"but the network is {space.network!r}"
             )

@@ -63,7 +63,7 @@ FEWEST_TOGETHER = 1 << 11  # the same at the end of a turn, where a large round 
 
 def why_not_abstract(space: StateSpace) -> str | None:
     """Return the reason why the network of *space* cannot be abstracted, or None if it can."""
-    if space.network in ("fifo", "tcp"):
+    if space.network_rules.is_ordered:
         return f"messages on a network {space.network!r} arrive in order"
     for kind in space.system.local_kinds:
         if kind.numbered and kind.budget in (DROPS, DUPLICATES):

@@ -8,7 +8,6 @@ it is called after the messages have left.
 from __future__ import annotations
 
 import threading
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Any, cast
 
@@ -20,8 +19,9 @@ from checker.model.system import ActorId, Deliver, Event, Local, Send, State, St
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.system import RaftServer, RaftSystem, ServerDisk
 from checker.traces.property_monitor import PropertyMonitor
-from checker.traces.recording import empty_trace, with_change
-from checker.traces.trace import SentMessage, StepKind, Trace, TraceStep, Violation
+from checker.traces.recorder import MessagesInFlight, Recorder
+from checker.traces.recording import describe_message
+from checker.traces.trace import StepKind, Trace, Violation
 from raftframe import DurableState, ServerState, StandardStateMap
 from raftframe.api.storage import StorageError
 from raftframe.batches import CompletedStep
@@ -30,7 +30,6 @@ from raftframe.effects import Reply, SendMessage
 from raftframe.event_log import EventLog
 from raftframe.events import MessageReceived
 from raftframe.ids import ServerId
-from raftframe.messages import Message
 from raftframe.storage.memory import MemoryLogStore
 
 
@@ -73,11 +72,11 @@ class WatchedCluster(PausingCluster):
         """Return the steps so far, with the violations."""
         with self._watching:
             observed = tuple(self._observed)
-        system = RaftSystem(self.states)
-        beginning = evolve(empty_trace(system, self._first_view, "a cluster on threads"), actors=self.names)
+        recorder = Recorder(RaftSystem(self.states), self._first_view, "a cluster on threads")
+        _record(recorder, observed)
         first, *others = self.violations or (None,)
-        steps = tuple(_trace_steps(system, observed))
-        return evolve(beginning, steps=steps, violation=first, others=cast(tuple[Violation, ...], tuple(others)))
+        further = cast(tuple[Violation, ...], tuple(others))
+        return evolve(recorder.trace({}), actors=self.names, violation=first, others=further)
 
     def wipe(self, name: ServerId) -> None:
         super().wipe(name)
@@ -159,22 +158,19 @@ class _Reporter:
         return RaftServer(state, self.cluster._disk_of(self.name, state.durable))
 
 
-def _trace_steps(system: RaftSystem, observed: Iterable[_ObservedStep]) -> Iterable[TraceStep]:
-    """Yield the steps as a trace has them. A delivery belongs to the oldest equal message that has not arrived."""
-    in_flight: defaultdict[Message, list[int]] = defaultdict(list)
-    count = 0
+def _record(recorder: Recorder, observed: Iterable[_ObservedStep]) -> None:
+    """Record the steps. A delivery belongs to the oldest equal message that has not arrived."""
+    flight = MessagesInFlight(recorder.system)
     for one in observed:
-        kind, name, number, sent = one.kind, one.name, None, []
+        kind, name, message = one.kind, one.name, None
         if isinstance(one.event, Deliver):
-            waiting = in_flight[cast(Message, one.event.message)]
-            if waiting:
-                number = waiting.pop(0)
+            if copies := flight.copies(one.event.source, one.actor, one.event.message):
+                message = copies.pop(0)
             else:  # a copy, or several messages that the sender has merged
-                kind, name = StepKind.LOCAL, f"{system.describe_message(one.event.message)} from {one.event.source}"
-        for send in one.step.sends:
-            count += 1
-            in_flight[cast(Message, send.message)].append(count)
-            sent.append(SentMessage(count, one.actor, str(send.target), system.describe_message(send.message)))
-        step = TraceStep(kind, name, one.actor, number, tuple(sent), tuple(map(str, one.step.marks)))
-        is_same = one.before == one.step.state
-        yield step if is_same else with_change(system, step, one.actor, one.before, one.step.state)
+                text = describe_message(recorder.system, one.event.message)
+                kind, name = StepKind.LOCAL, f"{text} from {one.event.source}"
+        sent = [flight.send(one.actor, send.target, send.message) for send in one.step.sends]
+        change = None if one.before == one.step.state else (one.before, one.step.state)
+        recorder.step(
+            kind, name, one.actor, message=message, sent=sent, marks=tuple(map(str, one.step.marks)), change=change
+        )

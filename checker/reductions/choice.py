@@ -50,7 +50,7 @@ def choose_reductions(
 
 
 def _objection(rules: StateSpace, name: str, *, max_depth: int | None, prunes: bool) -> str | None:
-    has_queues = rules.network in ("fifo", "tcp")
+    has_queues = rules.network_rules.is_ordered
     if has_queues and name in IN_A_QUEUE:
         return IN_A_QUEUE[name]
     if (name == "confluent" or (name == "dead" and has_queues)) and max_depth is not None:

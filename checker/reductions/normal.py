@@ -183,7 +183,7 @@ class NormalForms:
         yield from self._lost_connections(global_state)
 
     def _lost_connections(self, global_state: ReducedState) -> Iterator[tuple[int, ReducedState]]:
-        if self.tables.space.network == "tcp" and self._left(global_state, DISCONNECTS):
+        if self.tables.space.network_rules.has_connections and self._left(global_state, DISCONNECTS):
             left = self._spend(global_state.left, DISCONNECTS)
             for option in (option for parcel in global_state.flight for option in self.tables.options(parcel)):
                 if self.tables.is_loss(option):
@@ -191,7 +191,7 @@ class NormalForms:
 
     def _faults(self, global_state: ReducedState, option: int) -> Iterator[tuple[int, ReducedState]]:
         allowed = self.tables.space.allow
-        if self.tables.space.network == "tcp":
+        if self.tables.space.network_rules.has_connections:
             return
         if allowed.drop and self._left(global_state, DROPS):
             left = self._spend(global_state.left, DROPS)
@@ -249,7 +249,7 @@ class NormalForms:
     def _without_message(self, global_state: ReducedState, option: int) -> ReducedState:
         if self.tables.has_queues:
             return self._with_queue(global_state, option, self.tables.content_after(option))
-        if self.tables.space.network == "ever-sent":
+        if self.tables.space.network_rules.keeps_messages:
             return global_state
         place = global_state.flight.index(option)
         return global_state._replace(flight=global_state.flight[:place] + global_state.flight[place + 1 :])
@@ -279,7 +279,7 @@ class NormalForms:
                 global_state = self._enqueue(global_state, message)
             return global_state
         both = (*global_state.flight, *messages)
-        stays = self.tables.space.network == "ever-sent"
+        stays = self.tables.space.network_rules.keeps_messages
         return global_state._replace(flight=tuple(sorted(set(both) if stays else both)))
 
     def _monitors_after(self, global_state: ReducedState, step: LocalStep) -> tuple[int, ...]:

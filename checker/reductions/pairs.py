@@ -302,7 +302,7 @@ class PairTables:
             monitor_image=monitor_image,
             parcel_image=parcel_image,
             local_columns=tables.local_columns,
-            stays=tables.space.network == "ever-sent",
+            stays=tables.space.network_rules.keeps_messages,
             queues=tables.has_queues,
             fuses=self.claims.ample is not None and self.claims.ample.hopeful,
         )

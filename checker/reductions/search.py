@@ -114,7 +114,7 @@ class ReducedSearch(Search):
         self.symmetry = Symmetry(self.tables, self.initial()) if SYMMETRY in self.kinds else None
         steps = LocalSteps(self.tables, self.symmetry)
         ample = Ample(self.tables, steps, self.initial()) if FUSED in self.kinds else None
-        stays = rules.network == "ever-sent" or rules.bounds.of(DUPLICATES) > 0
+        stays = rules.network_rules.keeps_messages or rules.bounds.of(DUPLICATES) > 0
         self.claims = Claims(steps, stays, ample)
         self.forms = NormalForms(self.tables, steps, self.claims, self.symmetry, self.kinds)
         self._pairs = PairTables(self.tables, steps, self.claims, self.symmetry, self.kinds)

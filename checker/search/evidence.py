@@ -114,14 +114,14 @@ class Evidence:
 
     def _faults(self, space: StateSpace) -> Iterator[str]:
         """Yield the faults of the network that happened. Nothing but its budget and a message is needed for one."""
-        is_connected = space.network == "tcp"
+        is_connected = space.network_rules.has_connections
         is_possible = {
             DROPS: self.has_messages and space.allow.drop and not is_connected,
             DUPLICATES: self.has_messages and space.allow.duplicate and not is_connected,
             DISCONNECTS: is_connected and len(space.system.actors) > 1,
         }
         for budget, event in FAULT_EVENTS.items():
-            if is_possible[budget] and (space.bounds.of(budget) or space.network == "ever-sent"):
+            if is_possible[budget] and (space.bounds.of(budget) or space.network_rules.keeps_messages):
                 yield event
 
     def _idle_monitors(self, space: StateSpace) -> Iterator[str]:

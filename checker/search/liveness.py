@@ -160,7 +160,11 @@ class _LivenessSearch:
         try:
             run = replay_in_space(self.space, Properties(silent=silent), actions, stop_at_first=False)
             reason = _reason(given, self._optional_events(lasso), self._spent_events(run.states[-1]))
-            if self.space.network == "ever-sent" and run.states[-1].channels and DELIVER not in self.fairness.chosen:
+            if (
+                self.space.network_rules.keeps_messages
+                and run.states[-1].channels
+                and DELIVER not in self.fairness.chosen
+            ):
                 reason += "; on the network ever-sent a message may never arrive, unless `deliver` has fairness"
         except ReplayError as error:
             run, name, reason = error.run, DETERMINISTIC_STEP, f"the run that breaks {given.name} diverges: {error}"

@@ -8,18 +8,15 @@ done when a trace is made, never during a search.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from typing import Protocol, runtime_checkable
 
-from attrs import evolve
-
 from checker.model.description import differences
-from checker.model.state_space import GlobalState, Transition, event_of
 from checker.model.step_differences import MAX_DIFFERENCES, describe_fields
 from checker.model.step_runner import NO_HANDLER_ERROR, StepObservers, StepViolation, describe_event, run_step
 from checker.model.system import ActorId, Event, Reference, State, Step, SupportsDetails, SupportsReference, System
 from checker.traces.recording import describe_message, describe_state
-from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, TraceStep
+from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference
 
 
 @runtime_checkable
@@ -37,27 +34,6 @@ def has_departures(system: System) -> bool:
 
 def _reference_of(system: System) -> Reference | None:
     return system.reference() if isinstance(system, SupportsReference) else None
-
-
-def mark_departures(
-    system: System, steps: Sequence[TraceStep], states: Sequence[GlobalState], transitions: Sequence[Transition]
-) -> tuple[TraceStep, ...]:
-    """Return *steps* with their departures. Each of *transitions* starts in the state at the same place in *states*."""
-    if not has_departures(system):
-        return tuple(steps)
-    return tuple(
-        evolve(step, departure=_departure_in(system, state, transition))
-        for step, state, transition in zip(steps, states, transitions, strict=False)
-    )
-
-
-def _departure_in(system: System, state: GlobalState, transition: Transition) -> Departure | None:
-    event = event_of(system, state, transition.action)
-    if event is None or transition.step is None:
-        return None
-    actor, handled = event
-    result = result_of(actor, handled, transition.step, transition.violations)
-    return departure_of(system, actor, state.states[system.actors.index(actor)], handled, result)
 
 
 def result_of(actor: ActorId, event: Event, step: Step, violations: Iterable[StepViolation]) -> Step | str:

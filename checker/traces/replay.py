@@ -24,8 +24,7 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import StepViolation, describe_error
 from checker.model.system import ActorId, Bounds, State, System
-from checker.traces.departures import mark_departures
-from checker.traces.recording import make_trace
+from checker.traces.recorder import trace_of
 from checker.traces.schedule import Schedule, find_transition, schedule_of
 from checker.traces.trace import Trace, Violation
 
@@ -59,20 +58,9 @@ class Execution:
 
     def trace(self, title: str, about: Mapping[str, str] | None = None) -> Trace:
         """Return the execution as texts and numbers."""
-        trace = make_trace(
-            self.system,
-            self.states,
-            self.transitions,
-            title=title,
-            violation=self.violation,
-            others=self.others,
-            about=about,
-        )
-        return evolve(
-            trace,
-            steps=mark_departures(self.system, trace.steps, self.states, self.transitions),
-            schedule=schedule_of(self.system, self.states, self.transitions),
-        )
+        trace = trace_of(self.system, self.states, self.transitions, title, about or {})
+        schedule = schedule_of(self.system, self.states, self.transitions)
+        return evolve(trace, violation=self.violation, others=self.others, schedule=schedule)
 
 
 @frozen

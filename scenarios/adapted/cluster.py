@@ -276,7 +276,7 @@ class AdaptedCluster(RaftCluster):
     def change_links(self, cut: Collection[Link], text: str) -> None:
         healed = self.cut - set(cut)
         lost = [envelope for envelope in self.messages.live if (envelope.source, envelope.target) in healed]
-        if self.setup.network == "tcp":
+        if self.setup.network_rules.has_connections:
             for first, second in sorted({tuple(sorted((each.source, each.target))) for each in lost}):
                 self._reconnect(first, second)
         else:

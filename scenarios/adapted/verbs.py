@@ -68,7 +68,7 @@ def _stand(
         ends = (envelope.source, envelope.target)
         if name not in ends or not {*ends} <= {name, *voters}:
             return False
-        behind = cluster.messages.live if cluster.setup.has_queues else (envelope,)
+        behind = cluster.messages.live if cluster.setup.network_rules.is_ordered else (envelope,)
         return any(is_wanted(other) for other in behind if (other.source, other.target) == ends)
 
     _move(cluster, (), lambda envelope: isinstance(envelope.message, Disconnected) and fits(envelope), lambda: False)
@@ -174,7 +174,7 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
 def resend(run: AdaptedRun, statement: adapted.Resend) -> None:
     """Deliver each distinct message that matches and was ever sent, unless its link is cut or its target is paused."""
     cluster, matcher = run.cluster, run.resolver(statement).matcher(statement.pattern)
-    if run.setup.has_queues:
+    if run.setup.network_rules.is_ordered:
         raise NothingToActOn(f"the network {run.setup.network} repeats no message; write `requires: reordering`")
     sent = cluster.ever_sent(matcher)
     chosen = [one for one in sent if not cluster.is_cut_off(one) and one.target not in cluster.pauses.paused]

@@ -109,7 +109,7 @@ class Plan:
         cluster, stopped, movable = self.run.cluster, set[Link](), []
         for each in cluster.messages.deliverable:
             is_paused = (each.source if each.stage == "sent" else each.target) in cluster.pauses.paused
-            if (each.held_by or is_paused) and cluster.setup.has_queues:
+            if (each.held_by or is_paused) and cluster.setup.network_rules.is_ordered:
                 stopped.add((each.source, each.target))
             elif not each.held_by and not is_paused and (each.source, each.target) not in stopped:
                 movable.append(each)
@@ -416,7 +416,7 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
     stopped = {*cluster.pauses.paused, *(() if "crash" in run.setup.kinds else cluster.down)}
     plan.local = {(kind, name) for kind, name in plan.local if name not in stopped}
     plan.blocked |= {(source, name) for name in stopped for source in cluster.names}
-    if run.setup.has_queues:  # new messages would overtake one that is held
+    if run.setup.network_rules.is_ordered:  # new messages would overtake one that is held
         plan.blocked |= {(each.source, each.target) for each in cluster.messages.live if each.held_by}
     return plan
 

@@ -85,7 +85,9 @@ def next_events(cluster: Cluster, *, with_effects: bool = True) -> Iterator[Next
     for name in cluster.names:
         yield from _own_events(cluster, name, effect_of)
         yield from _links(cluster, name)
-        for peer in cluster.names[cluster.names.index(name) + 1 :] if cluster.setup.network == "tcp" else ():
+        for peer in (
+            cluster.names[cluster.names.index(name) + 1 :] if cluster.setup.network_rules.has_connections else ()
+        ):
             yield NextEvent("disconnect", name, f"disconnect {' '.join(map(cluster.setup.name_in_line, (name, peer)))}")
         for envelope in cluster.messages.deliverable:
             if envelope.target == name:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from attrs import define, field
 
+from checker.traces.recorder import sent_message
 from checker.traces.trace import SentMessage, TraceStep
 from scenarios.language.diagnostics import Diagnostic, Severity, Via
 from scenarios.language.files import read_text
@@ -16,7 +17,6 @@ from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Binding
 from scenarios.language.terms import Span
 from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.cluster.trace_recorder import sent_message
 
 LAST_STEPS = 5
 _FIELD = re.compile(r"([\w-]+)\.(\w+)[ .\[]")

@@ -15,7 +15,6 @@ from checker.model.state_space import (
     StateSpace,
     Transition,
     check_invariant,
-    empty_content,
 )
 from checker.model.system import Message
 from checker.traces.replay import Properties
@@ -72,5 +71,5 @@ def _transitions(rules: StateSpace, state: GlobalState, network: set[Sent]) -> I
     """Yield every local event of *state*, and the delivery of each message, as if no other were in flight."""
     yield from (one for one in rules.transitions(state) if isinstance(one.action, LocalEvent))
     for channel, message in sorted(network, key=repr):
-        alone = evolve(state, channels=((channel, empty_content(rules.network).add(message)),))
+        alone = evolve(state, channels=((channel, rules.network_rules.empty.add(message)),))
         yield from (one for one in rules.transitions(alone) if isinstance(one.action, Delivery))

@@ -21,7 +21,7 @@ from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import LimitError, UsageError
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
-from checker.model.state_space import DISCONNECTS, Channel, Content, EverSent, Fifo, StateSpace, empty_content
+from checker.model.state_space import DISCONNECTS, Channel, Content, EverSent, Fifo, StateSpace
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Disconnected, Event, Message
 
@@ -101,8 +101,8 @@ class ChannelTables:
         self._option_after, self._option_fault = Column(np.int32), Column(np.int32)
         self._option_hash = Column(np.uint64)
         self._option_open = Column(np.uint8)
-        self._connects = self.space.network == "tcp"
-        self._nothing: SlotContent = Connection() if self._connects else empty_content(self.space.network)
+        self._connects = self.space.network_rules.has_connections
+        self._nothing: SlotContent = Connection() if self._connects else self.space.network_rules.empty
         self._sums = self.space.network == "unordered"
         self._disconnects = self._connects and self.space.bounds.of(DISCONNECTS) > 0
         self.may_lose_connections = self._disconnects  # or since a step has disconnected its actor
@@ -381,7 +381,7 @@ class ChannelTables:
                 if queue:
                     yield pair, Fifo(tuple([self.messages[message][1] for message in queue]))
         elif held:
-            value = empty_content(self.space.network)
+            value = self.space.network_rules.empty
             for message in held.messages():
                 assert isinstance(message, int)
                 value = value.add(self.messages[message][1])

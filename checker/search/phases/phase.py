@@ -35,7 +35,7 @@ class Style:
         self.random, self.table = random, table
         guide = table.guide
         self.budgets = {**table.places_by_budget}
-        if table.space.network == "tcp":
+        if table.space.network_rules.has_connections:
             self.budgets.setdefault(DISCONNECTS, [])
         self.names = list(self.budgets)
         self.weights = list(accumulate(self._weight(guide.weights.get(name, 1.0)) for name in self.names))
@@ -44,7 +44,7 @@ class Style:
         self.loyal = random.choice((0.0, 0.5, 0.8))
         self.background = table.background
         self.echo = random.choice((0.0, 0.0, 0.0, 0.2))
-        has_queues = table.space.network in ("fifo", "tcp")  # which allow no late messages, so only the order is left
+        has_queues = table.space.network_rules.is_ordered  # which allow no late messages, so only the order is left
         self.mixed = random.choice((0.0, 0.5, 1.0, 1.0) if has_queues else (0.0, 0.0, 0.0, 0.5))
         self.slow = self._draw_slow()
         self.apart: set[int] | None = None  # one side of the partition

@@ -63,7 +63,7 @@ class _Rules:
     @classmethod
     def of(cls, table: StepMemo) -> _Rules:
         space, actors = table.space, range(len(table.actors))
-        start, is_free = space.initial(), space.network == "ever-sent"
+        start, is_free = space.initial(), space.network_rules.keeps_messages
         allowed: dict[str | None, int] = {name: space.bounds.of(name) + start.used_of(name) for name in space.budgets}
         for name, may in ((DROPS, space.allow.drop), (DUPLICATES, space.allow.duplicate)):
             allowed[name] = NO_BOUND if is_free else allowed.get(name, 0) if may else 0
@@ -75,7 +75,11 @@ class _Rules:
         )
         places = {kind.name: place for place, kind in enumerate(table.kinds)}
         return cls(
-            space.network in ("fifo", "tcp"), space.network == "tcp", allowed | {None: NO_BOUND}, blocked, places
+            space.network_rules.is_ordered,
+            space.network_rules.has_connections,
+            allowed | {None: NO_BOUND},
+            blocked,
+            places,
         )
 
 
@@ -339,7 +343,7 @@ class SampledRun:
                 yield LocalEvent(target, event.kind, outcome.step.choice)
                 continue
             following = next((later.verb for later in self.moves[at + 1 :] if _delivers(later, move.subject)), None)
-            if following == REPEAT and table.space.network != "ever-sent":
+            if following == REPEAT and not table.space.network_rules.keeps_messages:
                 yield Duplication(source, target, message)
             yield Delivery(source, target, message, outcome.step.choice)
 

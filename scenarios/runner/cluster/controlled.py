@@ -13,7 +13,7 @@ A message passes four points, and a scenario can pause at each: `leave` (outbox 
 lost when it arrives across a cut link. If the link is healed earlier, the message arrives. The network `tcp` loses no
 single message, so there it waits for the link.
 
-The channels follow the rules of `checker/model/state_space.py`, and `tests/differential` compares the two.
+`checker/model/network.py` has the rules of the channels.
 
 After each step, the recorder adds it to the trace, the properties are checked, and `observers` are called, in this
 order.
@@ -28,6 +28,7 @@ from typing import Any, ClassVar, Final, TypeAlias
 from attrs import frozen
 
 from checker.model.channels import ExactMessage
+from checker.model.network import Traffic, traffic_of_disconnect
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepObservers, StepOutcome, StepViolation, describe_event, run_step
@@ -35,6 +36,7 @@ from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, 
 from checker.traces.departures import result_of
 from checker.traces.lines import message_line
 from checker.traces.property_monitor import PropertyMonitor
+from checker.traces.recorder import sent_message
 from checker.traces.recording import OWN_KINDS, choice_text, disconnect_text
 from checker.traces.trace import StepKind
 from scenarios.language.text import is_closed, is_plain, is_string, quoted, words_in
@@ -42,7 +44,7 @@ from scenarios.runner.cluster.clock import TICK_MS, Clock
 from scenarios.runner.cluster.messages import Envelope, Messages
 from scenarios.runner.cluster.pauses import Moment, Pauses, ScenarioPausePoint
 from scenarios.runner.cluster.setup import Setup
-from scenarios.runner.cluster.trace_recorder import COMMAND, TraceRecorder, choice_in_line, name_of, sent_message
+from scenarios.runner.cluster.trace_recorder import COMMAND, TraceRecorder, choice_in_line, name_of
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.errors import ActionError, NothingToActOn
 
@@ -184,7 +186,9 @@ class Cluster:
         if ahead is not None:
             return f"the network {self.setup.network} keeps the order, and {describe_envelope(ahead)} comes first"
         if envelope.stage != "arrived" and self.is_cut_off(envelope):
-            return "the link does not work, and tcp loses no message" if self.setup.network == "tcp" else None
+            return (
+                "the link does not work, and tcp loses no message" if self.setup.network_rules.has_connections else None
+            )
         return None if self._accepts(envelope) else f"{envelope.target} does not accept it now"
 
     def is_cut_off(self, envelope: Envelope) -> bool:
@@ -414,21 +418,9 @@ class Cluster:
     def disconnect(self, first: str, second: str) -> None:
         """Lose the connection between two servers, with its messages. Both are told."""
         self.recorder.event("disconnect", first, self.setup.name_in_line(second), payload=second)
-        lost = self._lose_connection(first, second)
-        notices = [self._notify(first, second), self._notify(second, first)]
+        notices, lost = self._carry(traffic_of_disconnect(self.setup.actors[first], self.setup.actors[second]))
         self.recorder.step(StepKind.NETWORK, disconnect_text(first, second), sent=notices, lost=lost)
         self._observe()
-
-    def _lose_connection(self, first: str, second: str) -> list[Envelope]:
-        lost = [each for each in self.messages.live if {each.source, each.target} == {first, second}]
-        for envelope in lost:
-            self.messages.end(envelope, "dropped")
-        return lost
-
-    def _notify(self, source: str, target: str) -> Envelope:
-        notice = self.messages.put(source, target, Disconnected(self.setup.actors[source]), send_at_once=True)
-        notice.stage, notice.due = "in-flight", self.clock.now + self.clock.latency()
-        return notice
 
     # Actions: faults
 
@@ -521,7 +513,9 @@ class Cluster:
         points, and last the observers, which see all of it.
         """
         before, envelope = self.servers[name], cause.envelope
-        fresh, lost = self._send(name, step, send_at_once=envelope is not None)
+        actor, awaits_notice = self.setup.actors[name], partial(self.messages.has_notice, target=name)
+        traffic = self.setup.network_rules.traffic_of_step(self.setup.actors.values(), actor, step, awaits_notice)
+        fresh, lost = self._carry(traffic, send_at_once=envelope is not None)
         self.marks[name].update(step.marks)
         self.recorder.step(
             cause.kind,
@@ -542,26 +536,20 @@ class Cluster:
         self._observe()
         return fresh
 
-    def _send(self, name: str, step: Step, *, send_at_once: bool) -> tuple[list[Envelope], list[Envelope]]:
-        """Put the messages of *step* into the outbox. Return them, and the messages that are lost with connections."""
-        fresh: list[Envelope] = []
-        lost: list[Envelope] = []
-        has_connections = self.setup.network == "tcp"
-        for peer in self.names if step.disconnects and has_connections else ():
-            if peer != name:
-                lost += self._lose_connection(name, peer)
-                fresh.append(self._notify(name, peer))
-        for send in step.sends:
-            fresh.append(self.messages.put(name, str(send.target), send.message, send_at_once=send_at_once))
-            if has_connections and self._is_not_told(name, str(send.target)):
-                self.messages.end(fresh[-1], "dropped")
-                lost.append(fresh[-1])
+    def _carry(self, traffic: Traffic, *, send_at_once: bool = False) -> tuple[list[Envelope], list[Envelope]]:
+        """Return the messages that *traffic* sends, and those that it loses. Only notices pass the outbox."""
+        messages, fresh = self.messages, []
+        lost = [each for ends in traffic.broken for each in messages.between(*map(str, ends))]
+        for source, target, message, is_lost in traffic.postings:
+            is_notice = isinstance(message, Disconnected)
+            envelope = messages.put(str(source), str(target), message, send_at_once=send_at_once or is_notice)
+            if is_notice:
+                envelope.stage, envelope.due = "in-flight", self.clock.now + self.clock.latency()
+            fresh.append(envelope)
+            lost += [envelope] * is_lost
+        for envelope in lost:
+            messages.end(envelope, "dropped")
         return fresh, lost
-
-    def _is_not_told(self, name: str, peer: str) -> bool:
-        """Return whether *name* does not know yet that its connection to *peer* was lost."""
-        waiting = (each for each in self.messages.live if (each.source, each.target) == (peer, name))
-        return any(isinstance(each.message, Disconnected) for each in waiting)
 
     def _record_errors(self, name: str, violations: Iterable[StepViolation], cause: StepCause) -> None:
         """Record that the step of *name* has changed nothing, in most cases because it raised an exception."""
@@ -599,7 +587,9 @@ class Cluster:
             envelope.send_at_once = True
         flushed = unsent or how == "stopped"
         lost = (*self.messages.of(name, "arrived"), *self.messages.of(name, "sent"))
-        lost = () if self.setup.network == "tcp" else lost  # there, the step says whether connections are lost
+        lost = (
+            () if self.setup.network_rules.has_connections else lost
+        )  # there, the step says whether connections are lost
         for envelope in lost:
             if flushed or envelope.send_at_once or envelope.stage == "arrived":
                 self._record_message_event("drop", envelope)  # in a replay it is on the wire, and would stay there

@@ -14,7 +14,7 @@ from typing import Any, Final
 from attrs import define, field, frozen
 
 from checker.model.channels import ExactMessage
-from checker.model.system import Message
+from checker.model.system import ActorId, Disconnected, Message
 from checker.traces.recording import describe_message
 from scenarios.language.terms import Operator, Stage
 from scenarios.runner.cluster.setup import Setup
@@ -129,7 +129,7 @@ class Messages:
     @property
     def deliverable(self) -> list[Envelope]:
         """The live messages. On the network `ever-sent`, one handled copy of each other message follows."""
-        if not self.setup.keeps_messages:
+        if not self.setup.network_rules.keeps_messages:
             return self.live
         known = {(each.source, each.target, ExactMessage(each.message)) for each in self.live}
         handled = {(each.source, each.target, ExactMessage(each.message)): each for each in self._over["handled"]}
@@ -137,10 +137,19 @@ class Messages:
 
     def ahead_of(self, envelope: Envelope) -> Envelope | None:
         """Return the message that must be handled before *envelope* because their channel is a queue, or None."""
-        if not self.setup.has_queues or not envelope.live:
+        if not self.setup.network_rules.is_ordered or not envelope.live:
             return None
         first = next(each for each in self.live if (each.source, each.target) == (envelope.source, envelope.target))
         return None if first is envelope else first
+
+    def between(self, first: str, second: str) -> list[Envelope]:
+        """Return the live messages between two servers, in both directions."""
+        return [each for each in self.live if {each.source, each.target} == {first, second}]
+
+    def has_notice(self, source: ActorId, target: str) -> bool:
+        """Check whether *target* is yet to be told that its connection to *source* was lost."""
+        waiting = (each for each in self.live if (each.source, each.target) == (str(source), target))
+        return any(isinstance(each.message, Disconnected) for each in waiting)
 
     def put(
         self, source: str, target: str, message: Message, *, copy_of: Envelope | None = None, send_at_once: bool = False

@@ -6,8 +6,8 @@ import re
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from typing import ClassVar, Final
 
+from checker.model.network import rules_of
 from checker.model.properties import Property
-from checker.model.state_space import EverSent, Fifo, empty_content
 from checker.model.step_runner import StepObservers, run_step
 from checker.model.system import ActorId, EventKind, Local, Message, State, System
 from checker.model.temporal import TemporalProperty
@@ -40,8 +40,7 @@ class Setup:
         self.actors: Mapping[str, ActorId] = {str(actor): actor for actor in system.actors}
         self.kinds: Mapping[str, EventKind] = {kind.name: kind for kind in system.local_kinds}
         self.network: str = header.network or getattr(system, "network", None) or "unordered"
-        self.has_queues = isinstance(empty_content(self.network), Fifo)
-        self.keeps_messages = isinstance(empty_content(self.network), EverSent)
+        self.network_rules = rules_of(self.network)
         self.seed = header.seed or 0
         self.own_properties: tuple[Property, ...] = ()
         self.temporal_properties: tuple[TemporalProperty, ...] = ()

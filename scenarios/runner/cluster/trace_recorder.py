@@ -1,4 +1,4 @@
-"""Records a run in two forms: as the steps of a trace, and as events that can be replayed.
+"""Records the events of a run that can be replayed, beside the steps of its trace.
 
 A replayable event is one that a single line of a scenario can cause: `want ann`, `deliver ask ann -> bob`. Every run
 has a list of them, also if `settle`, the scheduler or a search has chosen the events. Minimising works on this list,
@@ -8,16 +8,15 @@ and a counterexample file consists of it.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from attrs import evolve, field, frozen
 
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, Duplication, LocalEvent
-from checker.model.system import State, Step
-from checker.traces.departures import departure_of, has_departures
-from checker.traces.recording import empty_trace, with_change
-from checker.traces.trace import Departure, SentMessage, StepKind, Trace, TraceStep
+from checker.model.system import State
+from checker.traces.recorder import Recorder
+from checker.traces.trace import StepKind
 from scenarios.language.text import is_plain, is_string, name_in_line, quoted
 from scenarios.language.vocabulary import GROUP_SELECTORS, KEYWORDS
 from scenarios.runner.cluster.messages import Envelope, Matcher
@@ -112,70 +111,19 @@ class ReplayableEvent:
         return LocalEvent(actors[str(self.server)], kind, self.choice) if kind in setup.kinds else None
 
 
-class TraceRecorder:
-    """Records the steps and the replayable events of one run, in order."""
+class TraceRecorder(Recorder):
+    """Also records the replayable events of a run, in order."""
 
     def __init__(self, setup: Setup, title: str, servers: Mapping[str, State]) -> None:
-        self.setup = setup
-        self.steps: list[TraceStep] = []
+        super().__init__(setup.system, {setup.actors[name]: state for name, state in servers.items()}, title)
         self.replayable_events: list[ReplayableEvent] = []
-        self.line: int | None = None
-        self.loop: int | None = None  # the steps after this number repeat for ever
-        self.beginning = empty_trace(setup.system, {setup.actors[name]: one for name, one in servers.items()}, title)
-        self._has_departures = has_departures(setup.system)
-        self._reactions: dict[int, tuple[State, Any, Step | str]] = {}  # by step, until they are compared
 
     def event(self, verb: str, server: str | None = None, detail: str = "", **others: Any) -> None:
         """Record a replayable event. The arguments are those of `ReplayableEvent`."""
         self.replayable_events.append(ReplayableEvent(verb, server, detail, line=self.line, **others))
 
-    def step(
-        self,
-        kind: StepKind,
-        name: str,
-        actor: str | None = None,
-        *,
-        message: Envelope | None = None,
-        sent: Collection[Envelope] = (),
-        marks: tuple[str, ...] = (),
-        outputs: tuple[str, ...] = (),
-        change: tuple[State, State] | None = None,
-        lost: Collection[Envelope] = (),
-    ) -> None:
-        """Record a step. *change* has the actor's states before and after it, *lost* the messages that it lost.
-
-        Raise ActionError if the run has too many steps.
-        """
+    def step(self, kind: StepKind, name: str, actor: str | None = None, **others: Any) -> None:
+        """Record a step. Raise ActionError if the run has too many."""
         if len(self.steps) >= MOST_STEPS:
             raise ActionError(f"this would be step {MOST_STEPS + 1:,} of one run, and no run takes more: ask for less")
-        number = message.number if message is not None else None
-        sent_messages, lost_numbers = tuple(map(sent_message, sent)), tuple(envelope.number for envelope in lost)
-        step = TraceStep(kind, name, actor, number, sent_messages, marks, outputs, {}, self.line, lost_numbers)
-        self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
-
-    def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
-        return with_change(self.setup.system, step, self.setup.actors[name], was, now)
-
-    def remember_reaction(self, before: State, event: Any, result: Step | str) -> None:  # Any: see `departure_of`
-        """Remember the next step, for a comparison with the reference: its *result* is a text if the code raised."""
-        if self._has_departures:
-            self._reactions[len(self.steps)] = before, event, result
-
-    def departure_of(self, name: str, before: State, event: Any, result: Step | str) -> Departure | None:
-        """Return how a reaction departs from the reference, or None. A dialect may have other kinds of *event*."""
-        return departure_of(self.setup.system, self.setup.actors[name], before, event, result)
-
-    def trace(self, about: Mapping[str, str]) -> Trace:
-        """Return the trace of the run so far."""
-        self._reactions.pop(len(self.steps), None)  # of a step that was refused, because there were too many
-        for number in [*self._reactions]:
-            step = self.steps[number]
-            self.steps[number] = evolve(
-                step, departure=self.departure_of(str(step.actor), *self._reactions.pop(number))
-            )
-        return evolve(self.beginning, steps=tuple(self.steps), about=dict(about), loop=self.loop)
-
-
-def sent_message(envelope: Envelope) -> SentMessage:
-    """Return *envelope* as the trace shows it."""
-    return SentMessage(envelope.number, envelope.source, envelope.target, envelope.text)
+        super().step(kind, name, actor, **others)

@@ -39,7 +39,7 @@ def deliver(run: AnyRun, statement: tree.Deliver) -> None:
     """Deliver the oldest match, or all present matches."""
     cluster, chosen = run.cluster, matches(run, statement, statement.pattern, to_deliver=True)
     for envelope in chosen if statement.every else chosen[:1]:
-        if not envelope.live and not run.setup.keeps_messages:
+        if not envelope.live and not run.setup.network_rules.keeps_messages:
             continue  # lost by what the one before it caused
         problem = cluster.obstacle(envelope)
         if problem is not None:
@@ -78,7 +78,7 @@ def delay(run: AnyRun, statement: tree.Delay) -> None:
 
 def reorder(run: AnyRun, statement: tree.Reorder) -> None:
     """Change the order of the matches."""
-    if run.setup.has_queues:
+    if run.setup.network_rules.is_ordered:
         raise ActionError(f"the network {run.setup.network} keeps the order of messages: write `network: unordered`")
     envelopes = matches(run, statement, statement.pattern)
     if sorted(statement.order) != list(range(1, len(envelopes) + 1)):

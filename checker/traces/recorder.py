@@ -1,0 +1,206 @@
+"""Records a run as a `Trace`, step by step. Searches, scenarios and clusters on threads all use this recorder."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Protocol
+
+from attrs import evolve
+
+from checker.model.channels import ExactMessage
+from checker.model.network import Traffic
+from checker.model.state_space import (
+    Delivery,
+    Disconnect,
+    Drop,
+    Duplication,
+    EverSent,
+    GlobalState,
+    LocalEvent,
+    Transition,
+    event_of,
+)
+from checker.model.system import ActorId, Message, State, Step, System
+from checker.traces.departures import departure_of, has_departures, result_of
+from checker.traces.recording import (
+    OWN_KINDS,
+    choice_text,
+    describe_message,
+    disconnect_text,
+    empty_trace,
+    with_change,
+)
+from checker.traces.trace import Departure, SentMessage, StepKind, Trace, TraceStep
+
+
+class NumberedMessage(Protocol):
+    """A message of a run, with the fields of a `SentMessage`."""
+
+    @property
+    def number(self) -> int: ...
+    @property
+    def source(self) -> str: ...
+    @property
+    def target(self) -> str: ...
+    @property
+    def text(self) -> str: ...
+
+
+def sent_message(message: NumberedMessage) -> SentMessage:
+    """Return *message* as the trace shows it."""
+    return SentMessage(message.number, message.source, message.target, message.text)
+
+
+class Recorder:
+    """The steps of one run of *system*, which begins in *states*.
+
+    Each step notes `line`, the line of a scenario that causes it. The steps after the number `loop` repeat for ever.
+    """
+
+    def __init__(self, system: System, states: Mapping[ActorId, State], title: str) -> None:
+        self.system = system
+        self.steps: list[TraceStep] = []
+        self.line: int | None = None
+        self.loop: int | None = None
+        self.beginning = empty_trace(system, states, title)
+        self._actors = {str(actor): actor for actor in states}
+        self._has_departures = has_departures(system)
+        self._reactions: dict[int, tuple[State, Any, Step | str]] = {}  # by step, until they are compared
+
+    def step(
+        self,
+        kind: StepKind,
+        name: str,
+        actor: str | None = None,
+        *,
+        message: NumberedMessage | None = None,
+        sent: Iterable[NumberedMessage] = (),
+        marks: tuple[str, ...] = (),
+        outputs: tuple[str, ...] = (),
+        change: tuple[State, State] | None = None,
+        lost: Iterable[NumberedMessage] = (),
+    ) -> None:
+        """Record a step. *change* has the actor's states before and after it, *lost* the messages that it lost."""
+        number = message.number if message is not None else None
+        sent_messages, lost_numbers = tuple(map(sent_message, sent)), tuple(one.number for one in lost)
+        step = TraceStep(kind, name, actor, number, sent_messages, marks, outputs, {}, self.line, lost_numbers)
+        self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
+
+    def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
+        return with_change(self.system, step, self._actors[name], was, now)
+
+    def remember_reaction(self, before: State, event: Any, result: Step | str) -> None:  # Any: see `departure_of`
+        """Remember the next step, for a comparison with the reference: its *result* is a text if the code raised."""
+        if self._has_departures:
+            self._reactions[len(self.steps)] = before, event, result
+
+    def departure_of(self, name: str, before: State, event: Any, result: Step | str) -> Departure | None:
+        """Return how a reaction departs from the reference, or None. A subclass may know other kinds of *event*."""
+        return departure_of(self.system, self._actors[name], before, event, result)
+
+    def trace(self, about: Mapping[str, str]) -> Trace:
+        """Return the trace of the run so far."""
+        self._reactions.pop(len(self.steps), None)  # of a step that was refused
+        for number in [*self._reactions]:
+            step = self.steps[number]
+            departure = self.departure_of(str(step.actor), *self._reactions.pop(number))
+            self.steps[number] = evolve(step, departure=departure)
+        return evolve(self.beginning, steps=tuple(self.steps), about=dict(about), loop=self.loop)
+
+
+class MessagesInFlight:
+    """Numbers the messages of a run in which they are plain values. Of equal messages, the oldest leaves first."""
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._last = 0
+        self._copies: dict[tuple[ActorId, ActorId, ExactMessage], list[SentMessage]] = {}
+
+    def copies(self, source: ActorId, target: ActorId, message: Message) -> list[SentMessage]:
+        """Return the list of the copies of *message* in flight, oldest first. The caller removes one that leaves."""
+        return self._copies.setdefault((source, target, ExactMessage(message)), [])
+
+    def send(self, source: ActorId, target: ActorId, message: Message) -> SentMessage:
+        """Number one more message."""
+        self._last += 1
+        sent = SentMessage(self._last, str(source), str(target), describe_message(self._system, message))
+        self.copies(source, target, message).append(sent)
+        return sent
+
+    def carry(self, traffic: Traffic) -> tuple[list[SentMessage], list[SentMessage]]:
+        """Return the messages that *traffic* sends, and those that it loses."""
+        sent, lost = list[SentMessage](), list[SentMessage]()
+        for ends in traffic.broken:
+            between = [copies for (source, target, _), copies in self._copies.items() if {source, target} == {*ends}]
+            lost += sorted((one for copies in between for one in copies), key=lambda one: one.number)
+            for copies in between:
+                copies.clear()
+        for source, target, message, is_lost in traffic.postings:
+            sent.append(self.send(source, target, message))
+            if is_lost:
+                lost.append(self.copies(source, target, message).pop())
+        return sent, lost
+
+
+def trace_of(
+    system: System,
+    states: Sequence[GlobalState],
+    transitions: Sequence[Transition],
+    title: str,
+    about: Mapping[str, str],
+) -> Trace:
+    """Return the trace of the execution through *states*. *transitions* lead from each state to the next."""
+    recorder = Recorder(system, dict(zip(system.actors, states[0].states, strict=True)), title)
+    flight = MessagesInFlight(system)
+    at_first = [flight.send(*ends, one) for ends, content in states[0].channels for one in content.messages()]
+    for before, transition in zip(states, transitions, strict=False):
+        _record(recorder, flight, before, transition)
+    return evolve(recorder.trace(about), in_flight=tuple(at_first))
+
+
+def _record(recorder: Recorder, flight: MessagesInFlight, before: GlobalState, transition: Transition) -> None:
+    match transition.action:
+        case LocalEvent(kind=kind):
+            _record_reaction(recorder, flight, before, transition, OWN_KINDS.get(kind, StepKind.LOCAL), kind)
+        case Delivery(source, target, message):
+            copies = flight.copies(source, target, message)
+            oldest = copies[0] if isinstance(dict(before.channels)[source, target], EverSent) else copies.pop(0)
+            _record_reaction(recorder, flight, before, transition, StepKind.DELIVER, "deliver", oldest)
+        case Disconnect(source, target):
+            sent, lost = flight.carry(transition.traffic)
+            recorder.step(StepKind.NETWORK, disconnect_text(source, target), sent=sent, lost=lost)
+        case Drop(source, target, message):
+            recorder.step(StepKind.DROP, "drop", message=flight.copies(source, target, message).pop(0))
+        case Duplication(source, target, message):
+            oldest, copy = flight.copies(source, target, message)[0], flight.send(source, target, message)
+            recorder.step(StepKind.DUPLICATE, "duplicate", message=oldest, sent=[copy])
+
+
+def _record_reaction(
+    recorder: Recorder,
+    flight: MessagesInFlight,
+    before: GlobalState,
+    transition: Transition,
+    kind: StepKind,
+    name: str,
+    message: SentMessage | None = None,
+) -> None:
+    system, step = recorder.system, transition.step
+    handled = event_of(system, before, transition.action)
+    assert handled is not None, "an actor takes part"
+    assert step is not None, "an actor takes part"
+    actor, event = handled
+    was = before.states[system.actors.index(actor)]
+    sent, lost = flight.carry(transition.traffic)
+    recorder.remember_reaction(was, event, result_of(actor, event, step, transition.violations))
+    recorder.step(
+        kind,
+        name + choice_text(step.choice),
+        str(actor),
+        message=message,
+        sent=sent,
+        marks=step.marks,
+        outputs=tuple(map(str, step.outputs)),
+        change=None if step.state == was else (was, step.state),
+        lost=lost,
+    )
