@@ -3,11 +3,15 @@
 A recorded event that is impossible is skipped. Minimising depends on this tolerance, because it removes events. A
 message is found by its name. If no message has that name, for instance because a removed event has changed one of its
 fields, the oldest of the same type and ends takes its place.
+
+An action of a search is translated into such events. None of these may be impossible.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+
+from attrs import evolve
 
 from checker.model.channels import place_of
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, Duplication, LocalEvent
@@ -76,36 +80,39 @@ class Replayer:
         A state of a search has no outboxes and no inboxes: whatever was sent is on the wire, and a crash does not touch
         it. Raise ActionError if the cluster is in another state than the search.
         """
-        points, self.cluster.pauses.points = self.cluster.pauses.points, []
-        remaining = list(actions)
+        cluster, remaining = self.cluster, list(actions)
+        points, cluster.pauses.points = cluster.pauses.points, []
         for place, action in enumerate(remaining):
             match action:
                 case LocalEvent(actor, kind, choice):
-                    self._local(str(actor), kind, choice)
-                    if str(actor) not in self.cluster.pauses.paused:
-                        self.cluster.flush(str(actor))
+                    self._perform(self.events_for(str(actor), kind, choice))
+                    if str(actor) not in cluster.pauses.paused:
+                        cluster.flush(str(actor))
+                case Disconnect(source, target):
+                    self._perform([ReplayableEvent("disconnect", str(source), payload=str(target))])
                 case Delivery(choice=choice):
                     self._keep_a_copy(action, remaining[place + 1 :])
                     self._move("deliver", self._in_flight(action), choice)
                 case Drop() | Duplication():
                     self._move("drop" if isinstance(action, Drop) else "duplicate", self._in_flight(action), "")
-                case Disconnect(source, target):
-                    self.cluster.disconnect(str(source), str(target))
-        self.cluster.pauses.points = points
+        cluster.pauses.points = points
+
+    def events_for(self, name: str, kind: str, choice: str) -> list[ReplayableEvent]:
+        """Return the events that stand for a local event of a search. A crash in a search is a power failure."""
+        verb, detail = {"crash": ("crash", "losing unsynced"), "restart": ("restart", "")}.get(kind, ("event", kind))
+        return [ReplayableEvent(verb, name, detail, choice=choice)]
+
+    def _perform(self, events: Iterable[ReplayableEvent]) -> None:
+        messages = self.cluster.messages
+        for event in events:
+            for stage in ("arrived", "sent") if event.verb == "crash" else ():
+                for envelope in messages.of(str(event.server), stage):
+                    envelope.stage = "in-flight"
+            if not self.execute(evolve(event, line=self.cluster.recorder.line)):
+                raise ActionError(f"the found path does not fit: `{event}` is impossible (please report this)")
 
     def _keep_a_copy(self, action: Delivery, later: Sequence[Action]) -> None:
         """Duplicate the message of *action*, if the search delivers it *later* again and the cluster could not."""
-
-    def _local(self, name: str, kind: str, choice: str) -> None:
-        cluster = self.cluster
-        if kind == "crash":
-            for envelope in [*cluster.messages.of(name, "arrived"), *cluster.messages.of(name, "sent")]:
-                envelope.stage = "in-flight"
-            cluster.crash(name, losing_unsynced=True, choice=choice)
-        elif kind == "restart":
-            cluster.start(name, choice=choice)
-        else:
-            cluster.local(name, kind, choice)
 
     def _in_flight(self, action: Delivery | Drop | Duplication) -> Envelope:
         ends = (str(action.source), str(action.target))

@@ -101,28 +101,23 @@ class BuiltInReplayer(RaftReplayer):
         further = open_orders(parts.states.options, parts.servers, parts.joining)
         return {**{order.kind: order for order in further}, **self.cluster.system.orders}
 
-    def _local(self, name: str, kind: str, choice: str) -> None:
-        cluster = self.cluster
-        timer = next((timer for timer, verb in TIMER_VERBS.items() if verb == kind), None)
-        if timer is not None:
-            cluster.fire(name, timer)
-        elif kind in HELD_AS:
-            cluster.release_disk(name, HELD_AS[kind], 1)
-        elif kind == FAIL_WRITE:
-            cluster.set_disk(name, Fault("fail"))
-            cluster.release_disk(name, "append", 1)
-            cluster.set_disk(name, None)
-        elif kind in self._orders:
-            cluster.order(name, self._orders[kind].event, self._orders[kind].line(name))
-        elif kind == WIPE:
-            super()._local(name, "crash", choice)
-            cluster.wipe(name)
-        elif kind in ("crash", "restart"):
-            super()._local(name, kind, choice)
-        elif kind == "command" or kind.startswith(("client ", "reading ", "retrying ")):
-            self._at(name, self._request_event(name, kind))
-        else:
-            raise ActionError(f"no line of a scenario stands for the event `{kind}`")
+    def events_for(self, name: str, kind: str, choice: str) -> list[ReplayableEvent]:
+        if kind in TIMER_VERBS.values():
+            return [ReplayableEvent(kind, name)]
+        if kind in HELD_AS or kind == FAIL_WRITE:
+            details = [f"release {HELD_AS[kind]} 1"] if kind in HELD_AS else ["fail", "release append 1", "ok"]
+            return [ReplayableEvent("disk", name, detail) for detail in details]
+        if kind in self._orders:
+            return [
+                ReplayableEvent("order", name, text=self._orders[kind].line(name), payload=self._orders[kind].event)
+            ]
+        if kind == WIPE:
+            return [*super().events_for(name, "crash", choice), ReplayableEvent("wipe", name)]
+        if kind in ("crash", "restart"):
+            return super().events_for(name, kind, choice)
+        if kind == "command" or kind.startswith(("client ", "reading ", "retrying ")):
+            return [self._request_event(name, kind)]
+        raise ActionError(f"no line of a scenario stands for the event `{kind}`")
 
     def _request_event(self, name: str, kind: str) -> ReplayableEvent:
         """Return the client's request in the local event *kind* as a replayable event."""
