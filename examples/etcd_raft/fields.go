@@ -20,6 +20,7 @@ type State struct {
 	Log      [][2]any  `json:"log"`
 	Snapshot [2]uint64 `json:"snapshot"`
 	Members  []string  `json:"members"`
+	Learners []string  `json:"learners"`
 	Data     []int     `json:"data"`
 
 	Leader   string            `json:"leader"`
@@ -44,6 +45,9 @@ func (s *Server) State() *State {
 	for _, id := range s.members.Voters {
 		state.Members = append(state.Members, name(id))
 	}
+	for _, id := range s.members.Learners {
+		state.Learners = append(state.Learners, name(id))
+	}
 	for id, progress := range status.Progress {
 		state.Progress[name(id)] = fmt.Sprint(
 			progress.State, progress.Match, progress.Next, progress.IsPaused(), progress.PendingSnapshot,
@@ -51,7 +55,7 @@ func (s *Server) State() *State {
 		)
 	}
 	state.Inner = fmt.Sprint(
-		s.waiting, s.reads, base.ConfState.Voters, status.LeadTransferee, private(s.node, "raft", "trk", "Votes"),
+		s.waiting, s.reads, base.ConfState, status.LeadTransferee, private(s.node, "raft", "trk", "Votes"),
 		private(s.node, "raft", "pendingConfIndex"), private(s.node, "raft", "readOnly", "readIndexQueue"), s.openReads(),
 	)
 	return state

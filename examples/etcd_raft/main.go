@@ -79,7 +79,7 @@ func announcement(settings Settings) Fields {
 	for _, name := range []string{"timeout", "heartbeat", "restart", "compact"} {
 		events = append(events, Fields{"name": name, "budget": name + "s"})
 	}
-	for _, name := range []string{"command", "read", "transfer", "add", "remove"} {
+	for _, name := range []string{"command", "read", "transfer", "add", "remove", "demote"} {
 		events = append(events, Fields{"name": name, "budget": name + "s", "numbered": true})
 	}
 	return Fields{"nodes": nodes, "replay": true, "events": events}

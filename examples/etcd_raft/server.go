@@ -86,11 +86,15 @@ func (s *Server) Handle(event Event) bool {
 		s.node.TransferLeader(peer)
 	case "add":
 		s.node.ProposeConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeID: peer})
-	case "remove":
+	case "remove", "demote":
 		if len(s.members.Voters) == 1 {
 			return false // the library panics without voters
 		}
-		s.node.ProposeConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeID: peer})
+		change := raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeID: peer}
+		if event.Name == "demote" {
+			change.Type = raftpb.ConfChangeAddLearnerNode
+		}
+		s.node.ProposeConfChange(change)
 	case "message":
 		var message raftpb.Message
 		must(message.Unmarshal(event.Message.Data))

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter
 
-FEATURES = ("snapshots", "reads", "transfer", "membership")
+FEATURES = ("snapshots", "reads", "transfer", "membership", "learners")
 
 
 @cache

@@ -99,8 +99,8 @@ class AdaptedCluster(RaftCluster):
         )
 
     def peers_of(self, name: str, group: Collection[str]) -> list[str]:
-        """Return the running members of *name* in *group* with which it can talk in both directions."""
-        members = self.view(name).members or self.names
+        """Return the running voters and learners of *name* in *group* with which it can talk in both directions."""
+        members = self.view(name).replicas or self.names
         linked = (peer for peer in group if not {(name, peer), (peer, name)} & self.cut)
         return [peer for peer in linked if peer != name and peer in members and self.is_running(peer)]
 
@@ -116,7 +116,7 @@ class AdaptedCluster(RaftCluster):
     def has_majority(self, leader: str, peers: Collection[str]) -> bool:
         """Check whether *leader* and *peers* are a majority of its members."""
         members = self.view(leader).members or self.names
-        return 2 * (len(peers) + (leader in members)) > len(members)
+        return 2 * len({leader, *peers}.intersection(members)) > len(members)
 
     def stable_leader(self) -> str | None:
         """Return the leader that a majority follows, and that nobody whom it reaches will depose."""
@@ -160,6 +160,12 @@ class AdaptedCluster(RaftCluster):
             ),
             None,
         )
+
+    def work_once(self, name: str) -> None:
+        """Let each kind of background work happen once at *name*, even if its disk is held."""
+        for kind in self.system.background_kinds:
+            if kind != "timer" and self.can(name, kind):
+                self.work(name, kind)
 
     def work(self, name: str, kind: str) -> None:
         """Let a local event happen, and send its messages."""

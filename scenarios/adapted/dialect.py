@@ -104,8 +104,6 @@ class AdaptedRaft(RaftDialect):
         view = server_of(state).view
         if field == "applied" and view.applied is None:
             return view.commit
-        if field == "learners":
-            return ()
         return super().field(name, state, {"voted_for": "vote", "config": "members"}.get(field, field))
 
     def event_line(self, kind: str, name: str) -> str:

@@ -228,11 +228,11 @@ def transfer(run: AdaptedRun, statement: raft.Transfer) -> None:
 
 
 def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
-    """Ask the leader to add or remove one server."""
+    """Ask the leader to add or remove one server, or to make it a learner."""
     resolver = run.resolver(statement)
     changes = [f"{change.action} {name}" for change in statement.changes for name in resolver.servers(change.servers)]
     if len(changes) != 1 or changes[0] not in run.setup.kinds or statement.style or statement.outcome:
-        raise ActionError("an adapter adds or removes one of its servers: write `reconfigure add s4 to s1`")
+        raise ActionError("an adapter changes one of its servers at a time: write `reconfigure add s4 to s1`")
     leaders = (
         run.cluster.leaders(run.cluster.names) if statement.target is None else [resolver.server(statement.target)]
     )
@@ -243,10 +243,14 @@ def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
 
 def disk(run: AdaptedRun, statement: raft.Disk) -> None:
     """Hold, release or fail the background work of servers. A hold changes nothing for a Raft that has none."""
-    if statement.action not in ("hold", "release", "fail") or statement.kind is not None or statement.count is not None:
-        raise ActionError("an adapter knows only `disk s1 hold`, `disk s1 release` and `disk s1 fail`")
+    has_wrong_count = statement.count is not None and statement.action != "release"
+    if statement.action not in ("hold", "release", "fail") or statement.kind is not None or has_wrong_count:
+        raise ActionError("an adapter knows only `disk s1 hold`, `disk s1 release [N]` and `disk s1 fail`")
     names, slow = set(run.resolver(statement).servers(statement.servers)), run.cluster.slow_disks
-    if statement.action != "fail":
+    if statement.count is not None:
+        for name in sorted(names) * run.resolver(statement).number(statement.count):
+            run.cluster.work_once(name)
+    elif statement.action != "fail":
         run.cluster.slow_disks = slow | names if statement.action == "hold" else slow - names
     elif FAIL_WRITE not in run.setup.kinds:
         raise ActionError(f"this Raft has no event {FAIL_WRITE}; write `requires: disk_faults`")

@@ -30,6 +30,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "reads": "linearizable reads",
     "transfer": "a leader hands its leadership to another server",
     "membership": "servers join and leave a running cluster, one at a time",
+    "learners": "members without a vote",
 }
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
@@ -166,10 +167,10 @@ _VERBS: Final = {
     ),
     "faults": (
         Verb(
-            "disk n hold|release|fail",
+            "disk n hold|release [N]|fail",
             raft.Disk,
             "disk s1 hold",
-            "stop the work that n does in the background, let it go on, or let its write fail",
+            "stop the work that n does in the background, let it go on, for N rounds only, or let its write fail",
         ),
     ),
     "clients": (
@@ -183,10 +184,10 @@ _VERBS: Final = {
     "members, snapshots": (
         Verb("transfer n -> m", raft.Transfer, "transfer s1 -> s2", "transfer leadership", feature="transfer"),
         Verb(
-            "reconfigure add|remove n [to m]",
+            "reconfigure add|remove|learner n [to m]",
             raft.Reconfigure,
             "reconfigure remove s3 to s1",
-            "ask the leader to add or remove one server",
+            "ask the leader to add or remove one server, or to make it a learner",
             feature="membership",
         ),
     ),

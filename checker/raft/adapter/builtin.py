@@ -22,7 +22,7 @@ _FEATURES: Final = {  # by the name of their option
     **{name: name for name in ("prevote", "check_quorum", "snapshots", "transfer", "membership")},
     "linearizable_reads": "reads",
 }
-_NUMBERED: Final = ("command", "read", "transfer", "add", "remove")
+_NUMBERED: Final = ("command", "read", "transfer", "add", "remove", "demote")
 
 
 class NumberList:
@@ -89,7 +89,8 @@ class _Cluster:
         server = str(self.actors[event.number])
         if event.kind == "transfer":
             return ev.TransferLeadership(server)
-        return ev.Reconfigure("operator", 1, Change((server,)) if event.kind == "add" else Change(removed=(server,)))
+        changes = {"add": Change((server,)), "remove": Change(removed=(server,)), "demote": Change(learners=(server,))}
+        return ev.Reconfigure("operator", 1, changes[event.kind])
 
 
 def _server(server: RaftServer) -> dict[str, object]:
@@ -104,6 +105,7 @@ def _server(server: RaftServer) -> dict[str, object]:
         "log": [(entry.term, _command(entry.command)) for entry in state.log],
         "snapshot": (state.log.base_index, state.log.base_term),
         "members": (*state.configuration.voters, *state.configuration.outgoing),
+        "learners": state.configuration.learners,
         "data": state.app_state,
     }
 
@@ -143,7 +145,8 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
     states = StandardStateMap(NumberList(), options or Options(), mixin=mixin)
     features = [feature for option, feature in _FEATURES.items() if getattr(states.options, option)]
     if states.options.catch_up and "membership" in features:
-        features.remove("membership")  # a server must be a learner first, and an adapter has no event for that
+        features.remove("membership")  # the suite adds voters at once, which this option refuses
+    features += ["learners"] * ("membership" in features)
     return RaftAdapter(
         lambda names: _Cluster(states, names), server=_server, message=_message, reply=_reply, features=features
     )

@@ -14,7 +14,7 @@ DEFAULT_EVENTS: Final[Mapping[str, tuple[str, ...]]] = {  # the first one that t
     "timeout": ("timeout", "election_timeout", *_TIMERS),
     "heartbeat": ("heartbeat", "heartbeat_timeout", *_TIMERS),
     **{name: (name,) for name in ("command", "crash", "restart", "expire")},
-    **{name: (name,) for name in ("read", "compact", "transfer", "add", "remove")},
+    **{name: (name,) for name in ("read", "compact", "transfer", "add", "remove", "demote")},
 }
 FEATURES: Final[Mapping[str, tuple[str, ...]]] = {  # each with the events that it needs
     "prevote": (),
@@ -23,9 +23,11 @@ FEATURES: Final[Mapping[str, tuple[str, ...]]] = {  # each with the events that 
     "reads": ("read",),
     "transfer": ("transfer",),
     "membership": ("add", "remove"),
+    "learners": ("demote",),
 }
 FAIL_WRITE: Final = "fail write"  # a system with this event has the feature disk_faults
-TARGETED: Final = {"transfer": "transfer to", "add": "add", "remove": "remove"}  # a server's name follows
+TARGETED: Final = {"transfer": "transfer to", "add": "add", "remove": "remove", "demote": "learner"}
+"""The words of the events that concern another server. Its name follows them."""
 _NUMBERS: Final = {
     "command": "the number of the command, which makes it differ from all others",
     "read": "the number of the read",
@@ -75,7 +77,7 @@ def adapted_kinds(
     system: System, events: Mapping[str, str], servers: Collection[str], *, expires: bool
 ) -> tuple[EventKind, ...]:
     """Return the kinds of local events of the adapted Raft. The system's other events keep their names and budgets."""
-    budgets = {"transfer": "transfers", "add": "changes", "remove": "changes"}
+    budgets = {"transfer": "transfers", "add": "changes", "remove": "changes", "demote": "changes"}
     timer = find_timer(system, events)
     kinds = [
         EventKind("timeout", "timeouts"),

@@ -126,7 +126,7 @@ class Stepper:
         """Return the leader's next heartbeat. If each follower has a timer of its own, all of them fire."""
         kind = self.events["heartbeat"]
         view = self.reader.server(state)
-        if len(view.members or self._actors) == 1:  # nobody to send to, but it may commit
+        if len(view.replicas or self._actors) == 1:  # nobody to send to, but it may commit
             waits = view.commit < view.log.last_index
             if waits and (steps := self._until(name, state, kind, self._commits)):
                 return steps

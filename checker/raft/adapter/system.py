@@ -48,8 +48,8 @@ class RaftAdapter:
     gets the number of servers that it needs; a search gets *servers*.
 
     server(state) returns a dict: `role`, `term`, `commit` and `log`, a list of pairs (term, command). It may add
-    `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, and `data` (the state of the
-    application).
+    `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, `learners`, and `data` (the
+    state of the application).
     message(message) returns a dict: `type`, and as far as the message has them `term`, `index`, `log_term`, `entries`,
     `commit` and `grant`. It returns None for a message that is no part of Raft.
     reply(output) returns `{"command": n}` if a client learns that command n has succeeded, `{"read": n, "value": v}` if
@@ -59,8 +59,8 @@ class RaftAdapter:
 
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
-    check_quorum, snapshots, reads, transfer and membership. *network* is the worst one that the implementation is made
-    for. *first_index* is the index of the first entry of a log.
+    check_quorum, snapshots, reads, transfer, membership and learners. *network* is the worst one that the
+    implementation is made for. *first_index* is the index of the first entry of a log.
 
     Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used.
     """
@@ -109,6 +109,8 @@ class RaftAdapter:
             for one in given:
                 if one not in list(known):
                     raise AdapterError(f"RaftAdapter knows no {what} {one!r}; {did_you_mean(one, known)}")
+        if "learners" in self._declared and "membership" not in self._declared:
+            raise AdapterError("features has 'learners', which the event 'add' promotes; write 'membership' too")
         if not isinstance(self._servers, int) or self._servers < 1:
             raise AdapterError(f"servers is {self._servers!r}; write a number, 1 or more")
 
@@ -274,6 +276,7 @@ class RaftAdapter:
             "applied": None if view.applied is None else str(view.applied),
             "snapshot": f"{log.base_index}/{log.base_term}" if log.base_index else None,
             "config": f"[{' '.join(view.members or ())}]" if "membership" in self._declared else None,
+            "learners": f"[{' '.join(view.learners)}]" if "learners" in self._declared else None,
             "app": None if view.data is None else show(view.data),
         }
         return {name: text for name, text in shown.items() if text is not None}

@@ -16,6 +16,7 @@ from checker.errors import UsageError
 from checker.model.description import show
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Local, Message
+from checker.raft.adapter.events import TARGETED
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS
@@ -47,6 +48,8 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> frozenset[str]:
         if len(trial.servers) > 1:
             trial.check_messages()
         trial.check_features()
+        if "learners" in features and len(trial.servers) > 1:
+            trial.check_learners()
         if len(trial.servers) > 2:
             trial.check_second_election()
         if "persistence" in features:
@@ -312,6 +315,26 @@ class _Trial:
             "membership" not in self.features or self.view("s1").members == tuple(sorted(self.servers)),
             "features has 'membership', so `members` in server= must list the voters, the server itself included",
         )
+
+    def check_learners(self) -> None:
+        """Make the last server a learner, and a voter again."""
+        name, everybody = [*self.servers][-1], tuple(sorted(self.servers))
+        self.take("s1", Local(f"{TARGETED['demote']} {name}"))
+        self.expect(
+            self.beat_until("s1", lambda: all(self.view(one).learners == (name,) for one in self.servers))
+            and name not in (self.view("s1").members or ()),
+            f"after the event 'demote' for {name}, `learners` in server= must list it, and `members` only the voters",
+        )
+        self._await_commit()
+        self.take("s1", Local(f"{TARGETED['add']} {name}"))
+        self.expect(
+            self.beat_until("s1", lambda: all(self.view(one).members == everybody for one in self.servers)),
+            f"the event 'add' must make the learner {name} a voter again",
+        )
+        self._await_commit()
+
+    def _await_commit(self) -> None:
+        self.beat_until("s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.servers))
 
     def check_second_election(self) -> None:
         self.cut_off = "s1"

@@ -31,7 +31,7 @@ OTHER: Final = "Other"
 VOTE_TYPES: Final = (REQUEST_VOTE, VOTE, PRE_VOTE, PRE_VOTE_RESPONSE)
 MESSAGE_TYPES: Final = (*VOTE_TYPES, APPEND, APPENDED, SNAPSHOT, INSTALLED, "TimeoutNow")
 
-SERVER_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
+SERVER_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "learners", "data")
 MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit", "grant")
 REPLY_FIELDS: Final = ("command", "read", "value")
 
@@ -64,6 +64,12 @@ class ServerView:
     log: Log
     members: tuple[str, ...] | None
     data: Hashable
+    learners: tuple[str, ...] = ()
+
+    @property
+    def replicas(self) -> tuple[str, ...] | None:
+        """The servers that get entries if this one leads; None for all."""
+        return (*self.members, *self.learners) if self.members else None
 
 
 @frozen
@@ -264,6 +270,7 @@ class Reader:
             self._log(fields),
             None if members is None else tuple(sorted({self._name(fields, "member", one) for one in members})),
             data,
+            tuple(sorted({self._name(fields, "learner", one) for one in fields.get("learners") or ()})),
         )
 
     def _vote(self, fields: _Fields) -> str | None:

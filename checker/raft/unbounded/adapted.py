@@ -32,7 +32,7 @@ class AdapterGuide(RaftGuide):
         server = server_of(state)
         view, log = server.view, server.view.log
         rest = f"{len(view.members)} {actor in view.members}" if self._has_members and view.members else ""
-        members = view.members if self._has_members else None
+        members = view.replicas if self._has_members else None
         base = log.base_index, log.base_term
         return ServerShape(server.role, view.term, log.terms, view.commit, *base, members, 0, rest)
 

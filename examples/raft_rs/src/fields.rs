@@ -31,7 +31,8 @@ pub fn state(server: &Server) -> Value {
         .map(|key| (key, &raft.read_only.pending_read_index[key]))
         .map(|(key, read)| (key, read.index, read.req.from, read.acks.iter().collect::<BTreeSet<_>>()))
         .collect();
-    let changes = (raft.lead_transferee, raft.pending_conf_index, &base.get_conf_state().voters);
+    let changes =
+        (raft.lead_transferee, raft.pending_conf_index, &base.get_conf_state().voters, &base.get_conf_state().learners);
     json!({
         "role": format!("{:?}", raft.state),
         "term": raft.term,
@@ -41,6 +42,7 @@ pub fn state(server: &Server) -> Value {
         "log": pairs(&entries_behind(&disk.log, base.index)),
         "snapshot": [base.index, base.term],
         "members": server.members.voters.iter().copied().map(name).collect::<Vec<_>>(),
+        "learners": server.members.learners.iter().copied().map(name).collect::<Vec<_>>(),
         "data": server.values,
         "leader": name(raft.leader_id),
         "progress": progress,

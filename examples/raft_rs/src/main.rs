@@ -19,7 +19,8 @@ fn main() {
 
     let nodes: Vec<String> = (1..=servers).map(fields::name).collect();
     let plain = ["timeout", "heartbeat", "restart", "compact"].map(|name| json!({"name": name}));
-    let numbered = ["command", "read", "transfer", "add", "remove"].map(|name| json!({"name": name, "numbered": true}));
+    let numbered =
+        ["command", "read", "transfer", "add", "remove", "demote"].map(|name| json!({"name": name, "numbered": true}));
     let events = [&plain[..], &numbered[..]].concat();
     println!("{}", json!({"nodes": nodes, "replay": true, "events": events}));
 

@@ -104,6 +104,7 @@ impl Server {
             "transfer" => self.node.transfer_leader(number + 1),
             "add" => self.change(ConfChangeType::AddNode, number + 1),
             "remove" if self.members.voters.len() > 1 => self.change(ConfChangeType::RemoveNode, number + 1),
+            "demote" if self.members.voters.len() > 1 => self.change(ConfChangeType::AddLearnerNode, number + 1),
             "message" => {
                 let bytes = from_hex(event["message"]["data"].as_str().unwrap());
                 let _ = self.node.step(Message::parse_from_bytes(&bytes).unwrap());
@@ -159,6 +160,7 @@ impl Server {
                 let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
                 self.members = self.node.apply_conf_change(&change).unwrap();
                 self.members.voters.sort();
+                self.members.learners.sort();
             } else if let Ok(number) = String::from_utf8_lossy(&entry.data).parse() {
                 self.values.push(number);
                 if self.waiting.contains(&number) {

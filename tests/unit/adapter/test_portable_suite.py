@@ -10,6 +10,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
 from checker import RaftAdapter
 from checker.raft.adapter.builtin import adapt
@@ -180,14 +181,16 @@ KILLERS = {
     "acknowledges_before_it_is_stored": "persistence/follower_with_a_slow_disk",
     "counts_itself_before_it_is_stored": "persistence/leader_with_a_slow_disk",
     "leads_on_after_a_failed_write": "persistence/leader_whose_write_fails",
+    "keeps_what_is_overwritten": "persistence/stored_entry_is_replaced_slowly",
+    "accepts_completions_by_index": "persistence/replaced_entry_with_a_slow_disk",
+    "leads_before_it_is_stored": "learners/lone_voter_with_a_slow_disk",
+    "counts_its_vote_before_it_is_stored": "learners/lone_voter_and_its_last_voter",
 }
-OUT_OF_REACH = {
-    # They break only the bookkeeping of a server, or what it applies before a crash: none of the paper's properties.
-    *("match_index_goes_back", "believes_late_rejections"),
-    *("applies_before_it_is_stored", "keeps_what_is_overwritten", "accepts_completions_of_earlier_terms"),
-    "accepts_completions_by_index",
-    # They need a lone voter with a learner, and an adapter has no learners.
-    *("leads_before_it_is_stored", "counts_its_vote_before_it_is_stored"),
+HARMLESS = {  # why each breaks none of the five properties of the paper
+    "match_index_goes_back": "the leader counts fewer replicas than there are",
+    "believes_late_rejections": "the leader sends entries again",
+    "applies_before_it_is_stored": "the entries are committed, so a majority has stored them",
+    "accepts_completions_of_earlier_terms": "it concerns entries of earlier terms, whose replicas no leader counts",
 }
 
 
@@ -196,15 +199,16 @@ def test_each_mutant_of_the_core_topics_has_a_killer_or_a_reason():
 
     names = {mutant.name for mutant in MUTANTS if mutant.rules.__module__.rpartition(".")[2] in topics}
 
-    assert names == {*KILLERS, *OUT_OF_REACH}
+    assert names == {*KILLERS, *HARMLESS}
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", KILLERS)
 def test_a_mutant_is_killed_by_more_than_a_rule_of_figure_2(run, name):
     mutant, files = find_mutant(name), [FOLDER / f"{KILLERS[name]}.scenario"]
+    options = evolve(mutant.options, membership=True) if mutant.learners else mutant.options
 
-    correct, mutated = (run(adapt(mutant.options, mixin=mixin), files) for mixin in (None, mutant.rules))
+    correct, mutated = (run(adapt(options, mixin=mixin), files) for mixin in (None, mutant.rules))
 
     assert failures_of(correct) == {}
     assert set(failures_of(mutated)[KILLERS[name]]) - {*RULES, "setup"}
