@@ -334,7 +334,9 @@ class _Trial:
         self._await_commit()
 
     def _await_commit(self) -> None:
-        self.beat_until("s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.servers))
+        self.beat_until(
+            "s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.servers)
+        )
 
     def check_second_election(self) -> None:
         self.cut_off = "s1"

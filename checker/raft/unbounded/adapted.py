@@ -18,13 +18,13 @@ if TYPE_CHECKING:
 class AdapterGuide(RaftGuide):
     """Reads the servers of *raft* through their views."""
 
-    background = ("timer",)
     demands = ("command",)
     turns = 15  # an implementation may count heartbeats to tell that an election timeout has passed
     leader_timer = None  # its heartbeats let its time pass
 
     def __init__(self, raft: RaftAdapter) -> None:
         super().__init__(raft.actors)
+        self.background = raft.background_kinds
         self._has_members = "membership" in raft.features
 
     def shape(self, actor: ActorId, state: State) -> ServerShape:

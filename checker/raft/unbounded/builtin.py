@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Sequence
-from typing import TYPE_CHECKING
 
 from checker.model.system import ActorId, EventKind, State
 from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
@@ -15,9 +14,6 @@ from raftframe import Configuration
 from raftframe import effects as fx
 from raftframe.marks import Mark
 from raftframe.server_state import FollowerData, LeaderData, ServerState
-
-if TYPE_CHECKING:
-    pass
 
 
 class BuiltinGuide(RaftGuide):

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from random import Random
 from typing import TYPE_CHECKING, Any, Final
 
-from checker.search.phases.expansion import probe
+from checker.search.phases.expansion import probe, try_local_events
 from checker.search.phases.phase import MOST_WAVES, TRIES, Style, prepare
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from checker.search.phases.steps import StepMemo
 
 REIGN_LENGTHS: Final = (0, 1, 1, 2, 2, 3, 4, 6)  # in phases
+SHORT_REIGN_LENGTHS: Final = (0, 1, 1, 1)
 ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
 
 
@@ -30,7 +31,9 @@ class Reigns(Style):
         super().__init__(table, random, focus)
         self._guide, self._servers = guide, range(len(table.actors))
         self._noise = random.choice((0.0, 0.15, 0.4))  # the share of blind phases
+        self._disturbed = random.choice((0.0, 0.2, 0.6))  # the share of elections
         self.complete = random.choice((0.6, 0.9))
+        self._lengths = random.choice((REIGN_LENGTHS, REIGN_LENGTHS, SHORT_REIGN_LENGTHS))
         self._term, self._left = -1, 0  # the newest reign, and the phases that it has left
         self._voters: list[int] = []  # that have elected the leader
         self._reached: list[int] = []  # by its last phase
@@ -41,11 +44,9 @@ class Reigns(Style):
         shapes: list[Any] = [self.table.shape(state) for state in run.states]
         leaders = sorted((one for one in self._servers if shapes[one].role == "leader"), key=lambda at: shapes[at].term)
         newest = shapes[leaders[-1]] if leaders else max(shapes, key=_freshness)
-        self._members = [
-            at for at in self._servers if newest.members is None or self.table.actors[at] in newest.members
-        ]
+        self._members = self._members_of(newest)
         if leaders and newest.term != self._term:
-            self._term, self._left = newest.term, self.random.choice(REIGN_LENGTHS)
+            self._term, self._left = newest.term, self.random.choice(self._lengths)
         if self.random.random() < self._noise:
             return super().phase(run)
         self.begin_phase(run)
@@ -57,6 +58,9 @@ class Reigns(Style):
         if self.random.random() < 0.2:
             probe(run, self.random.choice(self._servers), self.random)
         return self._elect(run, shapes, leaders[-1:])
+
+    def _members_of(self, shape: Any) -> list[int]:
+        return [at for at in self._servers if shape.members is None or self.table.actors[at] in shape.members]
 
     def _rule(self, run: SampledRun, leader: int) -> bool:
         """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
@@ -71,52 +75,78 @@ class Reigns(Style):
         return False
 
     def _elect(self, run: SampledRun, shapes: list[Any], leaders: list[int]) -> bool:
+        """Elect a server by a majority of the newest members. One that knows other members may ask those instead."""
         random, guide = self.random, self._guide
-        order = random.sample(self._members, len(self._members))
+        dissenters = [one for one in self._servers if self._members_of(shapes[one]) != self._members]
+        dissenter = random.choice(dissenters) if dissenters and random.random() < 0.4 else None
+        members = self._members if dissenter is None else self._members_of(shapes[dissenter])
+        order = random.sample(members, len(members))
         if random.random() < 0.6:  # those that know least of the last reign
             order.sort(key=lambda one: (one in leaders, _freshness(shapes[one])))
+        order.sort(key=lambda one: one != dissenter)
         voters = order if random.random() < 0.15 else order[: len(order) // 2 + 1]
         able = [one for one in random.sample(voters, len(voters)) if one not in leaders]
         if not able:
             return super().phase(run)
         candidate = able[0] if random.random() < 0.15 else max(able, key=lambda one: _freshness(shapes[one]))
+        candidate = dissenter if dissenter in able else candidate
         self._voters = self._reached = voters
         for server in voters:
             if shapes[server].role == "down":
                 run.happen(server, guide.restart)
-        is_handed_over = bool(leaders) and random.random() < 0.4 and self._hand_over(run, leaders[0], candidate)
-        has_begun = is_handed_over or self._stands_early(run, candidate, voters, leaders)
+        has_begun = bool(leaders) and random.random() < 0.4 and self._hand_over(run, leaders[0], candidate)
+        is_disturbed = random.random() < self._disturbed
         for _ in range(ATTEMPTS):
             if not has_begun:
                 prepare(run, candidate, self.table.kinds[run.rules.places[guide.timeout]], voters)
                 if not run.happen(candidate, guide.timeout, self.choice()):
                     return False
-            if self._wins(run, candidate, voters):
+            if self._wins(run, candidate, voters, leaders if is_disturbed else None):
                 probe(run, candidate, random, is_short=True)
+                self._outdate(run, candidate, voters, leaders)
                 self.spread(run, candidate)
                 break
             has_begun = False
+            others = [one for one in members if one not in voters]  # a leader may ignore candidates
+            self._voters = self._reached = voters = [others[0] if others and one in leaders else one for one in voters]
         return True
 
-    def _stands_early(self, run: SampledRun, candidate: int, voters: list[int], leaders: list[int]) -> bool:
-        """Now and then, let *candidate* stand right after its voters have renewed a lease. They may restart first.
+    def _outdate(self, start: SampledRun, leader: int, voters: Collection[int], deposed: list[int]) -> None:
+        """In a side branch, let the new *leader* commit a command. Then let clients ask those that still lead."""
+        shapes: list[Any] = [self.table.shape(state) for state in start.states]
+        for old in (one for one in deposed if shapes[one].role == "leader" and "reads" in self.budgets):
+            run = start.fork()
+            run.sent = [*start.sent]
+            if run.happen(leader, self._guide.demands[0]):
+                for _ in range(MOST_WAVES):
+                    if not self.wave(run, [one for one in voters if one != old]):
+                        break
+                try_local_events(run, old, self.random)
 
-        The usual preparation ends all leases, so it cannot show whether voters respect them.
+    def _disturb(self, run: SampledRun, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
+        """Let things happen to the *voters* while the requests of *candidate* are on their way.
+
+        First *leaders* send a heartbeat, so the voters have a reason to refuse. Then a voter may restart, or an old
+        message of its own may reach the candidate and bring an answer. Either can make it forget that reason.
         """
-        guide, random = self._guide, self.random
-        kind = self.table.kinds[run.rules.places[guide.timeout]]
-        if not any(is_everywhere for _, is_everywhere in guide.preparations(kind)) or random.random() < 0.6:
-            return False
+        guide, random, stimuli = self._guide, self.random, self.table.stimuli
+        requests, run.sent = run.sent, []
         for leader in leaders:
             run.happen(leader, guide.heartbeat)
             backers = {leader, *voters} - {candidate}
             if self.wave(run, backers):
                 self.wave(run, backers)
-        for voter in voters:
-            if voter != candidate and random.random() < 0.5 and run.happen(voter, guide.crash):
+        for voter in (one for one in voters if one != candidate):
+            old = [one for one in (*run.flight, *run.arrived) if stimuli[one][:2] == (candidate, voter)]
+            if random.random() < 0.35 and run.happen(voter, guide.crash):
                 run.happen(voter, guide.restart)
+            elif old:
+                run.sent.clear()
+                for message in random.sample(old, min(len(old), 3)):
+                    run.deliver(message, self.choice())
+                self.wave(run, (voter,))
             run.happen(voter, guide.expire)
-        return run.happen(candidate, guide.timeout, self.choice())
+        run.sent = requests
 
     def _hand_over(self, run: SampledRun, leader: int, successor: int) -> bool:
         """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""
@@ -128,13 +158,16 @@ class Reigns(Style):
                 return bool(shape.role != "follower")
         return False
 
-    def _wins(self, run: SampledRun, candidate: int, voters: Collection[int]) -> bool:
-        """Deliver the messages of an election until *candidate* leads."""
+    def _wins(self, run: SampledRun, candidate: int, voters: Collection[int], leaders: list[int] | None) -> bool:
+        """Deliver the messages of an election until *candidate* leads. With *leaders*, the election is disturbed."""
         self.work(run, (candidate,))
         for _ in range(MOST_WAVES):
             shape: Any = self.table.shape(run.states[candidate])
             if shape.role == "leader":
                 return True
+            if shape.role == "candidate" and leaders is not None:
+                self._disturb(run, candidate, voters, leaders)
+                leaders = None
             if not self.wave(run, voters):
                 break
         return False

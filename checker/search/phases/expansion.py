@@ -59,8 +59,13 @@ def probe(start: SampledRun, actor: int, random: Random, *, is_short: bool = Fal
             tried.add(run.states[actor])
             changed = [after for after, _ in _with_messages(run, messages, random)]
             for after in changed if run is start and not is_short else ():
-                for _ in _with_local_events(after, (actor,), random):
-                    pass
+                try_local_events(after, actor, random)
+
+
+def try_local_events(start: SampledRun, actor: int, random: Random) -> None:
+    """Try each local event at *actor*."""
+    for _ in _with_local_events(start, (actor,), random):
+        pass
 
 
 def next_phases(start: SampledRun, random: Random) -> Iterator[SampledRun]:

@@ -38,7 +38,10 @@ class Style:
         if table.space.network_rules.has_connections:
             self.budgets.setdefault(DISCONNECTS, [])
         self.names = list(self.budgets)
-        self.weights = list(accumulate(self._weight(guide.weights.get(name, 1.0)) for name in self.names))
+        weights = [self._weight(guide.weights.get(name, 1.0)) for name in self.names]
+        if weights and random.random() < 0.3:  # one kind of event is more frequent than all others together
+            weights[random.randrange(len(weights))] = 3 * sum(weights)
+        self.weights = list(accumulate(weights))
         self.late = random.choice((0.05, 0.2, 0.4))
         self.complete = random.choice((0.3, 0.6, 0.9))
         self.loyal = random.choice((0.0, 0.5, 0.8))
@@ -47,6 +50,7 @@ class Style:
         has_queues = table.space.network_rules.is_ordered  # which allow no late messages, so only the order is left
         self.mixed = random.choice((0.0, 0.5, 1.0, 1.0) if has_queues else (0.0, 0.0, 0.0, 0.5))
         self.slow = self._draw_slow()
+        self.fragile = random.choice((0.0, 0.0, 0.1, 0.4)) if self.background else 0.0
         self.apart: set[int] | None = None  # one side of the partition
         self.latest = focus
 
@@ -178,7 +182,14 @@ class Style:
         return bool(wave)
 
     def work(self, run: SampledRun, actors: Collection[int]) -> None:
-        """Let the background events of *actors* happen, except for the slow ones."""
+        """Let the background events of *actors* happen, except for the slow ones. An actor may crash before them."""
+        for actor in actors if self.fragile else ():
+            if (
+                self.random.random() < self.fragile
+                and _has_work(run, actor)
+                and run.happen(actor, "crash", self.choice())
+            ):
+                run.happen(actor, "restart", self.choice())
         work_off(run, actors, self.background, self.slow)
 
     def unreached(self, actor: int, addressed: set[int]) -> Collection[int]:
@@ -217,6 +228,11 @@ def has_effect(run: SampledRun, stimulus: int, *, sends_count: bool = False) -> 
         if one.state != state or one.violations or (sends_count and one.sends) or _tells_client(run, one):
             return True
     return False
+
+
+def _has_work(run: SampledRun, actor: int) -> bool:
+    stimuli = (run.local_stimulus(actor, run.rules.places[name]) for name in run.table.background)
+    return any(stimulus is not None and has_effect(run, stimulus, sends_count=True) for stimulus in stimuli)
 
 
 def _sets_back(run: SampledRun, message: int) -> bool:

@@ -234,7 +234,7 @@ class _UnboundedSearch:
             return "fail"
         if self._problem.predicates.goal is not None:
             return "pass" if is_reached else "fail" if self._rounds.is_whole else "unknown"
-        has_searched = tally.moves > 0 or self._rounds.is_whole
+        has_searched = (tally.runs > 0 and tally.moves > 0) or self._rounds.is_whole
         return "pass" if has_searched and not self._is_interrupted() else "unknown"
 
     def _events(self, tally: Tally) -> Counter[str]:
