@@ -55,7 +55,9 @@ class Calm:
     def _end_faults(self, *, loses_messages: bool) -> None:
         run = self._run
         run.is_patient = True
-        for server in self._gone:
+        # A leader never takes back what a follower has acknowledged, so only its successor refills a lost disk.
+        has_lost_a_disk = any(run.used.get(budget) for budget in self._guide.sampled_only)
+        for server in (*self._gone, *(self._leaders() if has_lost_a_disk else ())):
             run.happen(server, self._guide.crash)
         if loses_messages:
             run.lose_all()

@@ -1,5 +1,7 @@
 """The search without bounds, on small systems and on the built-in Raft. `runs` makes it independent of any clock."""
 
+import time
+
 import pytest
 from attrs import evolve, frozen
 
@@ -121,6 +123,18 @@ def test_the_time_ends_a_search_with_a_pass():
     assert (report.verdict, report.complete, report.limits_hit) == ("pass", False, ("max_time_s",))
 
 
+class SlowLedger(Ledger):
+    def step(self, actor, state, event):
+        time.sleep(0.05)
+        return super().step(actor, state, event)
+
+
+def test_a_search_that_has_finished_no_run_does_not_pass():
+    report = check(SlowLedger(), bounds=ONCE, strategy=Unbounded(runs=5), limits=Limits(time_s=0.3))
+
+    assert (report.verdict, report.sampling.runs) == ("unknown", 0)
+
+
 def test_a_goal_is_reached_or_the_verdict_is_unknown():
     def three(states):
         return states["b"] == 3
@@ -202,6 +216,18 @@ def test_an_option_brings_the_events_that_its_bugs_need(name):
     assert replay(correct, found.schedule, properties=promised_properties(correct), tolerant=True).violation is None
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "name", ["stands_before_it_is_stored", "votes_right_after_a_restart", "forgets_its_leader_on_a_late_response"]
+)
+def test_faults_in_the_middle_of_an_election_are_tried(name):
+    mutant = find_mutant(name)
+
+    report = search_raft(mutant.options, mixin=mutant.rules, runs=3000)
+
+    assert [one.property for one in report.violations] == [mutant.breaks]
+
+
 class NeverStandsAgain(CandidateState):
     def on_election_timeout(self, step):
         return step
@@ -234,6 +260,15 @@ def test_an_adapted_raft_gets_reigns_and_recovery():
 
     assert (failed.verdict, passed.verdict) == ("fail", "pass")
     assert passed.sampling.recoveries > 0
+
+
+def test_an_adapted_raft_does_its_background_work_when_the_faults_have_ended():
+    raft = adapt(Options(async_storage=True))
+
+    report = check(raft, properties=raft.properties, strategy=Unbounded(runs=3))
+
+    assert report.verdict == "pass", report
+    assert report.sampling.recoveries > 0
 
 
 LEASES = Options(check_quorum=True, linearizable_reads=True, lease_reads=True, prevote=True, transfer=True)
