@@ -44,14 +44,14 @@ class StepOutput:
     def discarded(self) -> Iterator[None]:
         """Discard the output of all steps, and whatever is logged, until the context ends."""
         before = logging.root.manager.disable
-        streams = sys.stdout, sys.stderr
+        streams, was_discarded = (sys.stdout, sys.stderr), self._is_discarded
         self._is_discarded, self._depth = True, 0
         logging.disable()
         try:
             yield
         finally:
             sys.stdout, sys.stderr = streams  # a step that was interrupted has not brought them back
-            self._is_discarded = False
+            self._is_discarded = was_discarded
             logging.disable(before)
 
 

@@ -98,6 +98,7 @@ class ObjectSystem:
         if not isinstance(events, Mapping):
             raise UsageError(f"events is {show(events)}; write a dict, as in events={{'tick': Server.tick}}")
         self._events = dict(events)
+        self.owner: object = None  # has this system as its attribute `system`, and takes it along to other processes
         own = _event_kinds(self._events, as_tuple("unbounded", unbounded))
         crashes = [EventKind(name, f"{name}s") for name in (RESTART, POWER_FAILURE) if name not in self._events]
         self._kinds: tuple[EventKind, ...] = (*own, *crashes, EventKind(TIME_JUMP, TIME_JUMPS))
@@ -281,6 +282,8 @@ class ObjectSystem:
             for name, value in vars(sys.modules[module]).items() if module in sys.modules else ():
                 if value is self:
                     return _import_system, (module, name)
+        if self.owner is not None:
+            return getattr, (self.owner, "system")
         raise TypeError("an ObjectSystem travels by its name: assign it to a global variable of its module")
 
     # --- states -------------------------------------------------------------------------------------------------------

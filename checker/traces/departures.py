@@ -8,20 +8,27 @@ done when a trace is made, never during a search.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Protocol, runtime_checkable
+
+from attrs import evolve
 
 from checker.model.description import differences
 from checker.model.step_differences import MAX_DIFFERENCES, describe_fields
 from checker.model.step_runner import NO_HANDLER_ERROR, StepObservers, StepViolation, describe_event, run_step
 from checker.model.system import ActorId, Event, Reference, State, Step, SupportsDetails, SupportsReference, System
 from checker.traces.recording import describe_message, describe_state
-from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference
+from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, StepKind, TraceStep
 
 
 @runtime_checkable
 class SupportsDepartures(Protocol):
-    """Optional, in place of `SupportsReference`: a system that judges its own steps by rules."""
+    """Optional, in place of `SupportsReference`: a system that judges its own steps by rules.
+
+    Breaking one of the `rules_about_crashes` does harm only if the actor crashes later. Otherwise no trace shows it.
+    """
+
+    rules_about_crashes: Collection[str]
 
     def departure(self, actor: ActorId, before: State, event: Event, step: Step) -> Departure | None:
         """Return how *step* departs from the rules, or None if it does not."""
@@ -34,6 +41,20 @@ def has_departures(system: System) -> bool:
 
 def _reference_of(system: System) -> Reference | None:
     return system.reference() if isinstance(system, SupportsReference) else None
+
+
+def without_harmless_departures(system: System, steps: Sequence[TraceStep]) -> tuple[TraceStep, ...]:
+    """Return *steps* without the departures that would matter only if their actor crashed later."""
+    rules = system.rules_about_crashes if isinstance(system, SupportsDepartures) else ()
+    last_crash = {one.actor: at for at, one in enumerate(steps) if one.kind in (StepKind.CRASH, StepKind.RESTART)}
+
+    def shown(at: int, step: TraceStep) -> TraceStep:
+        if step.departure is None or at < last_crash.get(step.actor, 0):
+            return step
+        differences = tuple(one for one in step.departure.differences if one.name not in rules)
+        return evolve(step, departure=evolve(step.departure, differences=differences) if differences else None)
+
+    return tuple(map(shown, range(len(steps)), steps)) if rules else tuple(steps)
 
 
 def result_of(actor: ActorId, event: Event, step: Step, violations: Iterable[StepViolation]) -> Step | str:

@@ -21,7 +21,7 @@ from checker.model.state_space import (
     event_of,
 )
 from checker.model.system import ActorId, Message, State, Step, System
-from checker.traces.departures import departure_of, has_departures, result_of
+from checker.traces.departures import departure_of, has_departures, result_of, without_harmless_departures
 from checker.traces.recording import (
     OWN_KINDS,
     choice_text,
@@ -105,7 +105,8 @@ class Recorder:
             step = self.steps[number]
             departure = self.departure_of(str(step.actor), *self._reactions.pop(number))
             self.steps[number] = evolve(step, departure=departure)
-        return evolve(self.beginning, steps=tuple(self.steps), about=dict(about), loop=self.loop)
+        steps = without_harmless_departures(self.system, self.steps)
+        return evolve(self.beginning, steps=steps, about=dict(about), loop=self.loop)
 
 
 class MessagesInFlight:

@@ -18,6 +18,7 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
+from checker.objects.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import FOLLOWER, Confirmation, ServerView
@@ -85,7 +86,8 @@ class AdaptedCluster(RaftCluster):
             return super().outcomes(name, event)
         known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
         if key not in known:
-            known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
+            with OUTPUT.discarded():  # most steps are only tried, and never taken
+                known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
         return known[key]
 
     def can(self, name: str, kind: str) -> bool:

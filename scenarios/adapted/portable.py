@@ -39,6 +39,16 @@ def place_in_suite(name: str, system: str | None) -> Path | None:
     return place.relative_to(Path.cwd()) if place.is_relative_to(Path.cwd()) else place
 
 
+def short_name(instance_id: str) -> str:
+    """Return the name by which commands find a file of the suite, such as `portable/commit/figure_8`.
+
+    Return the name of any other instance as it is.
+    """
+    path = Path(instance_id).resolve()
+    is_found = path.is_relative_to(FOLDER) and path.is_file() and not Path(NAME).exists()
+    return (NAME / path.relative_to(FOLDER)).with_suffix("").as_posix() if is_found else instance_id
+
+
 def _check_adapter(reference: str) -> None:
     from checker.raft.adapter import RaftAdapter
     from scenarios.runner.importing import importing_from
@@ -55,14 +65,19 @@ def _check_adapter(reference: str) -> None:
 
 
 def table_of(results: Iterable[FileResult]) -> list[str]:
-    """Return the lines of a table of those *results* that belong to the suite, with the reason for each skip."""
+    """Return the lines of a table of those *results* that belong to the suite, with the reason for each skip.
+
+    The failures follow, counted by the first check that has failed in each.
+    """
     counts: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
     reasons: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
+    causes: Counter[str] = Counter()
     for result in results:
         folder = Path(result.path).resolve().parent
         for instance in result.instances if folder.parent == FOLDER and folder.name in counts else ():
             counts[folder.name][str(instance.verdict) if instance.ok else "fail"] += 1
             reasons[folder.name].update([instance.reason] if instance.verdict == "skip" else [])
+            causes.update(failure.check for failure in instance.failures[: not instance.ok])
     rows = {topic: count for topic, count in counts.items() if count}
     if sum(count.total() for count in rows.values()) < 2:
         return []
@@ -70,4 +85,5 @@ def table_of(results: Iterable[FileResult]) -> list[str]:
     for topic, count in (rows | {"all": sum(rows.values(), Counter())}).items():
         why = "; ".join(f"{reason} ({number})" for reason, number in reasons.get(topic, Counter()).items())
         lines.append(f"{topic:12}{''.join(f'{count[verdict]:9}' for verdict in _COLUMNS)}  {why}".rstrip())
-    return lines
+    failed = ", ".join(f"{check} ({number})" for check, number in causes.most_common())
+    return [*lines, f"failed first: {failed}"] if causes else lines

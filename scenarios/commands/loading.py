@@ -63,6 +63,14 @@ def load_all(
     return selections
 
 
+def is_scenario_name(source: str) -> bool:
+    """Check whether *source* names a scenario, one of its instances, or a file of the portable suite."""
+    from scenarios.adapted.portable import place_in_suite
+
+    name = source.partition("[")[0]
+    return (place_in_suite(name, None) or Path(name)).suffix == ".scenario"
+
+
 def one_instance(source: str, state_map: str | None, system: str | None = None) -> Instance:
     """Return the instance that *source* names. If there are several, return the first and print the others.
 

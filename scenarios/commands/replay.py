@@ -9,7 +9,7 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from scenarios.commands.common import EXIT_CODES, json_option, print_json, rules_options
-from scenarios.commands.loading import one_instance
+from scenarios.commands.loading import is_scenario_name, one_instance
 
 
 @click.command("replay")
@@ -27,7 +27,7 @@ def command(
     Exits 1 if a property is violated, even if the file expects it. Exits 3 if the code no longer does what the trace
     says.
     """
-    if not source.partition("[")[0].endswith(".scenario"):
+    if not is_scenario_name(source):
         if to_line is not None or seed is not None:
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
         _replay_trace(source, state_map, system, as_json)

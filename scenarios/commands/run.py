@@ -282,16 +282,17 @@ def _summary_line(summary: dict[str, Any]) -> str:
 def _print_result(instance: InstanceResult) -> None:
     """Print how *instance* ended, and everything that failed."""
     from checker.traces.lines import first_departure
+    from scenarios.adapted.portable import short_name
     from scenarios.language.diagnostics import render
 
-    reason = f"  ({instance.reason})" if instance.reason else ""
-    click.echo(f"{instance.verdict.upper():9} {instance.id}{reason}")
+    name, reason = short_name(instance.id), f"  ({instance.reason})" if instance.reason else ""
+    click.echo(f"{instance.verdict.upper():9} {name}{reason}")
     for line in instance.shown:
         click.echo(f"  | {line}")
     for warning in instance.warnings:
         click.echo(render(warning))
     for failure in () if instance.ok else instance.failures:
-        click.echo(str(failure))
+        click.echo(str(failure).replace(f"raftframe run {instance.id} ", f"raftframe run {name} "))
     for line in () if instance.ok or instance.trace is None else first_departure(instance.trace):
         click.echo(line)
 
@@ -310,11 +311,12 @@ class _Files:
         An error does not stop the run of the other scenarios.
         """
         from checker.views.pages import write_page
+        from scenarios.adapted.portable import short_name
         from scenarios.runner.results import report_name
 
         lines = []
         if self.reports is not None and not result.ok and result.trace is not None:
-            lines.append(write_page(self.reports / f"{report_name(result.id)}.html", result.trace))
+            lines.append(write_page(self.reports / f"{report_name(short_name(result.id))}.html", result.trace))
         if self.examples is not None:
             lines += _write_counterexample(result, self.choice, instance, self.examples)
         return lines
@@ -322,6 +324,7 @@ class _Files:
 
 def _write_counterexample(failed: InstanceResult, choice: _RunOptions, instance: Instance, folder: Path) -> list[str]:
     """Write a minimised scenario below *folder* if the instance violated a property. Return a line about it."""
+    from scenarios.adapted.portable import short_name
     from scenarios.runner.counterexample import counterexample_of, replayable_events_of
     from scenarios.runner.dialect import Overrides
     from scenarios.runner.importing import importing_from
@@ -337,7 +340,7 @@ def _write_counterexample(failed: InstanceResult, choice: _RunOptions, instance:
     broken = next((failure for failure in failed.failures if failure.check in names), None)
     if broken is None:
         return []
-    path = folder / f"{report_name(failed.id)}_{broken.check}.scenario"
+    path = folder / f"{report_name(short_name(failed.id))}_{broken.check}.scenario"
     origin = {"from": f"{failed.id}:{broken.line}"}
     try:
         with importing_from(code_folders(instance, state_map)):

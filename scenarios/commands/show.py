@@ -13,6 +13,7 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands.common import rules_options
+from scenarios.commands.loading import is_scenario_name, one_instance
 from scenarios.commands.output import print_document
 
 if TYPE_CHECKING:
@@ -62,7 +63,7 @@ def command(
 
 def trace_of(source: str, *, state_map: str | None = None, seed: int | None = None, system: str | None = None) -> Trace:
     """Return the trace in *source*, or the trace of a scenario's first instance. Raise UsageError without one."""
-    if not source.partition("[")[0].endswith(".scenario"):
+    if not is_scenario_name(source):
         from checker.traces.json_format import read_trace
 
         if system is not None:
@@ -70,7 +71,6 @@ def trace_of(source: str, *, state_map: str | None = None, seed: int | None = No
                 "--system runs a scenario, and a trace is only drawn; `raftframe replay` runs a trace again"
             )
         return read_trace(Path(source))
-    from scenarios.commands.loading import one_instance
     from scenarios.runner.files import run_instance
 
     instance = one_instance(source, state_map, system)

@@ -97,7 +97,10 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
         found = found(**({"servers": servers} if servers is not None else {}))
     elif servers is not None and hasattr(found, "with_servers"):
-        found = found.with_servers(servers)
+        # If only this size cannot start, that fails the runs of this size, and no others.
+        _system(reference, found, None)
+        resized: System = found.with_servers(servers)
+        return resized
     system: System = found
     try:
         validate_system(system)

@@ -85,9 +85,9 @@ def adapted_kinds(
         EventKind("command", "commands", numbered=True),
         *([EventKind("read", "reads", numbered=True)] if "read" in events else []),
         *([EventKind("compact", "snapshots")] if "compact" in events else []),
-        *([EventKind("expire", "leases")] if expires else []),
+        *([EventKind("expire", "leases", is_expected="expire" in events)] if expires else []),
         *(EventKind(f"{TARGETED[e]} {name}", budgets[e]) for e in TARGETED if e in events for name in servers),
-        *([EventKind("timer")] if timer is not None else []),
+        *([EventKind("timer", is_expected=False)] if timer is not None else []),
         EventKind("crash", "crashes"),
         *([EventKind("restart", "restarts")] if "restart" in events else []),
     ]

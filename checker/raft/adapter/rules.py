@@ -128,7 +128,13 @@ def _majority_of_votes(move: ServerStep) -> Reason:
     voters = {name for name, _ in support_after(move.stepper.reader, move.server, move.event)} if stood else set()
     if move.is_majority(voters):
         return None
-    return f"became the leader of term {after.term} with the votes of {', '.join(sorted({move.name, *voters}))} (§5.2)"
+    names, vote = ", ".join(sorted({move.name, *voters})), move.received
+    stale = (
+        f"; that of {move.source} is for term {vote.term}"
+        if vote.type == VOTE and vote.term not in (None, after.term)
+        else ""
+    )
+    return f"became the leader of term {after.term} with the votes of {names}{stale} (§5.2)"
 
 
 def _consistency_check(move: ServerStep) -> Reason:

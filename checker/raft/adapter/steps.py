@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Mapping
+from functools import cached_property
 
 from attrs import evolve
 
 from checker.model.system import Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
 from checker.raft.adapter.events import TARGETED, find_timer
-from checker.raft.adapter.timers import Test, fire_until, joined, sequences
+from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS, TIMEOUTS_OF_SILENCE, Test, joined, sequences
 from checker.raft.adapter.views import (
     APPENDED,
     CANDIDATE,
@@ -101,11 +102,32 @@ class Stepper:
                 return self._background(name, state, self.timer)
         return self._own(name, state, Local(self.events.get(event.kind, event.kind), event.number))
 
-    def _until(self, name: str, state: State, kind: str, happens: Test) -> Steps:
-        return fire_until(self.system, self._actors[name], state, kind, happens)
+    @cached_property
+    def _patience(self) -> int:
+        """The number of timer events after which nothing but an election is to be expected."""
+        actor = self.system.actors[0]
+        found = sequences(
+            self.system, actor, self.system.initial(actor), self.events["timeout"], self._campaigns, MOST_TICKS
+        )
+        ticks = next((length for length, _, _ in found), MOST_TICKS)
+        return min(MOST_TICKS, max(LEAST_TICKS, TIMEOUTS_OF_SILENCE * ticks))
+
+    def _sequences(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> list[tuple[Step, Step]]:
+        found = sequences(self.system, self._actors[name], state, kind, happens, most or self._patience)
+        return [(idle, last) for _, idle, last in found]
+
+    def _until(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> Steps:
+        """Return the shortest sequences of the event *kind* whose last step passes *happens*, each as one step."""
+        return tuple(joined(idle, last) for idle, last in self._sequences(name, state, kind, happens, most))
 
     def _timeout(self, name: str, server: AdaptedServer) -> Steps:
-        return self._until(name, server.state, self.events["timeout"], self._campaigns)
+        """Return the start of an election. A candidate that starts no further one may ask for its votes again."""
+        kind = self.events["timeout"]
+        elections = self._until(name, server.state, kind, self._campaigns, MOST_TICKS)
+        return elections or self._until(name, server.state, kind, self._asks_for_votes)
+
+    def _asks_for_votes(self, _state: State, step: Step) -> bool:
+        return any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
 
     def _campaigns(self, state: State, step: Step) -> bool:
         before, after = self.reader.server(state), self.reader.server(step.state)
@@ -167,7 +189,7 @@ class Stepper:
             return self._own(name, server.state, Local(self.events["expire"]))
         assert self.timer is not None  # see `expires`
         if server.role == FOLLOWER:
-            found = sequences(self.system, self._actors[name], server.state, self.timer, self._campaigns)
+            found = self._sequences(name, server.state, self.timer, self._campaigns, MOST_TICKS)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
         if server.role != LEADER or "check_quorum" not in self._features:
             return ()
@@ -183,11 +205,11 @@ class Stepper:
             return responds or bool(step.outputs) or self.reader.server(step.state) != self.reader.server(before)
 
         def costs(before: State, step: Step) -> bool:
-            asks = any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
+            asks = self._asks_for_votes(before, step)
             gives_up = self.reader.server(before).role != FOLLOWER == self.reader.server(step.state).role
             return asks or gives_up or self._campaigns(before, step) or self._beats(before, step)
 
-        found = sequences(self.system, self._actors[name], state, timer, lambda s, t: works(s, t) or costs(s, t))
+        found = self._sequences(name, state, timer, lambda s, t: works(s, t) or costs(s, t))
         return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))
 
     # --- crashes ------------------------------------------------------------------------------------------------------

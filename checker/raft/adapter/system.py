@@ -29,6 +29,8 @@ from checker.model.system import (
     System,
     as_result,
 )
+from checker.objects.output import OUTPUT
+from checker.objects.system import ObjectSystem
 from checker.raft.adapter.events import DEFAULT_EVENTS, FAIL_WRITE, FEATURES, adapted_kinds, find_events
 from checker.raft.adapter.properties import safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
@@ -67,6 +69,7 @@ class RaftAdapter:
 
     IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot of an object leaves it as it is
     HOLDS_SEARCH = True
+    rules_about_crashes = ("persistence",)
     GUIDE = "checker.raft.unbounded.adapted:AdapterGuide"  # of the search without bounds
 
     def __init__(
@@ -132,6 +135,8 @@ class RaftAdapter:
         except Exception as error:
             raise AdapterError(f"making the system of {names} raised {describe_error(error)}") from error
         validate_system(system)
+        if isinstance(system, ObjectSystem):
+            system.owner = self
         if not self._is_made and len(system.actors) != len(names):
             raise AdapterError(f"the system for {names} has the actors {system.actors}; make one for each name")
         return system
@@ -173,7 +178,8 @@ class RaftAdapter:
         """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
         original = self._original
         if original._worked is None:
-            original._worked = run_trial(original.with_servers(3).stepper, self.features)
+            with OUTPUT.discarded():
+                original._worked = run_trial(original.with_servers(3).stepper, self.features)
 
     @cached_property
     def background_kinds(self) -> tuple[str, ...]:

@@ -10,9 +10,11 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from checker.model.step_runner import MAX_OUTCOMES
-from checker.model.system import ActorId, Local, State, Step, Steps, System, as_steps
+from checker.model.system import ActorId, Local, State, Step, System, as_steps
 
-MOST_TICKS: Final = 1_000
+MOST_TICKS: Final = 1_000  # until an election
+LEAST_TICKS: Final = 50  # until anything else; a leader may have a timer for each follower
+TIMEOUTS_OF_SILENCE: Final = 4  # a leader that has not sent for so long is taken to have nothing to send
 
 Test = Callable[[State, Step], bool]  # gets the state before a single step, and the step
 
@@ -29,17 +31,17 @@ def joined(first: Step, second: Step) -> Step:
     )
 
 
-def fire_until(system: System, actor: ActorId, state: State, kind: str, happens: Test) -> Steps:
-    """Return the shortest sequences of the event *kind* whose last step passes *happens*, each as one step."""
-    return tuple(joined(idle, last) for idle, last in sequences(system, actor, state, kind, happens))
+def sequences(
+    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int
+) -> Iterator[tuple[int, Step, Step]]:
+    """Yield the shortest sequences of at *most* so many events *kind* whose last step passes *happens*.
 
-
-def sequences(system: System, actor: ActorId, state: State, kind: str, happens: Test) -> Iterator[tuple[Step, Step]]:
-    """Yield the same sequences as `fire_until`, each as two steps: all before the last one, and the last one."""
+    Each comes as its length, all steps before the last one as one step, and the last step.
+    """
     waiting, seen = [Step(state)], {state}
-    for _ in range(MOST_TICKS):
+    for length in range(1, most + 1):
         pairs = [(idle, step) for idle in waiting for step in as_steps(system.step(actor, idle.state, Local(kind)))]
-        found = [(idle, step) for idle, step in pairs if happens(idle.state, step)]
+        found = [(length, idle, step) for idle, step in pairs if happens(idle.state, step)]
         if found or not pairs:
             yield from found[:MAX_OUTCOMES]
             return

@@ -115,10 +115,7 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     assert passed(results) >= 100
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["raft", "without_prevote"])
-@pytest.mark.parametrize(("example", "fetch"), [("etcd_raft", "go mod download"), ("raft_rs", "cargo fetch")])
-def test_a_library_in_another_language_passes(run, example, fetch, name):
+def fetch_or_skip(example, fetch):
     tool = fetch.split()[0]
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not installed")
@@ -127,6 +124,22 @@ def test_a_library_in_another_language_passes(run, example, fetch, name):
     )
     if fetched.returncode:
         pytest.skip(f"`{fetch}` fails: {fetched.stderr.strip()}")
+
+
+@pytest.mark.slow
+def test_noraft_only_forgets_the_vote_of_a_leader_that_leaves(run):
+    fetch_or_skip("noraft", "cargo fetch")
+
+    results = run(pytest.importorskip("examples.noraft.adapter").raft)
+
+    assert failures_of(results) == {"membership/leader_removes_itself": ["one_vote"]}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["raft", "without_prevote"])
+@pytest.mark.parametrize(("example", "fetch"), [("etcd_raft", "go mod download"), ("raft_rs", "cargo fetch")])
+def test_a_library_in_another_language_passes(run, example, fetch, name):
+    fetch_or_skip(example, fetch)
 
     results = run(getattr(pytest.importorskip(f"examples.{example}.adapter"), name))
 
@@ -247,3 +260,45 @@ def test_a_system_that_is_no_adapter_is_refused_once(tmp_path):
     done = command("raftframe", "run", "portable", "--system", f"{tmp_path / 'own.py'}:system")
 
     assert (done.returncode, done.stderr.count("is no RaftAdapter")) == (2, 1)
+
+
+NOISY = """
+import logging
+from checker import RaftAdapter
+from examples import small_raft
+
+class Server(small_raft.Server):
+    def __init__(self, name, names, send):
+        super().__init__(name, names, send)
+        self.last = max(other for other in names if other != name)
+
+    def tick(self):
+        logging.getLogger("raft").error("noise")
+        super().tick()
+
+raft = RaftAdapter(lambda names: small_raft.cluster(names, Server), server=small_raft.server)
+"""
+
+
+@pytest.mark.slow
+def test_a_size_that_cannot_start_fails_only_its_own_scenario(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    (tmp_path / "own.py").write_text(NOISY)
+    files = ("portable/elections/single_server", "portable/elections/first_election")
+
+    done = command("raftframe", "run", *files, "--system", "own.py:raft", cwd=tmp_path)
+
+    assert (done.returncode, done.stderr) == (1, "")
+    assert "FAIL      portable/elections/single_server\n" in done.stdout
+    assert "failed first: setup (1)\n2 files, 2 instances: 1 passed, 1 failed" in done.stdout
+
+
+@pytest.mark.slow
+def test_a_failure_has_the_short_name_that_commands_take(tmp_path):
+    name, system = "portable/elections/longer_log_of_an_older_term_loses", f"{small_raft.__file__}:careless"
+
+    ran, replayed = (command("raftframe", verb, name, "--system", system, cwd=tmp_path) for verb in ("run", "replay"))
+
+    assert f"reproduce: raftframe run {name} --system" in ran.stdout
+    assert (tmp_path / "reports" / f"{name}.html").exists()
+    assert (replayed.returncode, "older log" in replayed.stdout) == (1, True)

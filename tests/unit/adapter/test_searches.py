@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import pickle
+from importlib import import_module
+from unittest import mock
 
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, RaftAdapter, check
+from checker import Bounds, Deliver, Local, ObjectSystem, RaftAdapter, check, replay
+from checker.model.state_space import LocalEvent
 from checker.raft.adapter.builtin import adapt
+from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS
 from checker.raft.mutants import find_mutant
 from examples import small_raft
 from raftframe import Options
@@ -139,3 +143,64 @@ def test_no_rule_objects_to_a_correct_raft(options):
     report = check(raft, properties=[*raft.properties, *raft.rules], bounds=bounds, network="fifo")
 
     assert report.verdict == "pass", report.violations[0].reason
+
+
+class Stubborn(small_raft.Server):
+    """A candidate that asks again in the same term."""
+
+    def tick(self):
+        if self.role == "candidate":
+            for peer in self.peers:
+                self.send(peer, {"type": "RequestVote", "term": self.term, "index": 0, "log_term": 0})
+        else:
+            super().tick()
+
+
+def test_a_candidate_may_ask_again_in_the_same_term():
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, Stubborn), server=small_raft.server)
+    candidate = raft.step("s1", raft.initial("s1"), Local("timeout")).state
+
+    again = raft.step("s1", candidate, Local("timeout"))
+
+    assert (again.state.term, len(again.sends)) == (1, 2)
+
+
+def test_a_silent_leader_gets_fewer_ticks_than_an_election_may_take():
+    class Silent(small_raft.Server):
+        def tick(self):
+            if self.role == "leader":
+                self.ticks += 1
+            else:
+                super().tick()
+
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, Silent), server=small_raft.server, servers=2)
+    asked = raft.step("s1", raft.initial("s1"), Local("timeout"))
+    voted = raft.step("s2", raft.initial("s2"), Deliver("s1", asked.sends[0].message))
+    leader = raft.step("s1", asked.state, Deliver("s2", voted.sends[0].message)).state
+
+    with mock.patch.object(raft.stepper, "system", wraps=raft.system, actors=raft.system.actors) as system:
+        assert raft.step("s1", leader, Local("heartbeat")) is None
+
+    assert LEAST_TICKS <= system.step.call_count < MOST_TICKS / 10
+
+
+@pytest.mark.parametrize(("crashes", "is_shown"), [((), False), (("crash",), True)])
+def test_a_vote_that_is_not_stored_departs_only_if_its_server_crashes(crashes, is_shown):
+    mutant = find_mutant("forgets_own_vote_on_restart")
+    raft = adapt(mutant.options, mixin=mutant.rules)
+
+    trace = replay(raft, [LocalEvent("s1", kind) for kind in ("timeout", *crashes)]).trace("a candidate")
+
+    assert bool(trace.departures) == is_shown
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("module", ["examples.small_raft", "tests.unit.adapter.piped_raft"])
+def test_another_process_repeats_the_steps_of_an_adapter(monkeypatch, module):
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "on")
+    raft = import_module(module).raft
+
+    report = check(raft, properties=raft.properties, bounds=Bounds({"timeouts": 1}))
+
+    assert (report.verdict, report.not_compared) == ("pass", None)
+    assert report.steps_compared > 0
