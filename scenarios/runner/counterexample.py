@@ -65,7 +65,7 @@ def replay(
     for event in events:
         count = len(cluster.recorder.replayable_events)
         if replayer.execute(event):
-            executed.append(_rename_message(event, cluster.recorder.replayable_events[count:]))
+            executed.append(_as_it_happened(event, cluster.recorder.replayable_events[count:]))
         violation = next((each for each in cluster.violations if each.property == looking_for), None)
         if violation is None and looking_for in cluster.late_properties:
             violation = cluster.late_violation(str(looking_for))
@@ -74,10 +74,13 @@ def replay(
     return Replay(cluster, tuple(executed), None)
 
 
-def _rename_message(event: ReplayableEvent, recorded: Sequence[ReplayableEvent]) -> ReplayableEvent:
-    """Return *event* with the message's name in this run. Omitted events may have changed its fields or its `nth`."""
-    same_verb = (each for each in recorded if each.verb == event.verb)
-    return next((evolve(each, line=event.line, serial=event.serial) for each in same_verb), event)
+def _as_it_happened(event: ReplayableEvent, recorded: Sequence[ReplayableEvent]) -> ReplayableEvent:
+    """Return *event* with its message and choice in this run. Omitted events may have changed fields or `nth`.
+
+    Other words stay. The recorder leaves out a request that has no effect, so it numbers the later ones differently.
+    """
+    again = next((each for each in recorded if each.verb == event.verb), event)
+    return evolve(event, choice=again.choice) if event.message is None else evolve(again, line=event.line)
 
 
 def replay_attempt(

@@ -156,7 +156,7 @@ def test_the_lost_entry_of_pysyncobj_is_found(run):
 
     assert len(Path(adapter.__file__).read_text(encoding="utf-8").splitlines()) <= 40
     assert {"truncation", "commit_on_majority"} <= set(failures["replication/repeated_repair_keeps_entries"])
-    assert len(failures) == 6
+    assert len(failures) == 7
 
 
 KILLERS = {

@@ -160,7 +160,7 @@ def test_raft_by_the_command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Cap
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux lists sockets in /proc")
 @pytest.mark.usefixtures("cluster")
 def test_a_local_cluster_listens_on_loopback_only() -> None:
-    on_ray(2, bounds=TWO_TIMEOUTS)
+    on_ray(2, **TWO_TIMEOUTS)
     family, sockets = [str(os.getpid())], set()
     for process in family:
         with suppress(OSError):  # it has ended
