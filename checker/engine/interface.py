@@ -91,7 +91,7 @@ class Search(Protocol):
 
     @property
     def observations(self) -> Sequence[Sequence[Hashable]]:
-        """What each monitor has observed in these steps."""
+        """The observations of each monitor in these steps."""
         return self.tables.observations
 
     @property

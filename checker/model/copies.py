@@ -211,12 +211,16 @@ def _pickles_its_slots(kind: Any) -> bool:
     return is_default and is_generated and has_slots
 
 
+def _at_a_new_address(value: Any, _copies: object) -> Any:
+    """Return an equal number or text that is another object, as pickle does. This exposes a comparison by `is`."""
+    return (value + " ")[:-1] if type(value) is str else (value + 1) - 1
+
+
 _PICKLING: Final = ("__new__", "__reduce__", "__reduce_ex__", "__getnewargs__", "__getnewargs_ex__")
 _STATE: Final = ("__getstate__", "__setstate__")
 _SINGLETONS: Final[set[type]] = {NoneType, bool}  # enums join them
 _REBUILDERS: Final[dict[type, Rebuild]] = {
     tuple: _rebuild_tuple,
-    # Arithmetic makes an equal value at a new address, as pickle does. So code that compares with `is` shows up.
-    int: lambda number, _copies: number + 1 - 1,
-    str: lambda text, _copies: (text + " ")[:-1],
+    int: _at_a_new_address,
+    str: _at_a_new_address,
 }

@@ -59,17 +59,17 @@ class NetworkRules:
 
     @property
     def is_ordered(self) -> bool:
-        """Whether only the oldest message of a channel can arrive."""
+        """True if only the oldest message of a channel can arrive."""
         return isinstance(self.empty, Fifo)
 
     @property
     def keeps_messages(self) -> bool:
-        """Whether a message that has arrived can arrive again."""
+        """True if a message that has arrived can arrive again."""
         return isinstance(self.empty, EverSent)
 
     @property
     def has_connections(self) -> bool:
-        """Whether messages are lost only together with their connection."""
+        """True if messages are lost only together with their connection."""
         return DISCONNECTS in self.faults
 
     def traffic_of_step(

@@ -254,7 +254,7 @@ class _Process:
 
 
 class _Settings:
-    """What the statements of a connection have set, as far as later statements depend on it."""
+    """The settings that statements of a connection have made, as far as later statements depend on them."""
 
     def __init__(self) -> None:
         self.pragmas = {"synchronous": "full"}

@@ -48,7 +48,7 @@ Names = dict[str, File | None]  # by absolute path; None is a folder
 
 
 class OpenFile:
-    """What a descriptor stands for. `file` is None for a folder."""
+    """The file or folder behind a descriptor. `file` is None for a folder."""
 
     def __init__(self, path: str, file: File | None, flags: int) -> None:
         self.path, self.file, self.flags, self.position = path, file, flags, 0

@@ -52,7 +52,7 @@ _LOCKS: Final = {
 
 @frozen
 class Way:
-    """How the walk came to something.
+    """The path by which the walk came to a value.
 
     `is_shared` says that no module has it: it was handed to `make`, so all nodes get the same one. `above` has the
     identities of the objects on the way, and `keys` the keys of the dicts.

@@ -186,7 +186,7 @@ class ObjectSystem:
         """
         if isinstance(event, Disconnected) and not self.runner.hears_of_connections:
             return None
-        record: Record = state._NodeState__record
+        record = record_of(state)
         step = self._step(record, event)
         if not record.options:
             return step

@@ -46,7 +46,7 @@ class ObjectReader(Protocol):
 
 
 class ViewParts:
-    """What a view knows of its object. `place` tells the reader which object it is."""
+    """The data that a view has of its object. `place` tells the reader which object it is."""
 
     __slots__ = ("answers", "base", "hash", "kind", "place", "reader")
 

@@ -24,7 +24,7 @@ TOP: Final = 46  # for faults and times
 GAP: Final = 13  # pixels after an event
 FAULT_GAP: Final = 70  # after a fault
 WIDEST: Final = 260  # after the beginning of a call whose text is shown
-FEW: Final = 16  # calls, so few that all their texts are shown
+MOST_LABELLED_CALLS: Final = 16  # a history with more calls shows only some of their texts
 LETTER: Final = 6.6  # mean width of a character
 LONGEST_TITLE: Final = 1000  # characters of a value in the text that appears below the mouse
 
@@ -120,7 +120,7 @@ class Timeline:
         for call in chosen:
             if call.returned is not None and (end is None or call.returned <= end):
                 gaps[call.returned] = max(GAP, gaps.get(call.returned, 0))
-            has_text = len(chosen) <= FEW or (call.client, call.called) in marked
+            has_text = len(chosen) <= MOST_LABELLED_CALLS or (call.client, call.called) in marked
             gap = min(LETTER * len(describe_call(call)) + 16, WIDEST) if has_text else GAP
             gaps[call.called] = max(gap, gaps.get(call.called, 0))
         places, place = {}, 12.0

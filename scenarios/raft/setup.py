@@ -1,4 +1,4 @@
-"""How a scenario reads the servers and the messages of any Raft."""
+"""Reads the servers and the messages of any Raft for a scenario."""
 
 from __future__ import annotations
 

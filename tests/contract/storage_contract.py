@@ -113,7 +113,7 @@ class LogStoreContract(ABC):
         assert store.load() == DurableState()
         store.close()
 
-    def test_what_was_synced_survives_a_crash(self, tmp_path: Path) -> None:
+    def test_synced_data_survives_a_crash(self, tmp_path: Path) -> None:
         """Term, vote and entries of any size, with every value's own type."""
         store = self.make_store(tmp_path)
         store.load()

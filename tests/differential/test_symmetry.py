@@ -314,7 +314,7 @@ def test_an_asymmetric_system_is_searched_without_symmetry(deaf: str) -> None:
     assert_same_verdicts(reduced, full)
 
 
-def test_who_is_not_alike_at_the_start() -> None:
+def test_an_actor_with_a_budget_of_its_own_has_no_twin() -> None:
     """A budget that one actor alone may spend leaves nobody interchangeable with it."""
     only = EventFilter(local={("timeout", 0), ("command", 1)})
     report = check(raft_core(), bounds=Bounds({"timeouts": 1}), allow=only, strategy=Reduced("symmetry"))

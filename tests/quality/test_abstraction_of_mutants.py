@@ -15,7 +15,7 @@ WORK = 20_000_000  # look-ups; without an alarm so far, nothing is proven either
 
 
 @by_name(mutant for mutant in MUTANTS if mutant.goal is None)
-def test_what_a_bug_breaks_is_not_proven(mutant: Mutant) -> None:
+def test_a_violated_property_is_not_proven(mutant: Mutant) -> None:
     """With the bug there is an alarm that no refinement settles."""
     if why_not_abstract(_rules_of(mutant)) is not None:
         return

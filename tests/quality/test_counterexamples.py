@@ -119,7 +119,7 @@ def test_a_counterexample_is_a_scenario_that_fails_for_the_same_reason(mutant: M
 
 
 @pytest.mark.parametrize("mutant", UNTOLD, ids=lambda mutant: mutant.name)
-def test_what_the_language_has_no_name_for_is_refused(mutant: Mutant) -> None:
+def test_an_event_without_a_line_is_refused(mutant: Mutant) -> None:
     """No file is better than one that fails for another reason."""
     with pytest.raises(ValueError, match=f"no scenario can show how {mutant.breaks} is violated"):
         _found(mutant).example()

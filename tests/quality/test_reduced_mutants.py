@@ -83,7 +83,7 @@ def test_by_one_or_two_reductions_it_is_found(mutant: Mutant) -> None:
 
 @BY_GOAL
 @pytest.mark.parametrize("kinds", [("dead",), EVERY])
-def test_what_never_comes_about_does_not_in_the_reduced_space(mutant: Mutant, kinds: tuple[str, ...]) -> None:
+def test_a_prevented_goal_is_not_reached_in_the_reduced_space(mutant: Mutant, kinds: tuple[str, ...]) -> None:
     """The correct rules reach the goal there too; with the bug, all of the reduced space is without it."""
     correct, mutated = (search(mutant, *kinds, mutated=mutated) for mutated in (False, True))
 

@@ -87,7 +87,7 @@ def test_every_instance_of_the_library_happens_again() -> None:
         "elect s1\ntimeout s1\nsettle",
     ],
 )
-def test_what_was_recorded_wrongly_happens_again(steps: str) -> None:
+def test_recorded_lines_lead_to_the_same_states(steps: str) -> None:
     """Each of these lines was once skipped, or led elsewhere."""
     loaded = load(text=f"scenario: x\nservers: 3\n\n{steps}\n")
     assert loaded.ok, [str(error) for error in loaded.errors]

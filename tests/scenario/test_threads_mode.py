@@ -111,7 +111,7 @@ def test_points_bite_while_the_servers_run_by_themselves() -> None:
     assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
 
 
-def test_what_came_before_a_pause_point_is_handled_before_it() -> None:
+def test_messages_before_a_pause_point_are_handled() -> None:
     """Two messages wait in one inbox: the first is handled, and the server stops in front of the second."""
     lines = (
         "timeout s1 s2\npause s3 before handling RequestVote from s2\nrun until s3 is paused\n"
@@ -187,7 +187,7 @@ def test_a_store_that_forgets_is_found_at_the_restart(monkeypatch: pytest.Monkey
     assert "s1 should have started with" in text and "but started with" in text
 
 
-def test_what_a_crash_of_the_machine_loses_is_what_the_store_lost() -> None:
+def test_a_power_failure_loses_the_unsynced_writes_of_the_store() -> None:
     """`losing unsynced` is carried out by the store that the server wrote to."""
     lines = "elect s1\nsettle\nclient c1 credit 10 => ok 10\ncrash all losing unsynced\nrestart all\nelect s2\nsettle"
     result = run(f"{lines}\nexpect all.balance == 10\ncrash s3\nwipe s3\nrestart s3 empty\nexpect s3.last == 0")
@@ -195,7 +195,7 @@ def test_what_a_crash_of_the_machine_loses_is_what_the_store_lost() -> None:
     assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
 
 
-def test_what_the_mode_lacks_is_said_before_the_run() -> None:
+def test_a_missing_ability_is_reported_before_the_run() -> None:
     """In a file that is meant for the mode it is an error; one of a folder is skipped, and says at which line."""
     path = LIBRARY / "commit/c07_figure_8_unreliable.scenario"
 

@@ -125,7 +125,7 @@ def test_servers_stop_at_every_pause_point(point: str) -> None:
     assert result.verdict is Verdict.PASS, "\n".join(map(str, result.failures))
 
 
-def test_what_is_on_the_wire_outlives_both_its_ends() -> None:
+def test_a_message_on_the_wire_outlives_both_its_ends() -> None:
     """A message whose source and target have died since is handled by the next life of the target."""
     lines = (
         "timeout s1\nflush s1\ncrash s1 s2\nrestart s2\nduplicate RequestVote s1 -> s2\ndrop RequestVote s1 -> s3\n"
@@ -215,7 +215,7 @@ class Unsendable(RecordingApp):
         self.file = sys.stdout
 
 
-def test_what_cannot_be_sent_to_a_process_is_said_before_the_run() -> None:
+def test_a_setup_that_cannot_be_sent_is_refused_before_the_run() -> None:
     """The application; and a setup that a program has made."""
     from scenarios.runner.errors import SetupError
 
@@ -234,7 +234,7 @@ def test_invariants_are_judged_after_every_step() -> None:
     assert "election_safety" in {failure.check for failure in result.failures}
 
 
-def test_what_the_mode_lacks_is_said_before_the_run() -> None:
+def test_a_missing_ability_is_reported_before_the_run() -> None:
     """In a file that is meant for the mode it is an error; one of a folder is skipped, and says at which line."""
     path = LIBRARY / "commit/c07_figure_8_unreliable.scenario"
 
@@ -260,7 +260,7 @@ class Prints(RecordingApp):
         return super().apply(state, operation)
 
 
-def test_what_servers_print_is_not_in_the_json(tmp_path: Path) -> None:
+def test_output_of_servers_is_not_in_the_json(tmp_path: Path) -> None:
     file = tmp_path / "prints.scenario"
     file.write_text(f"scenario: prints\nservers: 1\napp: {ME}:Prints\n\nelect s1\nclient c1 go => ok\n", "utf-8")
     program = "from scenarios.cli import main; main()"

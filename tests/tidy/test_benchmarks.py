@@ -47,7 +47,7 @@ def test_a_space_that_is_none_is_refused() -> None:
         TlaSpace.parse("3/2")
 
 
-def test_what_tlc_prints_is_read() -> None:
+def test_the_output_of_tlc_is_read() -> None:
     """The last line of counts is the one that counts, and the initial state is no transition."""
     measured = tlc.parse(ProcessResult(0, PRINTED, 1.5, 2.0, 1024))
 

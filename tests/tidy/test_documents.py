@@ -16,7 +16,7 @@ NEEDS = {"examples/pysyncobj/README.md": "pysyncobj", "docs/your_code.md": "aioh
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES])
-def test_what_a_page_shows_is_what_happens(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_page_shows_the_real_output(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The blocks of each page run in order and show what they show."""
     if shown(page) in NEEDS:
         pytest.importorskip(NEEDS[shown(page)])

@@ -47,7 +47,7 @@ def test_only_drawn_arrows_are_imported(package: str) -> None:
     assert not wrong, "\n".join(wrong)
 
 
-def test_what_explores_knows_no_raft() -> None:
+def test_the_general_checker_imports_no_raft() -> None:
     """The checker imports nothing of raftframe, but in the few rooms that are about Raft."""
     explores = {
         module: path

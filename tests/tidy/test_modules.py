@@ -39,7 +39,7 @@ def _exporting() -> list[str]:
 
 
 @pytest.mark.parametrize("module", _exporting())
-def test_what_is_exported_exists(module: str) -> None:
+def test_every_exported_name_exists(module: str) -> None:
     """Every name of `__all__` is there, once."""
     loaded = importlib.import_module(module)
 

@@ -56,7 +56,7 @@ def test_every_declared_dependency_is_pinned_to_an_allowed_version() -> None:
     assert not outside, outside
 
 
-def test_what_dependencies_need_is_pinned_too() -> None:
+def test_indirect_dependencies_are_pinned_too() -> None:
     """The list is closed: whatever an installed dependency needs on this Python is in it."""
     waiting = [canonicalize_name(wanted.name) for wanted in declared()]
     seen: set[str] = set()

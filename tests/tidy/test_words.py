@@ -112,7 +112,7 @@ ODD_OPENING = re.compile(r"(what|whether|how|who|whoever|whose|where|when|which|
 
 
 def test_docstrings_open_with_their_subject_or_a_verb() -> None:
-    """Fewer than 3 % of all docstrings open with a question word, `that` or `there is`."""
+    """No docstring opens with a question word, `that` or `there is`."""
     documented = (ast.Module, ast.ClassDef, ast.FunctionDef)
     texts = [
         (shown(path), text)
@@ -122,4 +122,16 @@ def test_docstrings_open_with_their_subject_or_a_verb() -> None:
     ]
     odd = [f"{where}: {text.splitlines()[0]}" for where, text in texts if ODD_OPENING.match(text)]
 
-    assert len(odd) < 0.03 * len(texts), "\n".join(odd)
+    assert not odd, "\n".join(odd)
+
+
+def test_test_names_open_with_their_subject() -> None:
+    """A name that begins with a question word states neither the subject nor the expected result."""
+    odd = [
+        f"{shown(path)}: {node.name}"
+        for path in python_files()
+        for node in ast.walk(tree(path))
+        if isinstance(node, ast.FunctionDef) and re.match(r"test_(what|how|who)_", node.name)
+    ]
+
+    assert not odd, "\n".join(odd)

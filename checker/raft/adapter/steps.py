@@ -49,7 +49,7 @@ class Stepper:
 
     @property
     def expires(self) -> bool:
-        """Whether a server can be made to forget its leader."""
+        """True if a server can be made to forget its leader."""
         return "expire" in self.events or self.timer is not None
 
     @property

@@ -26,7 +26,7 @@ ROLE_WEIGHTS: Final = {LEADER: 3.0, "follower": 1.0}
 
 
 class ServerShape(NamedTuple):
-    """What the guide knows of a server.
+    """The fields of a server that the guide reads.
 
     log: the terms of its entries, behind the `base` entries that a snapshot covers, whose last has `base_term`.
     members: the servers that it replicates to if it leads; None for all.

@@ -1,4 +1,4 @@
-"""What a system can tell the search without bounds about its events and states. All of it is optional."""
+"""Hints that a system can give the search without bounds about its events and states. All are optional."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from checker.search.report import Report
 
 @frozen(kw_only=True)
 class Sampling:
-    """What a search without bounds has covered.
+    """The coverage of a search without bounds.
 
     seed: the seed with which one worker finds the counterexample again; without one, that of the first worker.
     complete_within: the largest bounds within which every run was searched, or None if no such search has ended.

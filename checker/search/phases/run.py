@@ -52,7 +52,7 @@ class Found(Exception):
 
 @frozen
 class _Rules:
-    """What the state space allows, in the form that a run needs."""
+    """The rules of the state space, in the form that a run needs."""
 
     is_ordered: bool
     is_tcp: bool

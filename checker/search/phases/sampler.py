@@ -32,7 +32,7 @@ MOST_STEPS: Final = 300_000  # in a table; then the worker begins anew, so that 
 
 @frozen(kw_only=True)
 class Task:
-    """What each worker needs to know. It can be sent to another process."""
+    """The job of each worker. It can be sent to another process."""
 
     space: StateSpace
     properties: Properties
@@ -47,7 +47,7 @@ class Task:
 
 @define
 class Tally:
-    """What workers have done and found."""
+    """The counts and the findings of workers."""
 
     runs: int = 0
     moves: int = 0

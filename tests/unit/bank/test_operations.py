@@ -33,7 +33,7 @@ def test_an_account_begins_empty() -> None:
     ],
     ids=["query", "credit", "debit", "debit of all", "debit of too much", "debit of nothing there"],
 )
-def test_what_an_operation_does(balance: int, operation: Operation, after: Applied) -> None:
+def test_an_operation_answers_with_the_balance(balance: int, operation: Operation, after: Applied) -> None:
     """The answer tells the balance after the operation, or that it is too low for it."""
     assert BANK.apply(balance, operation) == after
 

@@ -25,7 +25,7 @@ def test_an_operation_is_a_word_and_an_amount(text: str, operation: Operation) -
 
 
 @given(st.one_of(st.builds(Credit, st.integers(1, 10**15)), st.builds(Debit, st.integers(1, 10**15)), st.just(Query())))
-def test_what_is_shown_can_be_read_back(operation: Operation) -> None:
+def test_the_text_of_an_operation_can_be_parsed(operation: Operation) -> None:
     """`str` and `parse_operation` are inverses."""
     assert parse_operation(str(operation)) == operation
 

@@ -54,7 +54,7 @@ def test_a_paused_server_stands_still_and_the_others_go_on() -> None:
         cluster.wait_until(lambda: cluster.state("s3").app_state == ("x",), timeout_s=PATIENCE_S)
 
 
-def test_what_has_nothing_to_act_on_is_a_mistake() -> None:
+def test_a_call_without_an_effect_is_an_error() -> None:
     """Silent no-ops are how tests rot."""
     with still_cluster() as cluster:
         cluster.pause("s1")

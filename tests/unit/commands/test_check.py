@@ -229,7 +229,7 @@ def test_limits_rise_until_the_time_is_up(call: Call, tmp_path: Path) -> None:
     assert f"{json.loads(out)['states']:,} states" in passed[-1]
 
 
-def test_what_cannot_rise_is_refused(call: Call) -> None:
+def test_deepen_is_refused_where_bounds_cannot_rise(call: Call) -> None:
     """Without a limit on time it would never end; checkpoints are of one space, and walks never see a whole one."""
     forever = call("check", "--bound", "timeouts=1", "--deepen")
     kept = call("check", "--bound", "timeouts=1", "--limit", "time=9", "--deepen", "--checkpoint", "kept")
@@ -253,7 +253,7 @@ def test_random_walks_find_and_repeat(call: Call) -> None:
     assert "--walks 20000 --walk-length 100 --walk-seed 0 --swarm" in Path("found.scenario").read_text(encoding="utf-8")
 
 
-def test_what_fingerprints_are_worth_is_printed(call: Call, tmp_path: Path) -> None:
+def test_the_chance_of_a_collision_is_printed(call: Call, tmp_path: Path) -> None:
     """Two words for any two of the states; with --exact there is nothing to be said but that."""
     (tmp_path / "counters.py").write_text(COUNTERS, encoding="utf-8")
     space = (*OWN, "--bound", "goes=50", "--reduce", "none")

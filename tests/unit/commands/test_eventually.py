@@ -107,7 +107,7 @@ def test_a_cluster_that_never_has_a_leader_is_shown_with_its_loop(call: Call) ->
         (("leader", "--network", "fifo"), "--network has no effect"),
     ],
 )
-def test_what_makes_no_sense_is_refused(call: Call, options: tuple[str, ...], message: str) -> None:
+def test_wrong_options_are_refused(call: Call, options: tuple[str, ...], message: str) -> None:
     code, _, errors = call(*RAFT, *options)
 
     assert code == 2

@@ -177,7 +177,7 @@ def test_a_report_that_cannot_be_written_does_not_end_the_run(call: Call, tmp_pa
     assert "= no picture: reports/b.html cannot be written: " in out
 
 
-def test_what_an_exploration_found_is_written(call: Call, tmp_path: Path) -> None:
+def test_the_violation_of_an_explore_is_written(call: Call, tmp_path: Path) -> None:
     """`--write` tells the whole run, from the first step of the scenario, and it breaks the same property again."""
     header = "scenario: race\nservers: 3\nstate_map: votes_for_everybody\n"
     text = f"{header}\ntimeout s1\ntimeout s2\nexplore\n  vary deliver, timeout\n"

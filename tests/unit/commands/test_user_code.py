@@ -194,7 +194,7 @@ def _code(tmp_path: Path) -> None:
         ),
     ],
 )
-def test_what_cannot_be_explored_is_refused_in_one_line(call: Call, words: tuple[str, ...], text: str) -> None:
+def test_a_wrong_system_is_refused_in_one_line(call: Call, words: tuple[str, ...], text: str) -> None:
     """Exit code 2, and one line that says why."""
     budget = "goes" if "--system" in words else "timeouts"
     code, out, errors = call("check", *words, "--bound", f"{budget}=1")
@@ -359,7 +359,7 @@ def test_commands_that_the_application_cannot_read_are_a_finding(call: Call, tmp
     ],
     ids=lambda words: words[0],
 )
-def test_what_a_property_prints_is_not_in_the_json(call: Call, tmp_path: Path, words: tuple[str, ...]) -> None:
+def test_output_of_a_property_is_not_in_the_json(call: Call, tmp_path: Path, words: tuple[str, ...]) -> None:
     (tmp_path / "printing.py").write_text("def holds(states):\n    return print('checked')\n", encoding="utf-8")
     header = "scenario: a server times out\nservers: 3\ninvariant: printing:holds\n\n"
     (tmp_path / "printing.scenario").write_text(f"{header}timeout s1\n", encoding="utf-8")
@@ -370,7 +370,7 @@ def test_what_a_property_prints_is_not_in_the_json(call: Call, tmp_path: Path, w
     assert "checked" in errors
 
 
-def test_what_a_property_prints_is_not_in_the_report(call: Call, tmp_path: Path) -> None:
+def test_output_of_a_property_is_not_in_the_report(call: Call, tmp_path: Path) -> None:
     text = "def holds(states):\n    print('checked')\n    return states['s1'].state.term < 1\n"
     (tmp_path / "printing.py").write_text(text, encoding="utf-8")
 

@@ -33,7 +33,7 @@ def test_it_is_in_no_text() -> None:
         ("a long secret, but text", TypeError, "consists of bytes, not of a str"),
     ],
 )
-def test_what_is_no_key(secret: Any, error: type[Exception], message: str) -> None:
+def test_an_invalid_key_is_refused(secret: Any, error: type[Exception], message: str) -> None:
     """The error does not quote it."""
     with pytest.raises(error, match=message) as raised:
         ClusterKey(secret)

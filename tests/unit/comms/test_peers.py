@@ -231,7 +231,7 @@ def test_a_message_that_is_too_large_is_not_sent() -> None:
         (AppendEntries("s1", "s2", 1, 0, 0, (Entry(1, Command("c", 1, 1j)),), 0), DropReason.MALFORMED),
     ],
 )
-def test_what_cannot_be_sent(message: Message, drop: DropReason) -> None:
+def test_an_invalid_message_is_not_sent(message: Message, drop: DropReason) -> None:
     """To nobody, in another's name, or without bytes."""
     one, _ = acquainted()
 
@@ -266,7 +266,7 @@ FRAME = Frame(FrameKind.MESSAGE, "s1", "s2", 10, 20, 500, Codec().encode_message
         ),
     ],
 )
-def test_what_a_member_may_not_send(frame: Frame, drop: DropReason | None) -> None:
+def test_an_invalid_frame_of_a_member_is_refused(frame: Frame, drop: DropReason | None) -> None:
     """The key alone does not make a frame sound."""
     _, other = acquainted()
 

@@ -276,7 +276,7 @@ def test_the_key_is_in_no_traceback(fails: Callable[[ClusterKey], object]) -> No
 
 
 @pytest.mark.parametrize("secret", [b"too short: 0815", b"z" * 32, "the secret, as text"], ids=str)
-def test_what_is_no_key_is_in_no_traceback(secret: bytes) -> None:
+def test_an_invalid_key_is_in_no_traceback(secret: bytes) -> None:
     """A mistyped secret must not appear in a log."""
 
     def configured() -> ClusterKey:

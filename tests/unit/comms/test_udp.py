@@ -135,7 +135,9 @@ def test_everything_is_counted(pair: tuple[UDPComms, UDPComms]) -> None:
         (errno.EHOSTUNREACH, DropReason.UNREACHABLE),
     ],
 )
-def test_what_the_system_does_not_take_is_lost(pair: tuple[UDPComms, UDPComms], number: int, drop: DropReason) -> None:
+def test_a_datagram_that_the_kernel_refuses_is_lost(
+    pair: tuple[UDPComms, UDPComms], number: int, drop: DropReason
+) -> None:
     """And counted; the server's thread does not wait."""
 
     class Refusing:

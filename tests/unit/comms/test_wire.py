@@ -235,7 +235,7 @@ def test_noise_is_refused_with_a_wire_error(data: bytes) -> None:
         ([3, "s1", "s2", 3, 0, 0, [[3, "c", 1, float("nan")]], 0], "a log cannot contain NaN"),
     ],
 )
-def test_what_is_not_a_message_is_refused(taken: object, message: str) -> None:
+def test_msgpack_that_is_no_message_is_refused(taken: object, message: str) -> None:
     """Msgpack it is, but nothing that encoding would ever produce."""
     with pytest.raises(WireError, match=message):
         CODEC.decode_message(msgpack.packb(taken))
@@ -253,7 +253,7 @@ def test_what_is_not_a_message_is_refused(taken: object, message: str) -> None:
     ],
     ids=["nothing", "unused byte", "bytes left over", "endless array", "deep array", "no UTF-8"],
 )
-def test_what_is_not_msgpack_is_refused(data: bytes) -> None:
+def test_invalid_msgpack_is_refused(data: bytes) -> None:
     """Without an attempt to make sense of the rest."""
     with pytest.raises(WireError):
         CODEC.decode_message(data)
@@ -295,7 +295,7 @@ class Label(str):
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_what_cannot_be_sent_is_said_before_it_enters_a_log(operation: Any, message: str) -> None:
+def test_a_command_that_cannot_be_sent_enters_no_log(operation: Any, message: str) -> None:
     """A leader that took it could never get rid of it."""
     problem = CODEC.problem_with(Command("c1", 1, operation))
 

@@ -60,7 +60,7 @@ def test_the_corpus_looks_right_already() -> None:
         assert format_text(text).text == text, name
 
 
-def test_what_cannot_be_told_apart_is_left_alone() -> None:
+def test_a_text_that_cannot_be_parsed_is_left_alone() -> None:
     """With a string without an end the text comes back as it was, with the reasons."""
     result = format_text('scenario: x\n\n\tnote "\n')
 

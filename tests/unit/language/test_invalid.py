@@ -22,7 +22,7 @@ def said(file: Path) -> str:
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda file: file.stem)
-def test_what_is_said(file: Path) -> None:
+def test_each_wrong_file_gives_its_recorded_diagnostics(file: Path) -> None:
     """Each wrong file gives the diagnostics recorded beside it, and nothing of it would run."""
     expected = file.with_suffix(".expected").read_text(encoding="utf-8")
 

@@ -123,7 +123,7 @@ def test_each_format_gives_the_verdict(tmp_path: Path, form: str, events: str, c
         (calls("acquire nil") + "; 1 invoke release nil; 1 ok release nil", "--model mutex"),
     ],
 )
-def test_what_is_unclear_is_refused(tmp_path: Path, form: str, events: str, problem: str) -> None:
+def test_an_ambiguous_history_is_refused(tmp_path: Path, form: str, events: str, problem: str) -> None:
     with pytest.raises(UsageError, match=problem):
         run(tmp_path, written(form, events))
 

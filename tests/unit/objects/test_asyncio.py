@@ -206,7 +206,7 @@ def test_an_object_that_is_never_made_is_an_error() -> None:
         check(ObjectSystem(("a",), make, events={"go": print}), bounds=Bounds({"go": 1}))
 
 
-def test_what_a_node_sends_at_its_start_arrives_first() -> None:
+def test_messages_of_the_start_arrive_first() -> None:
     def is_in_order(nodes: Any) -> bool:
         return "again" not in nodes["a"].log or "hello from b" in nodes["a"].log
 

@@ -127,7 +127,7 @@ def test_equal_options_are_different_choices() -> None:
         (lambda node: [node.choose("a") for _ in range(101)], "100 choices at most"),
     ],
 )
-def test_what_cannot_be_explored_is_said(act: Callable[[Node], Any], text: str) -> None:
+def test_an_impossible_choice_is_reported(act: Callable[[Node], Any], text: str) -> None:
     (failure,) = check(chooser(act), bounds=Bounds({"go": 1})).violations
 
     assert failure.property == "no_handler_error"

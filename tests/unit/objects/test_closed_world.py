@@ -101,7 +101,7 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
         (lambda: sqlite3.Connection("new.db"), "calls sqlite3.connect"),
     ],
 )
-def test_what_is_not_modelled_is_refused_with_its_place(act, words, folder):
+def test_an_unmodelled_call_is_refused_with_its_place(act, words, folder):
     report, _ = run(act)
 
     assert words in report.violations[0].reason
@@ -275,7 +275,7 @@ def test_names_differ_between_draws_and_nodes_in_every_part():
         (random.random, "explore_random=True"),
     ],
 )
-def test_what_is_left_out_is_named(act, words, folder):
+def test_the_report_names_unexplored_behaviour(act, words, folder):
     assert words in run(act)[0].not_explored
 
 

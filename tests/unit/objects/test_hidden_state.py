@@ -117,7 +117,7 @@ class CountsOutside(Toy):
         self.calls = OUTSIDE.calls
 
 
-def test_what_is_read_from_outside_is_found_where_it_ends_up() -> None:
+def test_a_value_from_outside_is_found_in_the_state() -> None:
     reason = reason_of(CountsOutside)
 
     assert "afterwards CountsOutside.calls (" in reason

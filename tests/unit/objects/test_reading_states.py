@@ -87,7 +87,7 @@ def test_a_state_has_the_attributes_properties_and_methods_of_the_object() -> No
     assert state.count(10) == 20
 
 
-def test_what_was_read_stays_as_it_was() -> None:
+def test_a_value_that_was_read_does_not_change() -> None:
     _, one, two = run_twice()
     kept = one.words, one.log.entries
 
@@ -142,7 +142,7 @@ def test_dates_and_decimals_are_read_as_they_are() -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_what_is_read_from_a_snapshot_is_what_the_object_has(seed: int) -> None:
+def test_a_snapshot_shows_the_values_of_the_object(seed: int) -> None:
     system, found = random_system(seed), 0
     check(system, bounds=Bounds({"go": 2, "tell": 1}))
     for state in system.states("a"):

@@ -143,7 +143,7 @@ def with_a_scenario(arguments: str, folder: Path) -> list[str]:
         "doctor",
     ],
 )
-def test_what_a_command_prints_is_on_the_page(arguments: str, tmp_path: Path) -> None:
+def test_the_page_has_each_key_that_a_command_prints(arguments: str, tmp_path: Path) -> None:
     """Every key is there, none is missing, and the values have the types that the page names."""
     document = printed(with_a_scenario(arguments, tmp_path))
 

@@ -100,7 +100,7 @@ def test_clients_ask_once() -> None:
     assert late is not None and late.marks == ("ignored",)
 
 
-def test_how_it_looks() -> None:
+def test_a_state_shows_the_holder_and_then_the_queue() -> None:
     """Holder first, then who waits."""
     system = LockServer()
     state = Server(("ann", 1), (("bob", 2),))

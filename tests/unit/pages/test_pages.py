@@ -18,7 +18,7 @@ LINK = re.compile(r"\]\((?!https?:)([^)#\s]+)?(?:#([^)\s]+))?\)")
 
 
 @pytest.mark.parametrize("page", [page for page in drawing.PARTS if page.startswith("docs/")])
-def test_what_is_drawn_from_the_code_is_up_to_date(page: str) -> None:
+def test_the_generated_parts_are_up_to_date(page: str) -> None:
     """Write the parts anew with `python -m tests.unit.pages.drawing`."""
     assert (ROOT / page).read_text(encoding="utf-8") == drawing.drawn(page)
 

@@ -71,7 +71,7 @@ def test_it_is_a_system() -> None:
     assert isinstance(TwoPhaseCommit(), System)
 
 
-def test_what_cannot_happen_is_none() -> None:
+def test_an_impossible_event_returns_none() -> None:
     """A decision cannot be undone, what is down does nothing, and only the coordinator begins."""
     system = TwoPhaseCommit()
 
@@ -102,7 +102,7 @@ def test_a_refusal_is_told() -> None:
     assert told is not None and {send.message for send in told.sends} == {Message.ABORT}
 
 
-def test_what_is_not_spoken_here_is_an_error() -> None:
+def test_an_unknown_message_is_an_error() -> None:
     """A message of another system raises, which the checker would report."""
     with pytest.raises(TypeError, match="p1 cannot read"):
         TwoPhaseCommit().step("p1", Participant(), Deliver("c", "hello"))

@@ -126,7 +126,7 @@ def test_a_server_that_is_stopping_is_passed_over(stage: Stage) -> None:
     assert other.asked == stopping.asked
 
 
-def test_what_the_application_refuses_is_not_asked_again(stage: Stage) -> None:
+def test_a_refused_command_is_not_sent_again(stage: Stage) -> None:
     """A refusal of a running server is the last word."""
     first = stage.serve("s1", always(Refused("an amount is more than zero")))
     other = stage.serve("s2", always(Done(Balance(1))))
@@ -329,7 +329,7 @@ def test_operations_without_bytes_are_the_callers_mistake(stage: Stage) -> None:
 @pytest.mark.parametrize(
     "value", [(), ("ask",), ("ask", "c", 0, Query()), ("ask", "c" * 200, 1, Query()), ("ask", 5, 1, Query()), "ask", 7]
 )
-def test_what_is_no_request_is_refused(value: object) -> None:
+def test_an_invalid_request_is_refused(value: object) -> None:
     """With a RequestError, whatever it is."""
     with pytest.raises(RequestError):
         request_from(BANK_CODEC.encode_value(value), BANK_CODEC)  # type: ignore[arg-type]

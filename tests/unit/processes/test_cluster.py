@@ -69,7 +69,7 @@ def followers(cluster: ProcessCluster) -> list[str]:
     return [name for name in cluster.names if name != leader]
 
 
-def test_what_was_acknowledged_survives_kill_9(cluster: ProcessCluster, client: Client) -> None:
+def test_acknowledged_commands_survive_kill_9(cluster: ProcessCluster, client: Client) -> None:
     """The leader dies: the others go on; all die: the disks remember."""
     before = balance(client)
     assert client.ask(Credit(10), timeout_s=SOON_S) == Done(Balance(before + 10))

@@ -29,7 +29,7 @@ def acquainted(theirs: Credentials = MEMBER) -> tuple[ClientStream, ServerStream
     return client, server
 
 
-def test_what_is_sealed_comes_out() -> None:
+def test_sealed_messages_arrive_in_order() -> None:
     """In order, in both directions, however the bytes are cut."""
     client, server = acquainted()
     sent = [b"", b"one", b"x" * 70_000]

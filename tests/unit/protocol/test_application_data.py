@@ -80,7 +80,7 @@ def test_a_value_is_kept_as_it_is(value: object) -> None:
 
 
 @pytest.mark.parametrize("make", MUTABLE, ids=lambda make: text_of(make()))
-def test_what_can_change_is_copied_and_compared_by_what_is_in_it(make: Callable[[], Any]) -> None:
+def test_mutable_data_is_copied_and_compared_by_contents(make: Callable[[], Any]) -> None:
     """Two that were made alike are equal, and so are their copies; the copy is another object."""
     one, other = make(), make()
 
@@ -92,7 +92,7 @@ def test_what_can_change_is_copied_and_compared_by_what_is_in_it(make: Callable[
     assert len({key_of(make()) for make in MUTABLE}) == len(MUTABLE)
 
 
-def test_what_lies_in_two_places_is_still_one_object_in_a_copy() -> None:
+def test_a_shared_object_stays_shared_in_a_copy() -> None:
     """An application may count on it."""
     shared = [1]
     copied = copy_of({"a": shared, "b": shared})
@@ -111,7 +111,7 @@ def test_a_state_may_refer_to_itself() -> None:
     assert text_of(parents[0]) == "Shelf(items=[{'parent': ...}])"
 
 
-def test_what_cannot_be_copied_is_named() -> None:
+def test_data_that_cannot_be_copied_is_named() -> None:
     """With the way out."""
     with pytest.raises(TypeError, match=r"this list of the application cannot be copied .*: keep only data"):
         copy_of([(number for number in range(3))])

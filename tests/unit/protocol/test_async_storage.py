@@ -75,7 +75,7 @@ def test_an_answer_waits_for_what_came_before_it() -> None:
     assert store_of(step) == DeferredWrite((), (AppendEntriesResponse("s1", "s2", 1, True, 2),), receipt(1, (2, 1)))
 
 
-def test_what_is_stored_is_answered_for_at_once() -> None:
+def test_a_server_without_pending_writes_answers_at_once() -> None:
     """With nothing left to store there is nothing to wait for."""
     step = take(storing(follower(1, 1)), append(previous=(2, 1)), LATER)
 
@@ -203,7 +203,7 @@ def test_a_late_receipt_takes_nothing_back() -> None:
     assert step.marks == (Mark.STORED,)
 
 
-def test_what_was_asked_for_and_a_snapshot_has_overtaken_is_passed_over() -> None:
+def test_a_deferred_apply_below_a_snapshot_is_skipped() -> None:
     """Nothing is left to hand to the application."""
     state = storing(follower(1, 1, commit=2))
 

@@ -80,7 +80,7 @@ def test_every_answer_counts_once(answer: AppendEntriesResponse) -> None:
     assert take(once, answer, CHECKED).state.data.heard == ("s2",)  # type: ignore[union-attr]
 
 
-def test_what_is_malformed_or_of_another_term_is_no_answer() -> None:
+def test_a_malformed_or_stale_response_does_not_count() -> None:
     """A leader that only hears from its past hears from nobody."""
     for answer in (stored(9), stored(0, term=1)):
         assert take(leader(1, term=2), answer, CHECKED).state.data.heard == ()  # type: ignore[union-attr]
@@ -116,7 +116,7 @@ def test_without_the_option_nobody_counts() -> None:
     ],
     ids=["knows no leader", "knows a leader", "the leader itself asks", "a candidate", "a leader"],
 )
-def test_who_knows_a_leader_ignores_requests_for_votes(voter: ServerState, source: ServerId, loyal: bool) -> None:
+def test_a_follower_with_a_leader_ignores_requests_for_votes(voter: ServerState, source: ServerId, loyal: bool) -> None:
     """It neither follows into the later term nor answers: as if it had not heard (dissertation §4.2.3)."""
     step = take(voter, request_vote(source, term=2), CHECKED)
 
@@ -194,7 +194,7 @@ def test_a_follower_forgets_its_leader_and_nothing_else() -> None:
 
 
 @pytest.mark.parametrize("before", [follower(), candidate(), leader()], ids=lambda state: str(state.role))
-def test_who_knows_no_leader_has_none_to_forget(before: ServerState) -> None:
+def test_only_a_follower_with_a_leader_forgets_it(before: ServerState) -> None:
     """A leader knows itself, which it cannot forget."""
     step = take(before, ForgetLeader(), FORGETFUL)
 

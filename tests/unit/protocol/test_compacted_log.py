@@ -15,7 +15,7 @@ terms = st.lists(st.integers(1, 3), min_size=1, max_size=12).map(sorted)
 
 
 @given(terms, st.data())
-def test_what_is_left_is_as_it_was(given_terms: list[int], data: st.DataObject) -> None:
+def test_compaction_keeps_the_later_entries(given_terms: list[int], data: st.DataObject) -> None:
     """Every index means the same entry; up to where it was cut only the last term is known."""
     whole = log_of(*given_terms)
     base = data.draw(st.integers(1, len(whole)))
@@ -31,7 +31,7 @@ def test_what_is_left_is_as_it_was(given_terms: list[int], data: st.DataObject) 
 
 
 @given(terms, st.data())
-def test_what_is_done_to_it_can_be_done_before_it_is_cut(given_terms: list[int], data: st.DataObject) -> None:
+def test_compaction_commutes_with_other_operations(given_terms: list[int], data: st.DataObject) -> None:
     """Appending, truncating and cutting once more."""
     whole = log_of(*given_terms)
     base = data.draw(st.integers(1, len(whole)))

@@ -65,7 +65,7 @@ def test_a_leader_repairs_the_logs_of_figure_7(terms: tuple[int, ...], batch: in
     ],
     ids=["c", "d", "b"],
 )
-def test_what_lies_behind_the_leaders_log_stays_until_it_conflicts(terms: tuple[int, ...], kept: bool) -> None:
+def test_entries_behind_the_leaders_log_stay_until_they_conflict(terms: tuple[int, ...], kept: bool) -> None:
     """A leader that sends nothing there cuts nothing there, nor does it count what it does not have."""
     after, repaired, _marks = repair(leader(*LEADER, term=8), follower(*terms, term=7, identity="s2"), states_of())
 

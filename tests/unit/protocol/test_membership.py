@@ -84,7 +84,7 @@ def outcomes(replies: tuple[Reply, ...]) -> list[Outcome]:
         ("s1 s2 / s3", "+s1 ~s4", "direct", "s1 s2 / s3 s4"),
     ],
 )
-def test_what_a_change_makes(before: str, what: str, how: str, after: str) -> None:
+def test_a_change_gives_a_direct_or_a_joint_configuration(before: str, what: str, how: str, after: str) -> None:
     """Directly if one voter at most comes or goes, jointly otherwise; a demoted voter keeps its vote meanwhile."""
     transition = ChangeStyle(how)
 
@@ -105,7 +105,7 @@ def test_what_a_change_makes(before: str, what: str, how: str, after: str) -> No
         ("s1 s2 | s1", "+s3", "auto", "must be left first"),
     ],
 )
-def test_what_no_change_makes(before: str, what: str, how: str, problem: str) -> None:
+def test_an_invalid_change_is_refused(before: str, what: str, how: str, problem: str) -> None:
     """A change that is unsafe, empty or impossible is refused with the reason."""
     assert problem in str(problem_with_change(config(before), a_change(what), ChangeStyle(how)))
 
@@ -118,7 +118,7 @@ def test_what_no_change_makes(before: str, what: str, how: str, problem: str) ->
         ("s1 | s1 s2 s3 / s5 / s2 s3", "s1 / s2 s3 s5"),
     ],
 )
-def test_what_leaving_makes(joint: str, after: str) -> None:
+def test_leaving_a_joint_configuration_keeps_the_new_half(joint: str, after: str) -> None:
     """The new half, with those that have given their votes up as learners."""
     assert configuration_after_joint(config(joint)) == config(after)
 
@@ -176,7 +176,7 @@ def test_a_restarted_server_takes_the_configuration_from_its_log() -> None:
     assert (state.configuration, state.configuration_index, state.bootstrap) == (servers(4), 2, servers(3))
 
 
-def test_what_waited_for_a_removed_server_is_committed() -> None:
+def test_entries_that_waited_for_a_removed_server_are_committed() -> None:
     """The new configuration's majority commits the entries before it, too."""
     state = leader(1, 1, commit=1, count=2)
 
@@ -354,7 +354,7 @@ def test_a_removed_leader_that_stays_takes_no_commands() -> None:
         (configured(follower(1), 1, config("s2 s3 | s1 s2 s3")), Role.CANDIDATE),
     ],
 )
-def test_who_stands_for_election(state: ServerState, role: Role) -> None:
+def test_only_voters_stand_for_election(state: ServerState, role: Role) -> None:
     """Voters, of either half; and a voter whose removal may yet be needed (dissertation §4.2.2, figure 4.6)."""
     assert take(state, ELECTION_TIMEOUT, MEMBERSHIP).state.role is role
 

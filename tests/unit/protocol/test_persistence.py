@@ -163,7 +163,7 @@ def test_a_stranger_cannot_begin(begin) -> None:  # type: ignore[no-untyped-def]
         pytest.param(leader(1, 1, term=1), stored(2), (), id="commit index is not stored"),
     ],
 )
-def test_what_is_written(before: ServerState, event: Event | Message, writes: tuple[Write, ...]) -> None:
+def test_only_changed_parts_are_written(before: ServerState, event: Event | Message, writes: tuple[Write, ...]) -> None:
     """Only what changed: term and vote together, then what is cut, then what is new; a sync follows if anything."""
     step = take(before, event)
 

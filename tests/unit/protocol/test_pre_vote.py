@@ -81,7 +81,7 @@ def test_a_lone_server_leads_at_once() -> None:
     ],
     ids=lambda one: one if isinstance(one, str) else "",
 )
-def test_what_does_not_count(message: PreVoteResponse, why: str) -> None:
+def test_an_invalid_response_does_not_count(message: PreVoteResponse, why: str) -> None:
     """A pre-candidate waits on, unchanged."""
     before = pre_candidate(term=1)
     step = take(before, message, PREVOTE)

@@ -34,7 +34,7 @@ def test_a_majority_is_more_than_half(count: int, needed: int) -> None:
         (("s1", "s2", "s3", "s9"), VOTERS[:5], True),
     ],
 )
-def test_who_is_a_quorum(servers: tuple[str, ...], among: tuple[str, ...], enough: bool) -> None:
+def test_a_quorum_counts_each_voter_once(servers: tuple[str, ...], among: tuple[str, ...], enough: bool) -> None:
     """Voters count once; others don't."""
     assert is_quorum(servers, among) == enough
 
@@ -60,7 +60,7 @@ def test_any_two_quorums_share_a_voter(among: tuple[str, ...]) -> None:
         ({"s1": 5, "s8": 9, "s9": 9}, 0),
     ],
 )
-def test_what_three_voters_have_committed(acked: dict[str, int], committed: int) -> None:
+def test_three_voters_commit_the_second_highest_index(acked: dict[str, int], committed: int) -> None:
     """The second highest of three; who says nothing has nothing; strangers don't count."""
     assert committed_index(acked, VOTERS[:3]) == committed
 

@@ -128,7 +128,7 @@ def test_a_new_leader_does_not_know_what_is_committed() -> None:
     assert replies(step) == (Reply("c2", 1, Done(2)),)
 
 
-def test_what_makes_no_sense_is_refused() -> None:
+def test_an_invalid_read_is_refused() -> None:
     """By leaders and followers alike, in the application's words."""
     bank = StandardStateMap(BankingApp(), READS.options)
     for server in (leader(1, commit=1), follower(leader="s2")):

@@ -51,7 +51,7 @@ TABLE = [
 
 
 @pytest.mark.parametrize(("before", "event", "timers"), TABLE)
-def test_what_a_step_does_to_the_timers(
+def test_only_a_leader_or_a_vote_restarts_the_election_timer(
     before: ServerState, event: Event | Message, timers: tuple[StartTimer | StopTimer, ...]
 ) -> None:
     """An election timer starts anew by word from the leader or a vote given, and by nothing else (figure 2)."""

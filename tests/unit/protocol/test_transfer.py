@@ -81,7 +81,7 @@ def test_a_lost_order_is_repeated() -> None:
 
 
 @pytest.mark.parametrize("wanted", ["s1", "s9", "s4"], ids=["itself", "a stranger", "a learner"])
-def test_who_cannot_succeed(wanted: ServerId) -> None:
+def test_a_transfer_to_an_unfit_server_is_ignored(wanted: ServerId) -> None:
     """Nothing happens, and the mark says so."""
     before = evolve(leader(1), configuration=Configuration(("s1", "s2", "s3"), learners=("s4",)))
     step = take(before, TransferLeadership(wanted), TRANSFER)

@@ -1,4 +1,4 @@
-"""What a new user writes: her sentence, her commands, conditions on her application, files from her editor."""
+"""Scenarios of a new user: her sentence, her commands, conditions on her application, files from her editor."""
 
 from __future__ import annotations
 

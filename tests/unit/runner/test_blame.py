@@ -33,7 +33,7 @@ def test_the_step_in_which_a_property_broke_is_marked() -> None:
     assert steps[-1].lstrip(" =").startswith(f"step {failure.step} ")
 
 
-def test_what_expects_a_property_names_the_step_that_broke_it() -> None:
+def test_an_expected_property_names_the_step_that_broke_it() -> None:
     """Not the last one; and the trace tells of it once."""
     result = run(f"{TWO_VOTES}settle\nexpect one_vote_per_term", header=FORGETFUL)
 

@@ -61,7 +61,7 @@ def test_timeouts_of_nothing_end(steps: str) -> None:
     passes(f"set all.timeout = 0\n{steps}")
 
 
-def test_what_is_delayed_for_ever_is_settled_last() -> None:
+def test_a_message_that_is_delayed_for_ever_is_settled_last() -> None:
     """A delay puts off; it does not hold."""
     passes("timeout s1\ndelay any by 1000000000 steps\nsettle\nexpect s1 is leader")
     passes("timeout s1\ndelay any by 1000000s\nsettle\nexpect s1 is leader")

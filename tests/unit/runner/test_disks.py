@@ -28,7 +28,7 @@ def test_a_server_whose_write_fails_ends(fault: str, message: str) -> None:
 
 
 @pytest.mark.parametrize("fault", ["full", "fail append", "slow"])
-def test_what_the_fault_does_not_concern_goes_on(fault: str) -> None:
+def test_a_fault_leaves_other_writes_alone(fault: str) -> None:
     """A full disk has room for a vote; a slow one stores it later."""
     passes(f"disk s2 {fault}\ntimeout s1\ndeliver RequestVote s1 -> s2\nexpect s2 is running and s2.voted_for == s1")
 
@@ -59,7 +59,7 @@ def test_a_leader_that_fails_tells_nobody() -> None:
         ("disk s1 slow 3", "takes no count"),
     ],
 )
-def test_what_makes_no_sense_is_refused(line: str, words: str) -> None:
+def test_a_wrong_disk_line_is_refused(line: str, words: str) -> None:
     """With the way out."""
     fails(line, "action", words)
 

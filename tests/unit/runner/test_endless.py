@@ -23,7 +23,7 @@ def test_steps_repeat_for_ever_if_only_terms_grow() -> None:
     assert (result.trace.loop, len(result.trace.steps)) == (6, 11)
 
 
-def test_what_holds_now_and_then_does_not_hold_for_ever() -> None:
+def test_a_condition_that_holds_now_and_then_does_not_last() -> None:
     steps = "elect s1\nsettle\nrepeat forever\n  pause s1\n  resume s1\n  heartbeat s1\n  settle\n"
 
     fails(f"{steps}eventually always s1 is running", "eventually", "it fails again and again")
@@ -45,7 +45,7 @@ def test_what_holds_now_and_then_does_not_hold_for_ever() -> None:
         ),
     ],
 )
-def test_what_cannot_be_is_an_error(steps: str, reason: str) -> None:
+def test_an_impossible_loop_is_an_error(steps: str, reason: str) -> None:
     fails(steps, "action", reason)
 
 

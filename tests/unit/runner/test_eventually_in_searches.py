@@ -104,5 +104,5 @@ def test_runs_that_a_limit_cuts_are_unknown() -> None:
         ("explore\n  vary deliver, timeout\n  eventually quiet", "only the servers can"),
     ],
 )
-def test_what_cannot_be_decided_is_refused_with_the_way_out(steps: str, way_out: str) -> None:
+def test_an_undecidable_block_is_refused_with_the_way_out(steps: str, way_out: str) -> None:
     fails(steps, "action", way_out)

@@ -115,7 +115,7 @@ def test_the_same_choices_give_the_same_bytes(options: str) -> None:
         ("requires: async_storage\n", "elect s1", "servers that store later (async_storage)"),
     ],
 )
-def test_what_a_mode_cannot_do_is_said_before_the_run(header: str, lines: str, lacks: str) -> None:
+def test_a_missing_ability_of_a_mode_is_reported_before_the_run(header: str, lines: str, lacks: str) -> None:
     """The same instance runs in sim, and is skipped with the reason elsewhere."""
     text = f"scenario: x\nservers: 3\n{header}\n{lines}\n"
 

@@ -42,7 +42,7 @@ def test_a_folder_is_gone_after_its_cleanup(tmp_path: Path) -> None:
     assert folders(tmp_path) == set()
 
 
-def test_what_a_killed_process_leaves_is_removed_by_the_next(tmp_path: Path) -> None:
+def test_the_folder_of_a_killed_process_is_removed_by_the_next(tmp_path: Path) -> None:
     """Not while it lives, and not while it is young: somebody may be about to hold it."""
     process = subprocess.Popen([sys.executable, "-c", MAKES_ONE, str(tmp_path)], stdout=subprocess.PIPE, text=True)
     assert process.stdout is not None

@@ -55,7 +55,7 @@ def test_a_cut_space_is_unknown() -> None:
     assert not result.explorations[0].complete and result.explorations[0].cut_by == "max_states"
 
 
-def test_what_never_happens_in_a_cut_space_is_unknown() -> None:
+def test_an_unmet_sometimes_in_a_cut_space_is_unknown() -> None:
     """It may happen behind the limit."""
     result = run("timeout s1\nexplore\n  vary deliver\n  limit states 1\n  sometimes s1 is leader")
 
@@ -184,7 +184,7 @@ def test_every_run_is_a_list_of_replayable_events() -> None:
     assert {name: dict(again.system.describe_state(name, state)) for name, state in again.servers.items()} == last
 
 
-def test_what_a_crash_loses_is_part_of_its_step() -> None:
+def test_messages_lost_in_a_crash_are_part_of_its_step() -> None:
     """One step, whatever was in outbox and inbox; and nothing that need be said again when the run is repeated."""
     result = passes("timeout s1\ntimeout s2\ncrash s1\nexpect count(any dropped) == 2")
 
@@ -193,7 +193,7 @@ def test_what_a_crash_loses_is_part_of_its_step() -> None:
     assert [str(event) for event in result.replayable_events] == ["timeout s1", "timeout s2", "crash s1"]
 
 
-def test_what_a_crash_loses_is_lost_in_a_repetition() -> None:
+def test_a_replay_loses_the_same_messages_in_a_crash() -> None:
     """Also what `elect` leaves in the outbox, and what has left before or arrived already."""
     for steps in ("elect s1\ncrash s1", "timeout s1\nflush s1\ntimeout s1\ncrash s1", "timeout s1\nstep 2\ncrash s2"):
         loaded = load(text=f"scenario: t\nservers: 3\n\n{steps}\n")

@@ -23,7 +23,7 @@ COMMITTED = "elect s1\nsettle\nclient c1 credit 5 to s1 => ok\nsettle\n"
         (f"{COMMITTED}compact s1\nset s1.last = 1", "the log begins behind 2"),
     ],
 )
-def test_what_has_nothing_to_act_on_is_an_error(lines: str, says: str) -> None:
+def test_a_line_without_an_effect_is_an_error(lines: str, says: str) -> None:
     """A silent no-op is how scripted tests rot."""
     fails(lines, "action", says, header=NEEDS)
 

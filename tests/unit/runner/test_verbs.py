@@ -100,7 +100,7 @@ def test_it_works(steps: str) -> None:
     passes(steps)
 
 
-def test_what_must_last_is_watched_for_a_while() -> None:
+def test_a_lasting_condition_is_watched_for_a_while() -> None:
     """The condition holds now, but no longer than until the next election."""
     fails("eventually always no leader", "eventually", "s1 leads")
     fails("elect s1\neventually always s1 is leader within 100ms", "eventually", "did not hold for 1000 ms")
@@ -157,7 +157,7 @@ expect mark refused_stale_log at s1 because "the first term was too old to say a
 """
 
 
-def test_who_must_not_win_an_election() -> None:
+def test_elect_refused_fails_if_the_candidate_wins() -> None:
     """One line says it, and it fails if the candidate wins."""
     passes(SHORT_LOG)
     passes("timeout s1\ndeliver RequestVote s1 -> s2\nelect s3 => refused\nexpect s3.term == 1 and s3 is candidate")
@@ -206,7 +206,7 @@ def test_variables_hold_numbers() -> None:
     fails("let k = s2\ntimeout s1\ndeliver RequestVote nth $k", "action", "s2 is not a number")
 
 
-def test_what_never_bites_fails() -> None:
+def test_an_unused_pause_or_hold_fails() -> None:
     """A pause that is never reached, and a hold that holds nothing, would pass silently."""
     fails("pause s1 before sending AppendEntries\ntimeout s2", "pause", "never reached")
     fails("hold AppendEntries s1 -> s2 as h\ntimeout s2", "hold", "held nothing")

@@ -45,7 +45,7 @@ def ask_alone(bench: Bench, times: int) -> None:
         bench.server.submit(serial % 7, client="c", serial=serial).result(PATIENCE_S)
 
 
-def test_what_is_left_open_is_on_in_real_servers_and_off_in_scenarios() -> None:
+def test_open_options_are_on_in_real_servers_and_off_in_scenarios() -> None:
     """Options that the user sets stay as they are in both."""
     servers, scenarios = Options(prevote=True).for_servers(), parse_options({"prevote": "on"})
     given = Options(transfer=False, pipelining=False, reject_hint=False, batch_bytes=0, snapshot_every=0)

@@ -195,7 +195,7 @@ def test_messages_on_the_wire_can_be_delivered_dropped_and_doubled() -> None:
     assert net.numbers() == [3, 2, 3]
 
 
-def test_what_is_on_the_wire_can_change_its_order() -> None:
+def test_messages_on_the_wire_can_be_reordered() -> None:
     """Those named come first, as they are named."""
     net = Net()
     net.network.stall("s2")
@@ -316,7 +316,7 @@ def test_messages_of_many_threads_come_once_each_and_in_order() -> None:
         assert mine == sorted(mine)
 
 
-def test_what_was_sent_back_waits_on_the_wire() -> None:
+def test_a_returned_message_waits_on_the_wire() -> None:
     """A server that is not to handle what has arrived puts it there."""
     net = Net()
     net.network.put_back(message(1), FixedDecision.HOLD)

@@ -89,7 +89,7 @@ def test_a_server_of_ones_own_takes_less_than_thirty_lines() -> None:
 # --- effects ---------------------------------------------------------------------------------------------------------
 
 
-def test_what_is_written_is_synced_before_anything_leaves() -> None:
+def test_writes_are_synced_before_messages_leave() -> None:
     """A candidate stores its vote, syncs, and only then asks for others'; the timer comes last."""
     with Bench(3) as bench:
         bench.journal.lines.clear()
@@ -258,7 +258,7 @@ def test_a_server_that_takes_no_commands_says_so_at_once() -> None:
     assert told == [fx.Refused("s1 is new")]
 
 
-def test_what_is_told_and_raises_stops_the_server() -> None:
+def test_a_callback_that_raises_stops_the_server() -> None:
     """It is the server's own code by then; the step is stored all the same."""
 
     def raises(outcome: fx.Outcome) -> None:
@@ -330,7 +330,7 @@ def test_stopping_answers_everybody_and_closes_everything() -> None:
         bench.server.start()
 
 
-def test_what_never_ran_can_be_stopped() -> None:
+def test_a_server_that_never_ran_can_be_stopped() -> None:
     """Its parts are closed all the same."""
     bench = Bench()
     bench.server.stop()
@@ -452,7 +452,7 @@ def test_functions_run_on_the_servers_thread() -> None:
     assert bench.server.call(lambda: None).cancelled()
 
 
-def test_who_is_no_member_is_no_server() -> None:
+def test_a_server_outside_its_configuration_is_refused() -> None:
     """The configuration says who is."""
     bench = Bench()
     with pytest.raises(ValueError, match="s9 is not one of the servers"):

@@ -120,7 +120,7 @@ def test_a_cancelled_timer_does_not_fire(timers: PausableTimers, clock: ManualCl
     assert cancelled.rings == 0
 
 
-def test_what_fires_may_start_timers(timers: PausableTimers, clock: ManualClock) -> None:
+def test_a_timer_may_start_timers(timers: PausableTimers, clock: ManualClock) -> None:
     """A heartbeat starts the next one."""
     bell = Bell()
     timers.start(HEARTBEAT, 1.0, lambda: timers.start(HEARTBEAT, 1.0, bell))

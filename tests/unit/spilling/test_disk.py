@@ -34,7 +34,7 @@ def explore(folder: str | Path, memory_bytes: int = 1 << 20, spare_bytes: int = 
     return check(raft_core(3), properties=[election_safety], bounds=bounds, strategy=Full(spill), **options)
 
 
-def test_what_is_written_is_read(tmp_path: Path) -> None:
+def test_written_numbers_are_read_back(tmp_path: Path) -> None:
     """Numbers come back as they were, from anywhere, in any order."""
     file = SpillDisk(Spill(folder=tmp_path)).open()
 
@@ -106,7 +106,7 @@ def test_nothing_is_left(tmp_path: Path, signal: str) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_what_spill_says_is_checked(tmp_path: Path) -> None:
+def test_invalid_sizes_of_a_spill_are_refused(tmp_path: Path) -> None:
     """No memory at all, and less than nothing to spare, are refused."""
     with pytest.raises(ValueError, match="memory_bytes"):
         Spill(folder=tmp_path, memory_bytes=0)

@@ -466,7 +466,7 @@ def test_a_store_that_is_thrown_away_lets_go(path: Path) -> None:
     assert open_store(path).load() == STATE
 
 
-def test_what_the_memory_keeps_apart() -> None:
+def test_the_memory_store_keeps_written_and_synced_data_apart() -> None:
     """The store in memory separates written data from data that survive a crash."""
     store = MemoryLogStore()
     store.write(AppendToLog(1, ENTRIES))

@@ -79,7 +79,7 @@ def test_a_schedule_counts_the_syncs_that_went_well() -> None:
     assert seen == [SlowDisk(0), SlowDisk(0), None, FullDisk()]
 
 
-def test_what_cannot_be_is_refused() -> None:
+def test_negative_times_and_counts_are_refused() -> None:
     """Negative times and negative counts."""
     with pytest.raises(ValueError, match="counts syncs from 0, not from -1"):
         FaultyLogStore(MemoryLogStore(), schedule={-1: FullDisk()})

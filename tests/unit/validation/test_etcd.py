@@ -131,7 +131,7 @@ def test_a_snapshot_brings_committed_entries() -> None:
     )
 
 
-def test_what_is_not_supported_is_named() -> None:
+def test_an_unsupported_line_is_named() -> None:
     """The message names the line."""
     with pytest.raises(LogFormatError, match="line 7: the event Party is not supported here"):
         found_in([*(line(*begin) for begin in BEGIN), line("Party", 1, "F", 1, 0, 3, 3)])

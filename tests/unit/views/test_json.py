@@ -173,7 +173,7 @@ def _step(**changes: Any) -> str:
         (_step(sent=[{"number": 1}]), 'steps[1].sent[0]: "source" is missing'),
     ],
 )
-def test_what_is_wrong_is_said(text: str, message: str) -> None:
+def test_an_error_names_the_place_and_the_value(text: str, message: str) -> None:
     """The place in the file, what is there, what should be."""
     with pytest.raises(TraceFileError) as caught:
         from_json(text)
