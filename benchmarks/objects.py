@@ -2,12 +2,8 @@
 
     python -m benchmarks.objects
 
-`examples/mutex.py` has about 30 lines; its target is 50 microseconds. `examples/async_lock.py` has tasks that wait: its
-nodes repeat their events. PySyncObj is a Raft library; its target is 150. A search makes one of these calls for most
-distinct steps, and two for those that it tests.
-
-Then three servers of PySyncObj are searched, with three timeouts, one command and one heartbeat. The target is 30
-seconds. Reductions would take more steps.
+`examples/mutex.py` has about 30 lines. `examples/async_lock.py` has tasks that wait: its nodes repeat their events.
+PySyncObj is a Raft library. A search makes one of these calls for most distinct steps, and two for those that it tests.
 """
 
 from __future__ import annotations
@@ -16,7 +12,7 @@ import time
 from importlib.util import find_spec
 from statistics import median
 
-from checker.explore import Reduced, check
+from checker.explore import check
 from checker.model.system import Bounds
 from checker.objects.choices import Chosen
 from checker.objects.state import record_of
@@ -48,22 +44,6 @@ def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "un
     return median(times) / len(steps) * 1e6
 
 
-def seconds_of_three_servers() -> tuple[float, float]:
-    """Search all runs of three servers of PySyncObj within small bounds. Return the time, and the processor time."""
-    from examples.pysyncobj.store import servers_keep_the_same_values, three_stores
-
-    begin_s, begin_cpu_s = time.perf_counter(), time.process_time()
-    report = check(
-        three_stores,
-        properties=[servers_keep_the_same_values],
-        bounds=Bounds({"timeout": 3, "command": 1, "heartbeat": 1}),
-        network="fifo",
-        strategy=Reduced(()),
-    )
-    print(f"{report.states:,} states, {report.distinct_steps:,} distinct steps: {report.verdict}")
-    return time.perf_counter() - begin_s, time.process_time() - begin_cpu_s
-
-
 def main() -> None:
     """Print one line for each measurement."""
     mutex = microseconds_a_step(mutexes, Bounds({"want": 2, "free": 1}))
@@ -77,7 +57,6 @@ def main() -> None:
 
     raft = microseconds_a_step(stores, Bounds({"timeout": 2, "command": 1, "heartbeat": 1}), "fifo")
     print(f"PySyncObj: {raft:.0f} microseconds a step")
-    print("PySyncObj, three servers: {:.0f} seconds, processor {:.0f} seconds".format(*seconds_of_three_servers()))
 
 
 if __name__ == "__main__":
