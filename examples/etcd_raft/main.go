@@ -76,7 +76,7 @@ func announcement(settings Settings) Fields {
 		nodes = append(nodes, name(uint64(id)))
 	}
 	var events []Fields
-	for _, name := range []string{"timeout", "heartbeat", "restart", "compact"} {
+	for _, name := range []string{"timeout", "heartbeat", "expire", "restart", "compact"} {
 		events = append(events, Fields{"name": name, "budget": name + "s"})
 	}
 	for _, name := range []string{"command", "read", "transfer", "add", "remove", "demote"} {

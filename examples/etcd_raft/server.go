@@ -84,6 +84,11 @@ func (s *Server) Handle(event Event) bool {
 		s.compact()
 	case "transfer":
 		s.node.TransferLeader(peer)
+	case "expire": // the library's own timer is off, and would give a transfer up
+		if s.node.BasicStatus().LeadTransferee == raft.None {
+			return false
+		}
+		s.node.TransferLeader(s.id)
 	case "add":
 		s.node.ProposeConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeID: peer})
 	case "remove", "demote":

@@ -54,7 +54,8 @@ class _Cluster:
     def __init__(self, states: StandardStateMap, names: Sequence[str]) -> None:
         self._raft = RaftSystem(states, servers=len(names))
         self.actors: tuple[ActorId, ...] = tuple(names)
-        plain = ("timeout", "heartbeat", "compact", "crash", "restart", *["expire"] * states.options.check_quorum)
+        has_expiry = bool(states.options.check_quorum or states.options.transfer)
+        plain = ("timeout", "heartbeat", "compact", "crash", "restart", *["expire"] * has_expiry)
         deferred = [EventKind(name) for name in (STORE, RECEIPT, APPLY) if states.options.async_storage]
         deferred += [kind for kind in self._raft.local_kinds if kind.name == FAIL_WRITE]
         self.local_kinds = (*(EventKind(name, name, name in _NUMBERED) for name in (*plain, *_NUMBERED)), *deferred)
@@ -68,12 +69,11 @@ class _Cluster:
             return self._raft.step(actor, state, event)
         if event.kind in _NUMBERED:
             return self._raft.handle(state, self._request(event))
-        leads = state.state is not None and state.state.role is Role.LEADER
-        return (
-            self._expire_leader(actor, state)
-            if leads and event.kind == "expire"
-            else self._raft.step(actor, state, event)
-        )
+        if event.kind != "expire":
+            return self._raft.step(actor, state, event)
+        if state.state is not None and state.state.role is Role.LEADER:
+            return self._expire_leader(actor, state)
+        return self._raft.step(actor, state, event) if self._raft.states.options.check_quorum else None
 
     def _expire_leader(self, actor: ActorId, state: RaftServer) -> Step | None:
         """Let an election timeout pass. A lease is shorter, and ends with the next heartbeat."""

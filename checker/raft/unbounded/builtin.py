@@ -9,7 +9,7 @@ from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
 from checker.raft.system import STORE, TORN, RaftSystem
 from checker.raft.unbounded.guide import RaftGuide
-from checker.raft.unbounded.hints import DOWN, LEADER, ServerShape
+from checker.raft.unbounded.hints import DOWN, LEADER, REMOVED_LEADER, ServerShape
 from raftframe import Configuration
 from raftframe import effects as fx
 from raftframe.marks import Mark
@@ -55,10 +55,10 @@ class BuiltinGuide(RaftGuide):
         )
 
     def _role(self, server: ServerState) -> str:
-        """Set a removed leader apart that stays by the option. It serves nobody until its operator shuts it down."""
+        """Set a removed leader apart that stays by the option."""
         is_out = server.role == LEADER and not server.configuration.is_voter(server.identity)
         stays = self._options.removed_leader_stays and is_out and server.configuration_index <= server.commit_index
-        return "removed leader" if stays else str(server.role)
+        return REMOVED_LEADER if stays else str(server.role)
 
     def _rest(self, server: ServerState) -> str:
         data, parts = server.data, []

@@ -12,6 +12,7 @@ from checker.model.system import ActorId, EventKind, State
 from checker.search.phases.guide import Guide
 
 LEADER, CANDIDATE, DOWN = "leader", "candidate", "down"
+REMOVED_LEADER: Final = "removed leader"  # it may serve nobody until its operator shuts it down
 WEIGHTS: Final = {
     "timeouts": 2.0,
     "commands": 2.0,

@@ -18,7 +18,7 @@ fn main() {
     let pre_vote = arguments.iter().any(|argument| argument == "prevote");
 
     let nodes: Vec<String> = (1..=servers).map(fields::name).collect();
-    let plain = ["timeout", "heartbeat", "restart", "compact"].map(|name| json!({"name": name}));
+    let plain = ["timeout", "heartbeat", "expire", "restart", "compact"].map(|name| json!({"name": name}));
     let numbered =
         ["command", "read", "transfer", "add", "remove", "demote"].map(|name| json!({"name": name, "numbered": true}));
     let events = [&plain[..], &numbered[..]].concat();

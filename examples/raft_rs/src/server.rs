@@ -102,6 +102,7 @@ impl Server {
             "read" => self.node.read_index(text),
             "compact" if self.applied > self.node.store().snapshot.get_metadata().index => self.compact(),
             "transfer" => self.node.transfer_leader(number + 1),
+            "expire" if self.node.raft.lead_transferee.is_some() => self.node.raft.abort_leader_transfer(),
             "add" => self.change(ConfChangeType::AddNode, number + 1),
             "remove" if self.members.voters.len() > 1 => self.change(ConfChangeType::RemoveNode, number + 1),
             "demote" if self.members.voters.len() > 1 => self.change(ConfChangeType::AddLearnerNode, number + 1),

@@ -1,6 +1,7 @@
 """The search without bounds, on small systems and on the built-in Raft. `runs` makes it independent of any clock."""
 
 import time
+from contextlib import nullcontext
 
 import pytest
 from attrs import evolve, frozen
@@ -22,7 +23,16 @@ from checker import (
     replay,
 )
 from checker.errors import CheckerError
+from checker.model.sample import Sample
+from checker.model.state_space import StateSpace
+from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.builtin import adapt
+from checker.search.phases.guide import Inconclusive, guide_of
+from checker.search.phases.run import SampledRun
+from checker.search.phases.search import without_bounds
+from checker.search.phases.steps import StepMemo
+from checker.search.problem import Predicates
+from checker.traces.replay import Properties
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.states import CandidateState, FollowerState
@@ -269,6 +279,25 @@ def test_an_adapted_raft_does_its_background_work_when_the_faults_have_ended():
 
     assert report.verdict == "pass", report
     assert report.sampling.recoveries > 0
+
+
+@pytest.mark.parametrize("events", [{}, {"expire": None}], ids=["with expire", "without"])
+def test_an_adapted_leader_is_not_blamed_for_a_transfer_whose_order_is_lost(events):
+    builtin = adapt(Options(transfer=True), mixin=find_mutant("never_hands_over").rules)
+    server, message, reply = builtin._readers
+    raft = RaftAdapter(
+        builtin.system, server=server, message=message, reply=reply, features=["transfer"], events=events
+    )
+    space = StateSpace(system=raft, bounds=without_bounds(raft, "unordered", None, has_temporal=False))
+    guide = guide_of(raft)
+    run = SampledRun(StepMemo(space, Properties(), Predicates.of(None, (), ()), guide, Sample()))
+    run.happen(0, "timeout")
+    while run.flight:
+        run.deliver(run.flight[0])
+    assert run.happen(0, "transfer to s2")
+
+    with pytest.raises(Inconclusive) if events else nullcontext():
+        assert guide.recovery_problem(run, ending=1) is None
 
 
 LEASES = Options(check_quorum=True, linearizable_reads=True, lease_reads=True, prevote=True, transfer=True)
