@@ -31,6 +31,8 @@ def with_project_defaults(context: click.Context, command: click.Command, words:
     }
     if command.name not in _WITH_PATHS:
         flags = {flag for one in command.params for flag in one.opts}
+        if command.name == "explore" and not settings.system:
+            flags = {"--app"}  # its run is a scenario, which takes the rest from the table itself
         return [*(f"{flag}={value}" for flag, value in _subject(settings, values) if flag in flags), *words]
     if "" not in values:
         return [*words, *(settings.seen_from(Path.cwd(), path) for path in settings.paths)]

@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import click
 import pytest
@@ -14,6 +15,7 @@ from click.testing import CliRunner
 from checker import UsageError
 from scenarios.cli import raftframe
 from scenarios.commands.defaults import with_project_defaults
+from scenarios.explorer.tree import RunTree
 from scenarios.language.loader import load
 from scenarios.language.settings import settings_of
 from tests.tidy.repository import ROOT
@@ -44,6 +46,21 @@ def test_the_scenarios_of_a_new_project_pass_and_are_tidy(subject):
     assert code == 0 and "2 passed" in output, output
     assert (invoke("lint")[0], invoke("fmt", "--check")[0]) == (0, 0)
     assert yaml.safe_load(Path(".github/workflows/raftframe.yml").read_text())["jobs"]
+
+
+@pytest.mark.parametrize("subject", SUBJECTS)
+def test_explore_opens_a_new_project_with_its_properties(subject):
+    invoke("init", "--for", subject)
+    invariants = {one.rpartition(":")[2] for one in settings_of(Path.cwd()).invariants}
+
+    with (
+        mock.patch("scenarios.explorer.server.ExplorerServer"),
+        mock.patch.object(RunTree, "of", wraps=RunTree.of) as of,
+    ):
+        code, output = invoke("explore", "--no-browser")
+
+    assert code == 0, output
+    assert invariants <= {one.name for one in of.call_args.args[0].session.setup.properties}
 
 
 @pytest.mark.slow
