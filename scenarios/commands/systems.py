@@ -57,7 +57,7 @@ def reference_in(scenario: Path, reference: str) -> str:
 
 
 def commands_of(app: str, given: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the texts of the commands that the client of a search sends in turn."""
+    """Return the texts of the commands that the client of a search can send."""
     return given or (("credit 10", "credit 20") if app == "bank" else ("x", "y"))
 
 

@@ -33,7 +33,10 @@ class Verdict(StrEnum):
 
 
 EXPECTATIONS: Final = frozenset(
-    ("expect", "eventually", "always", "never", "action", "pause", "hold", "golden", "vacuous", "known-bug", "setup")
+    (
+        *("expect", "eventually", "always", "never", "elect", "action", "pause", "hold", "golden", "vacuous"),
+        *("known-bug", "setup"),
+    )
 )
 """The names of checks that a scenario itself makes. All other names are those of properties."""
 

@@ -16,6 +16,7 @@ from scenarios.language.loader import load
 from .support import loaded
 
 LOAD_S = 5.0  # of processor time; most take less than one
+TOO_LARGE = "with all calls and instances this file has more than 12,500 lines, or 1,000,000 characters"
 
 
 def calls(levels: int, line: str) -> str:
@@ -34,7 +35,7 @@ def check(file: LoadedFile, line: int, message: str) -> None:
 @pytest.mark.parametrize(
     ("body", "line", "message"),
     [
-        (calls(27, "call NEXT $x"), 86, "with all calls and instances this file has more than 1,000,000 characters"),
+        (calls(27, "call NEXT $x"), 86, TOO_LARGE),
         (calls(27, "call NEXT $x$x"), 41, "with its parameters this line has more than 10,000 characters"),
         (calls(60, "call NEXT $x"), 155, "blocks and calls are nested more than 50 levels deep"),
         ("note " + "a" * 10_000, 4, "a line of 10,005 characters"),
@@ -57,7 +58,7 @@ def test_a_body_that_asks_for_too_much(body: str, line: int, message: str) -> No
         (
             "param: A = {90}\nparam: B = {90}\n" + "assume: A != B or A == B\n" * 9,
             11,
-            "with all calls and instances this file has more than 1,000,000 characters",
+            TOO_LARGE,
         ),
     ],
     ids=["pairwise", "combinations", "assumptions"],
