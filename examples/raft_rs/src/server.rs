@@ -116,6 +116,10 @@ impl Server {
         while self.node.has_ready() {
             self.work();
         }
+        let raft = &mut self.node.raft;
+        if raft.state == StateRole::Leader && !self.members.voters.contains(&raft.id) {
+            raft.become_follower(raft.term, raft::INVALID_ID); // a removed leader would panic on its next commit
+        }
         true
     }
 
