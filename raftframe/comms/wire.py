@@ -124,6 +124,10 @@ class Codec:
         # itself too: while it is there, no other object can get the same id.
         self._commands: dict[int, tuple[Command, bytes]] = {}
 
+    def __getstate__(self) -> dict[str, Any]:
+        """Leave the cache out: another thread may be changing it, and its ids mean nothing in a copy."""
+        return {**vars(self), "_commands": {}}
+
     def __repr__(self) -> str:
         return f"Codec({sorted(self._classes)})"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 import struct
 from collections import Counter, OrderedDict, defaultdict, deque
 from dataclasses import dataclass
@@ -432,3 +433,11 @@ def test_the_bytes_are_pinned() -> None:
     assert CODEC.encode_message(message).hex() == (
         "9803a27331a273320300009291019403a16301930092a643726564697405c70901" + "01" + struct.pack(">Q", 0).hex() + "01"
     )
+
+
+def test_a_pickled_codec_has_no_cached_commands() -> None:
+    """A cluster of processes sends each server the codec that its clients are using meanwhile."""
+    codec, first = Codec(), Command("c", 1, "first")
+    codec.encode_entry(Entry(1, first))
+
+    assert pickle.dumps(codec) == pickle.dumps(Codec())
