@@ -179,6 +179,7 @@ def test_cut_links_stay_cut_over_a_restart(cluster: ProcessCluster) -> None:
 def test_messages_are_held_looked_at_and_dropped_one_by_one(cluster: ProcessCluster) -> None:
     """A held message arrives when it is released, or never."""
     target = followers(cluster)[0]
+    cluster.hold("votes", MessagePattern(RequestVote, source=target))  # as the leader, it would get no entries
     cluster.hold("entries", MessagePattern(AppendEntries, target=target))
     cluster.wait_until(lambda: len(cluster.wire(target)) >= 2, timeout_s=SOON_S)
     first, second, *_ = cluster.wire(target)
@@ -191,6 +192,7 @@ def test_messages_are_held_looked_at_and_dropped_one_by_one(cluster: ProcessClus
     assert not cluster.drop(second)
     assert not cluster.deliver(first)
     cluster.release("entries")
+    cluster.release("votes")
     cluster.wait_until(lambda: not cluster.wire(target), timeout_s=SOON_S)
 
 
