@@ -119,9 +119,9 @@ class PipeSystem:
 
     def step(self, actor: ActorId, state: Any, event: Event) -> Step | None:
         """Return the reaction of *actor*. Raise NondeterminismError if the program has two different ones."""
-        if state.system is not self:  # it has come from another process, and brought its system along
-            theirs: Step | None = state.system.step(actor, state, event)
-            return theirs
+        owner: PipeSystem = state.system
+        if owner is not self:  # the state has come from another process, and brought its system along
+            return owner.step(actor, state, event)
         if event in state.conflicts:
             raise NondeterminismError(state.conflicts[event])
         is_new, is_repeated = event not in state.steps, self._newest == (state, event)
