@@ -112,16 +112,30 @@ class Reigns(Style):
         return True
 
     def _outdate(self, start: SampledRun, leader: int, voters: Collection[int], deposed: list[int]) -> None:
-        """In a side branch, let the new *leader* commit a command. Then let clients ask those that still lead."""
+        """In side branches, let the new *leader* commit a command among its *voters*. The others are behind then.
+
+        Clients read from those that still lead. If the leader can compact its log, it does so and reaches everybody.
+        """
         shapes: list[Any] = [self.table.shape(state) for state in start.states]
         for old in (one for one in deposed if shapes[one].role == "leader" and "reads" in self.budgets):
-            run = start.fork()
-            run.sent = [*start.sent]
-            if run.happen(leader, self._guide.demands[0]):
-                for _ in range(MOST_WAVES):
-                    if not self.wave(run, [one for one in voters if one != old]):
-                        break
-                try_local_events(run, old, self.random)
+            try_local_events(self._committed(start, leader, {*voters} - {old}), old, self.random)
+        if "compact" in start.rules.places and len(voters) < len(self._members):
+            run = self._committed(start, leader, voters)
+            if run.happen(leader, "compact") and run.happen(leader, self._guide.heartbeat):
+                self._settle(run, self._servers)
+
+    def _committed(self, start: SampledRun, leader: int, group: Collection[int]) -> SampledRun:
+        """Return a copy of *start* in which *leader* has sent a command to *group*."""
+        run = start.fork()
+        run.sent = [*start.sent]
+        if run.happen(leader, self._guide.demands[0]):
+            self._settle(run, group)
+        return run
+
+    def _settle(self, run: SampledRun, group: Collection[int]) -> None:
+        for _ in range(MOST_WAVES):
+            if not self.wave(run, group):
+                return
 
     def _disturb(self, run: SampledRun, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
         """Let things happen to the *voters* while the requests of *candidate* are on their way.
