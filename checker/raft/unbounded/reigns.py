@@ -120,9 +120,15 @@ class Reigns(Style):
         for old in (one for one in deposed if shapes[one].role == "leader" and "reads" in self.budgets):
             try_local_events(self._committed(start, leader, {*voters} - {old}), old, self.random)
         if "compact" in start.rules.places and len(voters) < len(self._members):
-            run = self._committed(start, leader, voters)
-            if run.happen(leader, "compact") and run.happen(leader, self._guide.heartbeat):
-                self._settle(run, self._servers)
+            self._compact_repeatedly(start, leader, voters)
+
+    def _compact_repeatedly(self, run: SampledRun, leader: int, voters: Collection[int]) -> None:
+        """Let *leader* commit, compact and send, up to three times. Only the last exchange runs to its end."""
+        for left in reversed(range(self.random.choice((1, 2, 3)))):
+            run = self._committed(run, leader, voters)
+            if not (run.happen(leader, "compact") and run.happen(leader, self._guide.heartbeat)):
+                return
+            self._settle(run, self._servers, self.random.choice((1, 2, 3)) if left else MOST_WAVES)
 
     def _committed(self, start: SampledRun, leader: int, group: Collection[int]) -> SampledRun:
         """Return a copy of *start* in which *leader* has sent a command to *group*."""
@@ -132,8 +138,8 @@ class Reigns(Style):
             self._settle(run, group)
         return run
 
-    def _settle(self, run: SampledRun, group: Collection[int]) -> None:
-        for _ in range(MOST_WAVES):
+    def _settle(self, run: SampledRun, group: Collection[int], waves: int = MOST_WAVES) -> None:
+        for _ in range(waves):
             if not self.wave(run, group):
                 return
 
