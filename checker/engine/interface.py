@@ -102,6 +102,11 @@ class Search(Protocol):
         return (divmod(key, 1 << 32) for key in np.unique((actors << 32 | columns)[numbers != IMPOSSIBLE]).tolist())
 
     @property
+    def has_messages(self) -> bool:
+        """True if a message was in flight at first, or one of these steps has sent one."""
+        return bool(self.tables.messages)
+
+    @property
     def shortest(self) -> bool:
         """True if `schedule` returns a shortest schedule, as a search level by level does."""
         return True

@@ -183,6 +183,13 @@ class ReducedSearch(Search):
         met = self._met_steps()
         return sorted({(self.tables.states[state][0], column) for state, column, step in met if step != IMPOSSIBLE})
 
+    @property
+    def has_messages(self) -> bool:
+        """The tables also have the messages of steps that only a claim has tried."""
+        tables = self.tables
+        outcomes = (one for _, _, first in self._met_steps() if first != IMPOSSIBLE for one in tables.outcomes(first))
+        return bool(tables.space.initial().channels) or any(tables.rebuild_step(one).sends for one in outcomes)
+
     def _met_steps(self) -> Iterator[tuple[int, int, int]]:
         """Yield the local state, the event column and the first transition of each event that was offered."""
         for state, column in self.claims.enabled:

@@ -57,7 +57,7 @@ class Evidence:
             coverage.marks,
             coverage.first_depth,
             tuple(search.observations),
-            bool(search.tables.messages),
+            search.has_messages,
             _as_shown(search.tables.system, (search.tables.columns[actor][column] for actor, column in search.handled)),
         )
 

@@ -218,7 +218,7 @@ def test_all_that_safety_speaks_of() -> None:
     reduced = explore(raft_core(), role_term_log_commit, **asked)
 
     assert_same_verdicts(reduced, full)
-    assert (len(reduced.views), reduced.report.states) == (664, 1_015)
+    assert (len(reduced.views), reduced.report.states) == (664, 1_014)
 
 
 @pytest.mark.parametrize(

@@ -124,11 +124,11 @@ def test_reduced_is_full(name: str) -> None:
     "name", [pytest.param(name, marks=() if name in CRASHING else pytest.mark.slow) for name in CASES]
 )
 def test_with_a_crash(name: str) -> None:
-    """Restarts are fused, whatever the option; by that alone and with all others."""
+    """Restarts are fused, alone and with all other reductions. With leases, a restart starts a timer, and stays."""
     full = search(name, (), kept, 1)
 
     for kinds in (("fused",), REDUCTIONS):
         reduced = search(name, kinds, kept, 1)
         assert_same_verdicts(reduced, full)
-        assert "fused" in reduced.report.reduced_by
-        assert reduced.report.states < full.report.states
+        assert ("fused" in reduced.report.reduced_by) == (name != "lease_reads")
+        assert reduced.report.states < full.report.states or (name, kinds) == ("lease_reads", ("fused",))
