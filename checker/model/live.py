@@ -1,0 +1,122 @@
+"""Live nodes: actors that take one event after the other, and are never put back.
+
+`System.step` is a function of a state, so a system has to save, compare and restore its actors. A run that only goes
+forward needs none of that. A system that can do without it offers `live()`. `SteppedNodes` does the same for any other
+system through `System.step`, and is the slow twin of every implementation.
+
+The contract of `LiveNodes`:
+
+1. A run has a number, and actors of its own. Runs do not affect each other.
+2. The same events with the same choices give the same messages, marks, outputs and `choice`s as `System.step`.
+3. An impossible event gives None, and leaves the actor as it was.
+4. A state can be read like one of `System.step`, also with `System.read`, but only until its actor takes the next
+   event. States and messages need not be hashable. A message can be delivered any number of times.
+5. Nothing grows with the number of events or runs, apart from the actors' own data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from random import Random
+from typing import Any, Protocol, TypeAlias, runtime_checkable
+
+from checker.errors import UsageError
+from checker.model.system import ActorId, Event, State, Step, Steps, System, as_steps
+
+Chooser: TypeAlias = Random | str
+"""Selects one outcome of an event: at random, or by its `choice`. If no outcome has that `choice`, any one is taken."""
+Request: TypeAlias = tuple[int, ActorId, Event, Chooser]
+"""The number of a run, one of its actors, the next event of that actor, and the chooser of its outcome."""
+Answer: TypeAlias = Step | Exception | None
+"""The reaction to a request, or what the actor raised, or None if the event is impossible. An exception ends its run."""
+
+
+class LiveNodes(Protocol):
+    """The actors of several runs of one system."""
+
+    @property
+    def width(self) -> int:
+        """Return the number of runs that should share each call of `take`. It is 1 if a call costs nothing itself."""
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        """Make new actors for *run*, and return their initial states. An earlier run with this number ends."""
+
+    def take(self, requests: Sequence[Request]) -> list[Answer]:
+        """Return the answer to each request. No two requests are of the same run.
+
+        Raise UsageError if the system, not an actor, is wrong.
+        """
+
+    def close(self) -> None:
+        """End all runs, and release their processes and files."""
+
+
+@runtime_checkable
+class SupportsLiveNodes(Protocol):
+    """Optional: for a system that is faster if its actors are never put back."""
+
+    def live(self) -> LiveNodes | None:
+        """Return new live nodes, or None if this system has none."""
+
+
+@runtime_checkable
+class SupportsSettings(Protocol):
+    """Optional: for a system that can be configured in several ways. Each sampled run draws one."""
+
+    @property
+    def settings(self) -> Mapping[str, Sequence[Any]]:
+        """Return the values of each setting: texts, numbers or bools. The first value is the default."""
+
+    def with_settings(self, values: Mapping[str, Any]) -> System:
+        """Return the same system with *values*, and defaults for the rest. Raise UsageError for an unknown one."""
+
+
+class SteppedNodes:
+    """Live nodes of any system. Their states are those of `System.step`, so they stay valid."""
+
+    width = 1
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+        self._runs: dict[int, dict[ActorId, State]] = {}
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        """Return the initial states of *run*."""
+        self._runs[run] = {actor: self._system.initial(actor) for actor in self._system.actors}
+        return dict(self._runs[run])
+
+    def take(self, requests: Sequence[Request]) -> list[Answer]:
+        """Return the answer to each request."""
+        return [self._answer(*request) for request in requests]
+
+    def _answer(self, run: int, actor: ActorId, event: Event, chooser: Chooser) -> Answer:
+        states = self._runs[run]
+        try:
+            steps = as_steps(self._system.step(actor, states[actor], event))
+        except UsageError:
+            raise
+        except Exception as error:
+            return error
+        if not steps:
+            return None
+        step = choose(steps, chooser)
+        states[actor] = step.state
+        return step
+
+    def close(self) -> None:
+        """Forget all runs."""
+        self._runs.clear()
+
+
+def choose(steps: Steps, chooser: Chooser) -> Step:
+    """Return the one of *steps* that *chooser* selects."""
+    if len(steps) == 1:
+        return steps[0]
+    if isinstance(chooser, str):
+        return next((step for step in steps if step.choice == chooser), steps[0])
+    return chooser.choice(steps)
+
+
+def live_nodes(system: System) -> LiveNodes:
+    """Return the fastest live nodes that *system* has."""
+    return (system.live() if isinstance(system, SupportsLiveNodes) else None) or SteppedNodes(system)
