@@ -28,7 +28,7 @@ Chooser: TypeAlias = Random | str
 Request: TypeAlias = tuple[int, ActorId, Event, Chooser]
 """The number of a run, one of its actors, the next event of that actor, and the chooser of its outcome."""
 Answer: TypeAlias = Step | Exception | None
-"""The reaction to a request, or what the actor raised, or None if the event is impossible. An exception ends its run."""
+"""The reaction to a request, what the actor raised, or None if the event is impossible. An exception ends its run."""
 
 
 class LiveNodes(Protocol):
