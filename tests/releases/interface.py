@@ -33,6 +33,7 @@ PACKAGES = ("raftframe", "checker", "scenarios", "bank_app")
 PROGRAMS = {"raftframe": "scenarios.cli", "bank": "bank_app.cli"}
 SAMPLES = Path(__file__).resolve().with_name("files") / "programs" / "faa20dc"
 MAPS = {"marks", "events", "first_depth", "about", "before", "after", "logs", "not_reduced", "sometimes", "files"}
+MAPS |= {"not_exercised"}
 COMMANDS = (
     "run vote.scenario language/race.scenario",
     "run vote.scenario {mutant} forgets_vote_on_restart",
@@ -45,6 +46,15 @@ COMMANDS = (
     "help deliver",
     "doctor",
 )
+COMMANDS_SINCE_0_3 = (
+    "check --mutant votes_for_everybody --seed 0",
+    "check --bound timeouts=1",
+    "linearize ../0e60c6d/history.edn --initial 0 --independent",
+    "linearize ../0e60c6d/history.edn --initial 1 --independent",
+    "help mutants",
+    "help rules",
+    "help options",
+)
 
 
 @functools.cache
@@ -52,6 +62,7 @@ def keys_of(command):
     """Return the paths of all keys that *command* prints with --json."""
     with contextlib.chdir(SAMPLES):
         result = CliRunner().invoke(resolve("scenarios.cli:raftframe"), [*command.split(), "--json"])
+    assert result.stdout, (command, result.stderr, result.exception)
     return set(_paths(json.loads(result.stdout)))
 
 
@@ -106,13 +117,14 @@ def parameters_of(thing):
 
 
 def _public_places():
-    texts = [Path("README.md"), *Path("docs").glob("*.md"), *Path("examples").rglob("*.py"), *SAMPLES.glob("*.py")]
+    texts = [Path("README.md"), *Path("docs").glob("*.md"), *Path("examples").rglob("*.py")]
+    texts += SAMPLES.parent.rglob("*.py")
     text = "\n".join(path.read_text(encoding="utf-8") for path in texts)
     tops = "|".join(PACKAGES)
     wanted = {tuple(name.rsplit(".", 1)) for name in re.findall(rf"`((?:{tops})\.[\w.]*\w)", text)}
     for module, names in re.findall(rf"from ((?:{tops})[\w.]*) import ([\w, ]+|\([^)]*\))", text):
         wanted |= {(module, name) for name in re.findall(r"\w+", names)}
-    for package in (*PACKAGES, "raftframe.api", "raftframe.client", "raftframe.states", "checker.objects"):
+    for package in (".".join(path.parent.parts) for top in PACKAGES for path in Path(top).rglob("__init__.py")):
         wanted |= {(package, name) for name in _exported(package)}
     for module, name in sorted(wanted):
         try:
@@ -163,7 +175,7 @@ def record():
         for name, command in commands_of(program).items():
             yield from (f"flag {program} {name} {flag}" for flag in flags_of(command))
     is_first = "--bound" not in flags_of(commands_of("raftframe")["check"])
-    for template in COMMANDS:
+    for template in COMMANDS + (COMMANDS_SINCE_0_3 if "init" in commands_of("raftframe") else ()):
         command = template.format(
             bound="--limit" if is_first else "--bound", mutant="--state-map" if is_first else "--mutant"
         )

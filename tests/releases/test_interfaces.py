@@ -113,7 +113,11 @@ def test_the_package_has_one_version():
 def test_every_rule_of_a_release_is_still_called(release):
     """An override of a rule that nothing calls would be ignored without a word."""
     source = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "raftframe").rglob("*.py"))
-    members = [resolve(place) for place in recorded(release, "name") if re.search(r"states.*State\.", place)]
+    members = [
+        resolve(place)
+        for place in recorded(release, "name")
+        if re.search(r"(states.*|:(Base|Follower|PreCandidate|Candidate|Leader))State\.", place)
+    ]
     rules = {member.__name__ for member in members if inspect.isfunction(member)}
 
     assert len(rules) > 190

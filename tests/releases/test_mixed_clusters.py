@@ -92,8 +92,10 @@ def test_a_rolling_upgrade_keeps_the_state(cluster, release):
     cluster.wait_for_value("bob")
 
 
-@pytest.mark.parametrize(("majority", "latecomer"), [("0.2.0", None), (None, "0.2.0")])
-def test_snapshots_travel_between_this_version_and_0_2(cluster, majority, latecomer):
+@pytest.mark.parametrize(
+    ("majority", "latecomer"), [("0.2.0", None), (None, "0.2.0"), ("0.3.0", None), (None, "0.3.0")]
+)
+def test_snapshots_travel_between_this_version_and_a_release(cluster, majority, latecomer):
     for name in ("s1", "s2"):
         cluster.start(name, majority)
     cluster.write("ann")

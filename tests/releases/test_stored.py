@@ -1,11 +1,13 @@
 """The data that each release stored opens whole."""
 
 import json
+import os
 import shutil
 import subprocess
 import sys
 import time
 from contextlib import ExitStack, closing
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
@@ -19,8 +21,9 @@ from raftframe.comms.udp import loopback_addresses
 from raftframe.effects import Done
 from raftframe.storage.sqlite import SqliteLogStore
 from scenarios.cli import raftframe as command_line
+from tests.tidy.commands import run_raftframe
 
-from .support import FILES, each_release, sample, source_of
+from .support import FILES, RELEASES, each_release, sample, source_of
 
 NAMES = ("s1", "s2", "s3")
 
@@ -135,8 +138,12 @@ def test_a_counterexample_still_fails(release, tmp_path):
 @pytest.mark.parametrize("name", ["counterexample.json", "scenario_trace.json"])
 def test_every_value_of_a_trace_is_read(release, name, tmp_path):
     sample(release, name, tmp_path)
-    stored = json.loads((tmp_path / name).read_text())
 
+    assert_read_whole(name)
+
+
+def assert_read_whole(name):
+    stored = json.loads(Path(name).read_text())
     read = json.loads(raftframe("show", name, "--json")[1])
 
     for before, after in zip(
@@ -153,7 +160,37 @@ def test_a_recorded_scenario_passes(release, tmp_path):
     assert raftframe("run", "recorded.scenario")[0] == 0
 
 
-def test_a_history_and_event_logs_are_judged(tmp_path):
-    sample("0.2.0", "records.tar.xz", tmp_path)
+@pytest.mark.parametrize("release", [*RELEASES][1:])
+def test_a_history_and_event_logs_are_judged(release, tmp_path):
+    sample(release, "records.tar.xz", tmp_path)
 
     assert (raftframe("linearize", "history.jsonl", "--model", "bank")[0], raftframe("validate", "events")[0]) == (0, 0)
+
+
+@pytest.mark.parametrize("name", ["shop", "tokens", "raft"])
+def test_a_counterexample_of_a_users_system_still_fails(name, tmp_path):
+    expected = sample("0.3.0", "own_systems.tar.xz", tmp_path)[name]
+    output = tmp_path / "output"
+
+    code = run_raftframe(["raftframe", "replay", f"{name}.scenario", "--json"], tmp_path, dict(os.environ), output)
+
+    assert code == 1
+    assert expected["property"] in {failure["check"] for failure in json.loads(output.read_text())["failures"]}
+    assert_read_whole(f"{name}.json")
+
+
+def test_a_written_test_still_fails(tmp_path):
+    sample("0.3.0", "own_systems.tar.xz", tmp_path)
+
+    done = subprocess.run([sys.executable, "-m", "pytest", "-q", "test_tokens.py"], capture_output=True, text=True)
+
+    assert (done.returncode, "AssertionError: one_token" in done.stdout) == (1, True)
+
+
+def test_a_log_keeps_the_own_fields_of_a_state_map(tmp_path):
+    """The server starts once more, so it wins one more election and takes one more command."""
+    expected = sample("0.3.0", "log_with_own_fields.tar.xz", tmp_path)
+
+    done = subprocess.run([sys.executable, "lone_server.py"], capture_output=True, text=True, check=True)
+
+    assert json.loads(done.stdout) == {name: count + 1 for name, count in expected.items()}
