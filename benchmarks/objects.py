@@ -14,8 +14,8 @@ from statistics import median
 
 from checker.explore import check
 from checker.model.system import Bounds
-from checker.objects.choices import Chosen
-from checker.objects.state import record_of
+from checker.objects.ground.choices import Chosen
+from checker.objects.steps.state import record_of
 from checker.objects.system import ObjectSystem
 from examples.async_lock import mended_locks
 from examples.mutex import mutexes

@@ -106,7 +106,7 @@ def _why_vacuous(observations: Iterable[tuple[HistoryEvent, ...]]) -> str | None
 
 def _thawed(event: object) -> HistoryEvent:
     """Return *event* with ordinary lists and dicts, if it has frozen ones of an `ObjectSystem`."""
-    from checker.objects.values import thaw  # loads all that runs mutable objects, which Raft does not need
+    from checker.objects.ground.values import thaw  # loads all that runs mutable objects, which Raft does not need
 
     match event:
         case Call(client, operation, number):
@@ -180,7 +180,7 @@ class ClassSpecification:
 
     def apply(self, state: Any, operation: Any) -> tuple[Hashable, object]:
         """Call the method. Raise UsageError if there is none of this name."""
-        from checker.objects.messages import pack, unpack
+        from checker.objects.memory.messages import pack, unpack
 
         step = self._system.step("object", state, Deliver("client", pack(operation)))
         assert isinstance(step, Step)

@@ -1,9 +1,11 @@
 """Names that earlier releases of this package offered. `raftframe.deprecated.aliases` makes them work."""
 
+from checker.deprecated import objects
 from raftframe.deprecated.aliases import Deprecations, install
 
 TABLE = Deprecations(
     modules={
+        **objects.MODULES,
         "checker.answer": "checker.search.run_search",
         "checker.distributed.ray_crew": "checker.distributed.ray_pool",
         "checker.engine.checkpoints": "checker.engine.store.checkpoints",
@@ -42,6 +44,7 @@ TABLE = Deprecations(
         "checker.world": "checker.model.state_space",
     },
     names={
+        **objects.NAMES,
         "checker": {"LocalKind": "checker:EventKind"},
         "checker.answer": {"answer": "checker.search.run_search:run_search"},
         "checker.distributed.exchange": {"Holding": "checker.engine.interface:WorkerStats"},

@@ -23,14 +23,11 @@ class _LikeType(type):
     def __call__(cls, *given: Any, **named: Any) -> Any:
         kind = type(*given, **named)
         if not getattr(kind, "IS_STAND_IN", False):
-            return kind if kind.__module__ != "checker.objects.values" else _ORIGINALS[kind.__base__]
+            return vars(kind).get("FROZEN_COPY_OF", kind)
         return given[0].__class__
 
     def __instancecheck__(cls, thing: object) -> bool:
         return isinstance(thing, type)
-
-
-_ORIGINALS: Final[dict[Any, type]] = {list: list, dict: dict, frozenset: set}
 
 
 class RealType(metaclass=_LikeType):

@@ -11,16 +11,20 @@
     )
     report = check(mutexes, properties=[one_holder], bounds=Bounds({"want": 2}))
 
-`system.py` and `runner.py` run the steps, and `node.py` is what an object gets in place of sockets. `snapshots.py`
-saves its contents and puts them back, and `variables.py` does so for all state outside of the object. `world.py`
-leads clocks, files and random numbers to the node, and `refusals.py` stops every other call to the machine. `judge.py`
-replays steps in a fresh process. `choices.py` lets a node choose, and the search try each option. `event_loop.py` runs
-asyncio services, and `sockets.py` connects them.
+`system.py` is the entrance. Each layer imports only those below it:
+
+    audit       replays steps in a fresh process, and explains differences
+    steps       brings a node to a state, lets it handle an event, and keeps the result
+    runtimes    runs a node's code: plain calls, or an event loop
+    world       is a node's machine: clock, disk, randomness, network; the rest is refused
+    views       shows objects to properties
+    memory      saves, compares and restores objects and global variables; copies messages
+    ground      redirects functions of Python; frozen values, virtual time, choices
 """
 
 from __future__ import annotations
 
-from checker.objects.node import Node
 from checker.objects.system import ObjectSystem
+from checker.objects.world.node import Node
 
 __all__ = ["Node", "ObjectSystem"]

@@ -25,19 +25,19 @@ from checker.model.system import (
     Steps,
     as_result,
 )
-from checker.objects.choices import NodeEvent, next_choice, too_many_choices
-from checker.objects.differences import explain_difference
-from checker.objects.disk import read_files
-from checker.objects.event_loop import LOOP_TURN
-from checker.objects.guard import BlockingCallError
-from checker.objects.judge import Judge
-from checker.objects.messages import unpack
-from checker.objects.node import Node
-from checker.objects.packets import describe_packet
-from checker.objects.runner import POWER_FAILURE, RESTART, START, TIMER, History, ObjectRunner, UserProgram
-from checker.objects.state import NodeState, Outcome, RaisedError, Record, Result, record_of
-from checker.objects.superfluous import find_superfluous
-from checker.objects.time_jumps import CLOCK_GAP, TIME_JUMP, TIME_JUMPS
+from checker.objects.audit.differences import explain_difference
+from checker.objects.audit.judge import Judge
+from checker.objects.audit.superfluous import find_superfluous
+from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
+from checker.objects.memory.messages import unpack
+from checker.objects.runtimes.aio.event_loop import LOOP_TURN
+from checker.objects.steps.runner import POWER_FAILURE, RESTART, START, TIMER, History, ObjectRunner, UserProgram
+from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record, Result, record_of
+from checker.objects.world.disk import read_files
+from checker.objects.world.guard import BlockingCallError
+from checker.objects.world.network.packets import describe_packet
+from checker.objects.world.node import Node
+from checker.objects.world.time_jumps import CLOCK_GAP, TIME_JUMP, TIME_JUMPS
 
 MAX_REPEATED: Final = 1_000
 _UNKNOWN: Final = RaisedError(Exception, "")  # in place of the outcome of a step that was not taken yet

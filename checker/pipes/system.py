@@ -21,7 +21,7 @@ from weakref import WeakValueDictionary
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.model.description import describe_as_message
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Message, Send, Step
-from checker.objects.values import freeze
+from checker.objects.ground.values import freeze
 from checker.pipes.program import Program, ProgramError, shorten
 
 MAX_HISTORY: Final = 2_000  # characters

@@ -18,7 +18,7 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
-from checker.objects.output import OUTPUT
+from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import FOLLOWER, Confirmation, ServerView

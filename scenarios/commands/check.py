@@ -167,7 +167,7 @@ def command(form: OutputFormat, coverage: bool, verbose: bool, **values: Any) ->
     options.validate_output_files()
     click.get_current_context().with_resource(importing_from(options.folders()))
     if options.reference is not None:
-        from checker.objects.output import OUTPUT  # slow to import
+        from checker.objects.world.output import OUTPUT  # slow to import
 
         click.get_current_context().with_resource(OUTPUT.discarded())
     with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):

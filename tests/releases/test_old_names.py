@@ -1,5 +1,6 @@
 """Each old name works, and gives one warning that names today's spelling and the user's line."""
 
+import pickle
 import subprocess
 import sys
 import warnings
@@ -15,6 +16,7 @@ from checker import Bounds, Checkpoint, Distributed, ExactStates, Full, Limits, 
 from checker.deprecated import searches
 from checker.deprecated.mutants import MUTANTS
 from checker.errors import UsageError
+from checker.objects.ground.values import FrozenList
 from checker.raft.mutants import find_mutant
 from examples.two_phase_commit import TwoPhaseCommit
 from raftframe import Command, Options, StandardStateMap
@@ -268,3 +270,13 @@ def test_a_patch_of_an_old_rule_is_called_while_it_lasts(monkeypatch):
 def test_a_misspelled_old_rule_gets_the_current_name():
     with pytest.warns(MisspelledRuleWarning, match="did you mean on_elected"):
         StandardStateMap(BankingApp(), mixin=type("Mine", (), {"on_taking_ofice": lambda self, step: step}))
+
+
+def test_a_pickle_that_names_a_flat_module_of_objects_loads():
+    data = b"cchecker.objects.values\nFrozenList\n((lI1\natR."
+
+    with pytest.warns(DeprecationWarning, match="checker.objects.ground.values"):
+        sys.modules.pop("checker.objects.values", None)
+        loaded = pickle.loads(data)
+
+    assert type(loaded) is FrozenList and loaded == [1]

@@ -65,6 +65,38 @@ def test_the_general_checker_imports_no_raft() -> None:
     assert "checker.engine.kernel" in explores
 
 
+LAYERS_OF_OBJECTS = ("ground", "memory", "views", "world", "runtimes", "steps", "audit", "system")  # the lowest first
+
+
+def modules_of_objects():
+    return {module: path for module, path in modules().items() if module.startswith("checker.objects.")}
+
+
+def test_each_layer_of_objects_imports_only_those_below_it() -> None:
+    """A module outside of every layer fails too."""
+    height = {module: LAYERS_OF_OBJECTS.index(module.split(".")[2]) for module in modules_of_objects()}
+
+    wrong = [
+        f"{module} imports {name}, which is in a higher layer"
+        for module, path in modules_of_objects().items()
+        for name in sorted(imports(path) & height.keys())
+        if height[name] > height[module]
+    ]
+    assert not wrong, "\n".join(wrong)
+
+
+def test_no_module_of_objects_is_named_as_text() -> None:
+    """A comparison with such a text would become false after a move, without an error."""
+    wrong = [
+        f"{shown(path)}:{node.lineno}: {node.value!r}; import the class, or mark it with an attribute"
+        for module, path in modules().items()
+        if module.startswith("checker.") and not module.startswith("checker.deprecated")
+        for node in ast.walk(tree(path))
+        if isinstance(node, ast.Constant) and re.fullmatch(r"checker\.objects(\.\w+)+", str(node.value))
+    ]
+    assert not wrong, "\n".join(wrong)
+
+
 GENERAL = ("scenarios/language", "scenarios/runner")
 WORDS_OF_RAFT = re.compile(
     r"\b(raft|leaders?|followers?|candidates?|elections?|votes?|RequestVote|AppendEntries|bank|credit|debit|balance)\b",

@@ -29,8 +29,8 @@ from checker.model.system import (
     System,
     as_result,
 )
-from checker.objects.output import OUTPUT
 from checker.objects.system import ObjectSystem
+from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.events import DEFAULT_EVENTS, FAIL_WRITE, FEATURES, adapted_kinds, find_events
 from checker.raft.adapter.properties import safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2

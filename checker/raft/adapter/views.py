@@ -16,8 +16,8 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.description import describe_as_message, show
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
-from checker.objects.messages import pack, unpack
-from checker.objects.sockets import Datagram, Segment
+from checker.objects.memory.messages import pack, unpack
+from checker.objects.runtimes.aio.sockets import Datagram, Segment
 from raftframe import Entry, Log
 
 LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER, DOWN = "leader", "candidate", "precandidate", "follower", "down"

@@ -13,7 +13,7 @@ from attrs import frozen
 
 from checker.model import properties
 from checker.model.description import MAX_TEXT, describe, describe_as_message, differences
-from checker.objects.clock import START, Instant
+from checker.objects.ground.clock import START, Instant
 
 
 class Colour(Enum):

@@ -13,7 +13,7 @@ import pytest
 from attrs import define, field, frozen
 
 from checker.model.identity import MUTABLE, Interner, is_same
-from checker.objects.values import FrozenDict
+from checker.objects.ground.values import FrozenDict
 
 
 @frozen

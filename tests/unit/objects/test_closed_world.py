@@ -26,7 +26,7 @@ import numpy
 import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
-from checker.objects.clock import START
+from checker.objects.ground.clock import START
 
 
 class Subject:

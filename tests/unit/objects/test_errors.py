@@ -17,7 +17,7 @@ import pytest
 
 from checker import Bounds, check
 from checker.objects import Node
-from checker.objects.guard import GUARD
+from checker.objects.world.guard import GUARD
 
 from .toys import Toy, system_of
 
@@ -144,7 +144,7 @@ def test_a_process_that_takes_its_time_to_end_is_not_killed() -> None:
     """While Python ends, nobody handles the signal any more."""
     program = """
 import time
-from checker.objects.guard import GUARD
+from checker.objects.world.guard import GUARD
 
 class Slow:
     def __del__(self, sleep=time.sleep):
@@ -176,7 +176,7 @@ def test_an_attribute_that_cannot_be_read_is_named() -> None:
 def test_a_process_ends_without_a_signal() -> None:
     program = """if True:
         import atexit, signal
-        from checker.objects.guard import GUARD
+        from checker.objects.world.guard import GUARD
         atexit.register(lambda: print(signal.getitimer(signal.ITIMER_REAL)))  # runs after what is registered later
         GUARD.begin()
         GUARD.end()

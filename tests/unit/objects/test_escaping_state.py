@@ -16,7 +16,7 @@ import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
 from checker.model.second_process import SWITCH
-from checker.objects.guard import GUARD
+from checker.objects.world.guard import GUARD
 
 TWICE = Bounds({"add": 2})
 needs_fork = pytest.mark.skipif(not hasattr(os, "fork"), reason="the fresh process is a fork")

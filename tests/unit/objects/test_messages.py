@@ -10,7 +10,7 @@ import pytest
 
 from checker import Bounds, Full, check
 from checker.objects import Node
-from checker.objects.messages import pack, unpack
+from checker.objects.memory.messages import pack, unpack
 
 from .toys import Toy, system_of
 

@@ -14,9 +14,9 @@ import pytest
 from checker import Bounds, Invariant, check
 from checker.explore import Report
 from checker.objects import Node, ObjectSystem
-from checker.objects.attributes import UNKNOWN, attribute_in, class_in
-from checker.objects.frozen_copies import copy_data
-from checker.objects.state import record_of
+from checker.objects.steps.state import record_of
+from checker.objects.views.attributes import UNKNOWN, attribute_in, class_in
+from checker.objects.views.frozen_copies import copy_data
 from checker.traces.replay import replay
 
 from .scribbler import random_system

@@ -12,9 +12,9 @@ import pytest
 
 from checker import Bounds, Full, check
 from checker.objects import ObjectSystem
-from checker.objects.clock import Instant
-from checker.objects.saved_contents import MANY_ATTRIBUTES, PRESENT, ObjectSnapshot
-from checker.objects.snapshots import Snapshotter
+from checker.objects.ground.clock import Instant
+from checker.objects.memory.saved_contents import MANY_ATTRIBUTES, PRESENT, ObjectSnapshot
+from checker.objects.memory.snapshots import Snapshotter
 from examples.mutex import mutexes
 
 from .scribbler import random_system

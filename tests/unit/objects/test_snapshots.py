@@ -10,9 +10,10 @@ import attrs
 import pytest
 
 from checker import Bounds, Full, check
-from checker.objects import Node, ObjectSystem, foreign, snapshots
-from checker.objects.redirects import RUNNING
-from checker.objects.snapshots import Snapshotter
+from checker.objects import Node, ObjectSystem
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.memory import foreign, snapshots
+from checker.objects.memory.snapshots import Snapshotter
 
 from .toys import Hoarder, Sharing, Slotted, system_of
 

@@ -1,0 +1,126 @@
+"""Explains why one step had two results, although the node was in the same state both times."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from functools import partial
+from typing import Any, Final
+
+from checker.model.description import ABSENT, describe, shorten, show
+from checker.model.step_differences import MAX_TEXT, explain_differences
+from checker.model.step_runner import describe_event
+from checker.model.system import Local, Send
+from checker.objects.ground.choices import NodeEvent, without_options
+from checker.objects.memory.messages import unpack
+from checker.objects.memory.paths import contents, path_to
+from checker.objects.steps.runner import History, ObjectRunner, Reaction
+
+MAX_SHOWN: Final = 3
+
+
+def explain_difference(runner: ObjectRunner, ways: Sequence[History], event: NodeEvent, one: Any, other: Any) -> str:
+    """Return a text for the two outcomes *one* and *other* of *event*, after the first and the last of *ways*."""
+    first, last = ways[0], ways[-1]
+    text = f"{first.actor} answers {text_of_event(event)} differently the second time: {_results(one, other)}"
+    hidden = differences(runner.read(first, contents), runner.read(last, contents))
+    if hidden:
+        return (
+            f"{text}; the state before was the same except for {hidden}, which does not tell states apart: take it out "
+            f"of ignore="
+        )
+    after = _after(runner, first, last, event)
+    return f"{text}{f'; afterwards {after}' if after else ''}; likely cause: {_cause(runner, last, event)}"
+
+
+def _cause(runner: ObjectRunner, history: History, event: NodeEvent) -> str:
+    """Return the set whose order matters for *event*. If there is none, the cause is outside of the object."""
+
+    def differs(turned: Sequence[set[Any]]) -> bool:
+        return _fingerprint(runner, history, event, ()) != _fingerprint(runner, history, event, turned)
+
+    for members in history.snapshot.sets if not differs(()) else ():
+        if differs([members]):
+            path = runner.read(history, partial(path_to, wanted=members))
+            return f"the order of the set {path}, which is another one in every process: go through sorted(...) of it"
+    return outer_cause(runner)
+
+
+def outer_cause(runner: ObjectRunner) -> str:
+    """Return what outside of a node may have made a step differ, and the way out."""
+    escaped = runner.control.survey.changed()
+    if escaped:
+        return (
+            f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: write control=[{escaped[0].partition('.')[0]!r}]"
+            f", so that each node has its own"
+        )
+    names = Counter((kind.__module__, kind.__qualname__) for kind in runner.kinds)
+    anew = sorted(name for (_, name), count in names.items() if count > 1)
+    if anew:
+        return f"the class {anew[0]} is made anew in each run: define it at the top level of its module"
+    return (
+        "something outside of the modules under control, such as a global variable of a library (name the library in "
+        "control=), or an address, as in id() and hash() of an object"
+    )
+
+
+def _fingerprint(runner: ObjectRunner, history: History, event: NodeEvent, turned: Sequence[set[Any]]) -> object:
+    try:
+        result = runner.run(history, event, turned)
+    except Exception as error:
+        return show(error)
+    return None if result is None else (result[1], result[0].snapshot.key)
+
+
+def _results(one: Any, other: Any) -> str:
+    """Return what differs between two outcomes: exceptions, messages or marks."""
+    if one == other:
+        return "it chooses from other options"
+    if isinstance(one, tuple) and isinstance(other, tuple):
+        before, after = (describe(readable(reaction)) for _, reaction in (one, other))
+        return "its state is another one" if before == after else explain_differences(before, after, "{}, then {}")
+    return f"{_result(one)}, then {_result(other)}"
+
+
+def readable(reaction: Reaction) -> dict[str, list[Any]]:
+    """Return what a node did, with messages as they were sent."""
+    return {
+        "sends": [Send(send.target, unpack(send.message)) for send in reaction.sends],
+        "marks": list(reaction.marks),
+        "replies": [unpack(reply) for reply in reaction.replies],
+    }
+
+
+def _result(outcome: Any) -> str:
+    """Return in words whether an event succeeded."""
+    if isinstance(outcome, tuple):
+        return "it succeeds"
+    return "it is impossible" if outcome is None else f"it raises {shorten(show(outcome), MAX_TEXT)}"
+
+
+def _after(runner: ObjectRunner, first: History, last: History, event: NodeEvent) -> str:
+    """Return the attributes that differ after *event* has been handled twice."""
+    found = []
+    for history, turned in ((first, []), (last, last.snapshot.sets)):
+        try:
+            result = runner.run(history, event, turned)
+        except Exception:
+            return ""
+        if result is None:
+            return ""
+        found.append(runner.read(result[0], contents))
+    return differences(*found)
+
+
+def differences(one: Mapping[str, str], other: Mapping[str, str]) -> str:
+    """Return the paths whose texts differ, each with both texts."""
+    changed = [path for path in {**one, **other} if one.get(path) != other.get(path)]
+    texts = [[shorten(values.get(path, ABSENT)) for values in (one, other)] for path in changed[:MAX_SHOWN]]
+    shown = [f"{path} ({before}, then {after})" for path, (before, after) in zip(changed, texts, strict=False)]
+    return " and ".join(shown) + (" and more" if len(changed) > MAX_SHOWN else "")
+
+
+def text_of_event(event: NodeEvent) -> str:
+    """Return the name of an event, or its message."""
+    bare = without_options(event)
+    return bare.kind if isinstance(bare, Local) else describe_event(bare)

@@ -1,0 +1,183 @@
+"""Judges steps by a replay of the node's own events in a fresh process.
+
+A step that is repeated in the process of the search sees the same polluted variable again, and agrees with itself. So
+a copy of the process is set aside before the first step. For each step of a sample it forks a child, which makes the
+node and takes its events, and nothing else. If the result differs from that of the search, state has escaped.
+
+The child takes the step first. If a C extension crashes or hangs there, the search reports that and goes on.
+"""
+
+from __future__ import annotations
+
+import collections
+import gc
+import importlib
+import os
+import pickle
+import signal
+import sys
+import threading
+import warnings
+import weakref
+from collections.abc import Callable, Hashable, Iterable
+from contextlib import suppress
+from typing import Any, BinaryIO, Final, NoReturn
+
+from checker.model.second_process import SWITCH
+from checker.objects.ground.redirects import outside
+from checker.objects.world.guard import GUARD, BlockingCallError
+
+FIRST_STEPS: Final = 24  # all are judged; later the first, second, fourth, eighth ... of each kind
+NO_FORK_GAP: Final = "this system cannot fork, so no step was replayed in a fresh process"
+
+
+class NoAnswer(Exception):
+    """The fresh process cannot be asked."""
+
+
+class FreshProcess:
+    """A copy of this process as it is now. It answers each request in a child of its own, with *answer*."""
+
+    def __init__(self, answer: Callable[[Any], Any]) -> None:
+        self._owner = os.getpid()
+        self._count = 0
+        self._counts: collections.Counter[Hashable] = collections.Counter()
+        requests, answers = os.pipe(), os.pipe()
+        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # the copy needs no other thread
+            self._pid = os.fork()
+        if not self._pid:
+            _serve(requests[0], answers[1], answer)
+        os.close(requests[0])
+        os.close(answers[1])
+        self._requests, self._answers = os.fdopen(requests[1], "wb"), os.fdopen(answers[0], "rb")
+        self.end = weakref.finalize(self, _end, self._owner, self._pid, self._requests, self._answers)
+
+    def is_due(self, kind: Hashable) -> bool:
+        """Count a new step of a *kind*, and check whether it belongs to the sample."""
+        self._count += 1
+        self._counts[kind] += 1
+        return self._count <= FIRST_STEPS or self._counts[kind].bit_count() == 1
+
+    def ask(self, request: Any, libraries: Iterable[str] = ()) -> Any:
+        """Import *libraries*, and return the answer to *request*. Raise BlockingCallError if the child dies."""
+        if not self.end.alive or os.getpid() != self._owner:
+            raise NoAnswer("it has ended")
+        try:
+            packed = pickle.dumps(request, pickle.HIGHEST_PROTOCOL)
+        except Exception as error:
+            raise NoAnswer(f"an event cannot be pickled: {error}") from error
+        try:
+            pickle.dump((packed, list(libraries), GUARD.limit_s), self._requests)
+            self._requests.flush()
+            code, data = pickle.load(self._answers)
+        except BaseException as error:  # also Ctrl-C: its answer must not be taken for that to the next request
+            self.end()
+            if isinstance(error, OSError | EOFError):
+                raise NoAnswer("it has ended") from error
+            raise
+        if code < 0:
+            raise BlockingCallError(_cause_of_death(signal.Signals(-code)))
+        if not data:
+            raise NoAnswer("it cannot take the events")
+        return pickle.loads(data)
+
+
+_LIVING: Final[collections.deque[weakref.ref[FreshProcess]]] = collections.deque()
+MAX_LIVING: Final = 4
+
+
+def start(answer: Callable[[Any], Any]) -> FreshProcess | None:
+    """Return a fresh process, or None if there can be none. The oldest one ends if there are too many."""
+    if os.environ.get(SWITCH) == "off" or not hasattr(os, "fork"):
+        return None
+    while len(_LIVING) >= MAX_LIVING:
+        if (old := _LIVING.popleft()()) is not None:
+            old.end()
+    try:
+        with outside():
+            process = FreshProcess(answer)
+    except OSError:  # the system has no room for one more
+        return None
+    _LIVING.append(weakref.ref(process))
+    return process
+
+
+def _end(owner: int, pid: int, *pipes: BinaryIO) -> None:
+    with outside():
+        for pipe in pipes:
+            with suppress(OSError):
+                pipe.close()
+        if os.getpid() == owner:
+            with suppress(OSError):
+                os.kill(pid, signal.SIGKILL)
+                os.waitpid(pid, 0)
+
+
+def _cause_of_death(number: signal.Signals) -> str:
+    advice = "replace the call into the C extension while the class is checked"
+    if number == signal.SIGALRM:
+        return f"has not returned for {GUARD.limit_s:g} seconds, and stands in C code: {advice}"
+    if number == signal.SIGXFSZ:
+        return f"writes a real file from C code, which bypasses the node's files: {advice}"
+    return f"crashes the process ({number.name}): {advice}"
+
+
+# --- in the fresh process ---------------------------------------------------------------------------------------------
+
+
+def _serve(requests: int, answers: int, answer: Callable[[Any], Any]) -> NoReturn:
+    """Answer requests until the search ends. Nothing that was inherited is flushed, finalized or kept open."""
+    try:
+        gc.disable()
+        gc.freeze()
+        for number in signal.valid_signals():
+            if callable(signal.getsignal(number)) and threading.current_thread() is threading.main_thread():
+                signal.signal(number, signal.SIG_IGN if number == signal.SIGINT else signal.SIG_DFL)
+        nothing = os.open(os.devnull, os.O_RDWR)
+        for name in os.listdir("/dev/fd"):  # noqa: PTH208
+            if int(name) not in (requests, answers, nothing):
+                os.dup2(nothing, int(name))
+        source, target = os.fdopen(requests, "rb"), os.fdopen(answers, "wb")
+        while True:
+            packed, libraries, GUARD.limit_s = pickle.load(source)
+            for library in libraries:
+                importlib.import_module(library)
+            pickle.dump(_in_child(packed, answer), target)
+            target.flush()
+    finally:
+        os._exit(0)
+
+
+def _in_child(packed: bytes, answer: Callable[[Any], Any]) -> tuple[int, bytes]:
+    """Return the exit code of a child that answers one request, and its answer."""
+    import resource
+
+    source, target = os.pipe()
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        pid = os.fork()
+    if not pid:
+        try:
+            sys.dont_write_bytecode = True
+            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+            request = pickle.loads(packed)
+            GUARD.on_pause = _set_limits
+            _set_limits(is_lifted=False)
+            with os.fdopen(target, "wb") as pipe:
+                pickle.dump(answer(request), pipe)
+        finally:
+            os._exit(0)
+    os.close(target)
+    with os.fdopen(source, "rb") as pipe:
+        data = pipe.read()
+    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]), data
+
+
+def _set_limits(is_lifted: bool) -> None:
+    """Let the operating system end this process if C code hangs, or writes a real file. Imports may do both."""
+    import resource
+
+    for number in (signal.SIGALRM, signal.SIGXFSZ):
+        signal.signal(number, signal.SIG_DFL)
+    most = resource.getrlimit(resource.RLIMIT_FSIZE)[1]
+    resource.setrlimit(resource.RLIMIT_FSIZE, (most if is_lifted else 0, most))
+    signal.setitimer(signal.ITIMER_REAL, 0 if is_lifted else 2 * GUARD.limit_s + 2)

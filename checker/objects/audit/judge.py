@@ -1,0 +1,110 @@
+"""Compares steps of the search with their replay in a fresh process, and names the state that has escaped."""
+
+from __future__ import annotations
+
+import os
+from functools import partial
+from typing import Any, Final
+
+from checker.model.system import ActorId, Local
+from checker.objects.audit import fresh
+from checker.objects.audit.differences import differences, outer_cause, readable, text_of_event
+from checker.objects.ground.choices import NodeEvent, without_options
+from checker.objects.ground.libraries import LIBRARIES
+from checker.objects.memory.paths import contents
+from checker.objects.steps.runner import History, ObjectRunner, Reaction
+from checker.objects.world.guard import BlockingCallError
+from checker.objects.world.node import Node
+
+Observation = dict[str, str]  # the texts of a node's values, by path
+_OUTCOME: Final = "the step"
+
+
+class Judge:
+    """The fresh process of one runner. It must be made before the runner's first step."""
+
+    def __init__(self, runner: ObjectRunner) -> None:
+        self._runner = runner
+        self._process = fresh.start(partial(_answer, runner))
+        self.gaps: set[str] = set() if hasattr(os, "fork") else {fresh.NO_FORK_GAP}
+        self._deaths: dict[ActorId, str | None] = {}  # why the object of a node cannot be made
+
+    def try_to_make(self, actor: ActorId) -> None:
+        """Raise BlockingCallError if making the object of *actor* would crash or hang the process."""
+        if actor not in self._deaths:
+            self._deaths[actor] = None
+            try:
+                self._ask(actor, ())
+            except BlockingCallError as error:
+                self._deaths[actor] = str(error)
+        if self._deaths[actor] is not None:
+            raise BlockingCallError(self._deaths[actor])
+
+    def replay(self, history: History, event: NodeEvent) -> Observation | None:
+        """Return the result of a new step in a fresh process, or None if the step is not in the sample.
+
+        Raise BlockingCallError if it does not end there.
+        """
+        if self._process is None:
+            return None
+        bare = without_options(event)
+        if not self._process.is_due((history.actor, bare.kind if isinstance(bare, Local) else type(bare))):
+            return None
+        return self._ask(history.actor, (*history.events, event))
+
+    def compare(self, before: History, event: NodeEvent, there: Observation, result: Any) -> str | None:
+        """Return a reason if *result*, of the same step in the search, differs from the observation *there*."""
+        runner = self._runner
+        if isinstance(result, tuple):
+            here = runner.read_node(result[0], partial(_observe, runner, reaction=result[1]))
+        else:
+            here = _observe_failure(result)
+        if here == there:
+            return None
+        if _OUTCOME in here or _OUTCOME in there:
+            here, there = ({_OUTCOME: one.get(_OUTCOME, "succeeds")} for one in (here, there))
+        return (
+            f"{before.actor} answers {text_of_event(event)} differently when a fresh process takes only this node's "
+            f"events: {differences(here, there)}; likely cause: {outer_cause(runner)}"
+        )
+
+    def _ask(self, actor: ActorId, events: tuple[NodeEvent, ...]) -> Observation | None:
+        if self._process is None:
+            return None
+        try:
+            answer = self._process.ask((actor, events, vars(self._runner.addresses)), self._runner.control.imported)
+        except fresh.NoAnswer as error:
+            self.gaps.add(f"some steps were not replayed in a fresh process, because {error}")
+            return None
+        if isinstance(answer, BlockingCallError):
+            raise answer
+        observation: Observation = answer
+        return observation
+
+
+def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Observation:
+    """Return the contents of the node's object and files, and what it has sent."""
+    if reaction is None:
+        return _observe_failure(None)
+    thing = node.memory["object"]
+    found = contents([thing], ignore=runner.ignore, stops_at=LIBRARIES | {"asyncio"})
+    found = {type(thing).__name__ + path.removeprefix("list[0]"): text for path, text in found.items()}
+    for name, value in (("files", node.memory["files"]), ("", readable(reaction))):
+        found |= {name + path.removeprefix("dict"): text for path, text in contents(value).items()}
+    return found
+
+
+def _observe_failure(error: BaseException | None) -> Observation:
+    return {_OUTCOME: "is impossible" if error is None else f"raises {type(error).__name__}"}
+
+
+def _answer(runner: ObjectRunner, request: Any) -> Any:
+    """Return the observation of a node after its events. This runs in the fresh process."""
+    actor, events, addresses = request
+    vars(runner.addresses).update(addresses)
+    try:
+        return runner.replay(actor, events, partial(_observe, runner))
+    except BlockingCallError as error:
+        return error
+    except (Exception, SystemExit) as error:
+        return _observe_failure(error)

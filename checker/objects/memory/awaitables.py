@@ -1,0 +1,123 @@
+"""Reads objects that wait: generators, coroutines, futures, tasks, and what asyncio puts between them.
+
+Their contents can be read, so they tell states apart. Most cannot be written, so a node that has one comes back to its
+state by repeating its events.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import gc
+import types
+import weakref
+from collections.abc import Callable
+from typing import Any, Final, NamedTuple
+
+
+class Contents(NamedTuple):
+    """The parts of an object. They can be fixed, or change while it exists."""
+
+    parts: tuple[Any, ...]
+    can_change: bool = True
+    has_attributes: bool = True  # False if the parts say all that matters, whatever its `__dict__` has
+
+
+_SUSPENDED: Final = {types.GeneratorType: "gi", types.CoroutineType: "cr", types.AsyncGeneratorType: "ag"}
+_BETWEEN: Final = (
+    *("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable"),
+    *("TaskStepMethWrapper", "Token"),
+)
+
+
+def reader_of(kind: type) -> Callable[[Any], Contents] | None:
+    """Return the function that reads objects of the class *kind*, or None for a class that this module does not know.
+
+    A subclass of Future or Task has attributes too, which the function does not read.
+    """
+    if kind in _SUSPENDED:
+        return _read_suspended
+    if issubclass(kind, asyncio.Task):
+        return _read_task
+    if issubclass(kind, asyncio.Future):
+        return _read_future
+    if issubclass(kind, weakref.ref):
+        return lambda thing: Contents((thing(),), can_change=False)
+    foreign = next(filter(None, (_FOREIGN.get(f"{base.__module__}.{base.__name__}") for base in kind.__mro__)), None)
+    if foreign is not None:
+        return foreign
+    if kind is contextvars.Context:
+        return _read_context
+    if kind is contextvars.ContextVar:
+        return lambda thing: Contents((thing.name,), can_change=False)
+    if kind.__module__ == "_asyncio" or kind.__name__ in _BETWEEN:
+        return lambda thing: Contents(tuple(gc.get_referents(thing)))
+    return None
+
+
+def _read_suspended(thing: Any) -> Contents:
+    """Read a generator or coroutine: where it stands, its variables, and what it computes with at the moment."""
+    prefix = _SUSPENDED[type(thing)]
+    code, frame = getattr(thing, f"{prefix}_code"), getattr(thing, f"{prefix}_frame")
+    if frame is None:
+        return Contents((code,), can_change=False)
+    variables = frame.f_locals
+    outside = {id(code), id(frame.f_globals), id(frame.f_builtins), id(frame), id(variables)}
+    held = [one for one in gc.get_referents(thing) if id(one) not in outside]
+    if prefix == "cr" and thing.cr_await is not None and held[-1] is None:
+        held.pop()  # the handled exception: None if it has ever caught one, and else missing
+    return Contents((code, frame.f_lasti, tuple(variables), *held))
+
+
+def _read_future(future: Any) -> Contents:
+    """Read a future: its result, or who waits for it."""
+    if not future.done():
+        return Contents(("pending", tuple(future._callbacks or ())))
+    if future.cancelled():
+        return Contents(("cancelled",), can_change=False)
+    return Contents((future._log_traceback, future._exception, future._result), can_change=False)
+
+
+def _read_task(task: Any) -> Contents:
+    """Read a task: its result, or its coroutine, what that waits for, and who waits for the task."""
+    state = _read_future(task)
+    if task.done():
+        return state
+    context = [one for one in gc.get_referents(task) if type(one) is contextvars.Context]
+    waits = task._must_cancel, task.cancelling(), task._fut_waiter
+    return Contents((*state.parts, task.get_name(), task.get_coro(), *waits, *context[:1]))
+
+
+def _read_context(context: contextvars.Context) -> Contents:
+    values = sorted(((variable.name, value) for variable, value in context.items()), key=lambda item: item[0])
+    return Contents(tuple(values), can_change=bool(values))
+
+
+def _read_items(thing: Any) -> Contents:
+    return Contents(tuple([part for item in thing.items() for part in item]))
+
+
+def _read_settings(*names: str, can_change: bool = True) -> Callable[[Any], Contents]:
+    """Return a reader of the attributes *names*, for a class whose other contents do not matter in a search."""
+    return lambda thing: Contents(tuple([getattr(thing, name) for name in names]), can_change, has_attributes=False)
+
+
+def read_only_attributes(kind: type, *names: str) -> None:
+    """Let the attributes *names* stand for all contents of an object of *kind*."""
+    _FOREIGN[f"{kind.__module__}.{kind.__name__}"] = _read_settings(*names)
+
+
+_FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
+    # Each host has one address in a search, so the position in its `itertools.cycle` does not matter.
+    "aiohttp.connector._DNSCacheTable": lambda table: Contents(
+        (tuple(table._addrs_rr), table._timestamps), has_attributes=False
+    ),
+    "builtins.getset_descriptor": _read_settings("__qualname__", can_change=False),
+    "concurrent.futures.thread.ThreadPoolExecutor": _read_settings("_max_workers", "_shutdown"),
+    "concurrent.futures.process.ProcessPoolExecutor": _read_settings("_max_workers"),
+    "frozenlist._frozenlist.FrozenList": lambda items: Contents((items.frozen, *items)),
+    "multidict._multidict.MultiDict": _read_items,
+    "multidict._multidict.MultiDictProxy": _read_items,
+    "ssl.SSLContext": _read_settings(can_change=False),
+    "yarl.URL": lambda url: Contents((str(url),), can_change=False, has_attributes=False),
+}

@@ -1,0 +1,119 @@
+"""Messages in flight. They are immutable, and each receiver unpacks a copy of its own."""
+
+from __future__ import annotations
+
+import pickle
+from enum import Enum
+from typing import Any, Final
+
+import attrs
+
+from checker.objects.ground.values import freeze, thaw
+from checker.objects.memory.paths import identity
+from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
+
+MAX_PICKLED: Final = 20_000
+
+
+class PackedObject:
+    """An object of a user's class inside a message. It equals others with the same contents; attributes can be read."""
+
+    IS_IMMUTABLE = IS_STAND_IN = True
+    __slots__ = ("_data", "_hash", "_key", "_thing")
+
+    def __init__(self, data: bytes) -> None:
+        self._data = data
+        self._thing = pickle.loads(data)
+        self._key = _SNAPSHOTTER.take(self._thing).key
+        self._hash = hash(self._key)
+
+    @property  # type: ignore[misc]  # unittest.mock does the same
+    def __class__(self) -> Any:
+        return type(self._thing)
+
+    def thaw(self) -> Any:
+        """Return a new copy of the object."""
+        return pickle.loads(self._data)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__"):
+            raise AttributeError(name)
+        return getattr(self._thing, name)
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is PackedObject and self._hash == other._hash and self._key == other._key
+
+    def __hash__(self) -> int:
+        return self._hash
+
+    def __reduce__(self) -> Any:
+        return PackedObject, (self._data,)
+
+    def __repr__(self) -> str:
+        return repr(self._thing)
+
+
+_SNAPSHOTTER = Snapshotter()
+
+
+def pack(message: Any) -> Any:
+    """Return *message* as an immutable value. Raise TypeError if it cannot be sent."""
+    return freeze(message, _pack_object)
+
+
+def unpack(message: Any) -> Any:
+    """Return a copy of a packed message that the receiver may change."""
+    return thaw(message)
+
+
+class Deliveries:
+    """Unpacks messages for their receivers. No two deliveries share an object, as if they had come through a network.
+
+    An object that pickles itself would notice: text that it has twice is saved once.
+    """
+
+    def __init__(self) -> None:
+        self._pickled: dict[int, tuple[Any, bytes]] = {}  # by the identity of the message
+
+    def unpack(self, message: Any) -> Any:
+        """Return a new copy of a packed message that the receiver may change."""
+        known = self._pickled.get(identity(message))
+        if known is not None and known[0] is message:
+            return pickle.loads(known[1])
+        thing = thaw(message)
+        try:
+            data = pickle.dumps(thing, pickle.HIGHEST_PROTOCOL)
+        except Exception:  # a constant whose class is inside of a function
+            return thing
+        if len(self._pickled) >= MAX_PICKLED:
+            self._pickled.clear()
+        self._pickled[identity(message)] = message, data
+        return pickle.loads(data)
+
+
+def _pack_object(thing: Any) -> Any:
+    if isinstance(thing, float):
+        return float(thing)  # another node's clock says nothing about this one's
+    if isinstance(thing, type) or is_constant(thing):
+        return thing
+    try:
+        return PackedObject(pickle.dumps(thing, pickle.HIGHEST_PROTOCOL))
+    except (pickle.PicklingError, CannotSnapshot, TypeError, AttributeError) as error:
+        name = f"{type(thing).__module__}.{type(thing).__qualname__}"
+        raise TypeError(f"a message contains a {name}, which cannot be sent: {error}; send its data instead") from error
+
+
+def is_constant(thing: Any) -> bool:
+    """Check whether *thing* is a member of an enumeration, or a frozen attrs object of constants."""
+    kind: Any = type(thing)
+    if isinstance(thing, Enum):
+        return True
+    if not attrs.has(kind) or kind.__setattr__ is object.__setattr__ or kind.__hash__ in (None, object.__hash__):
+        return False
+    return all(_is_plain(getattr(thing, field.name)) for field in attrs.fields(kind))
+
+
+def _is_plain(thing: Any) -> bool:
+    if isinstance(thing, tuple):
+        return all(map(_is_plain, thing))
+    return type(thing) in (int, str, bytes, bool, type(None)) or is_constant(thing)

@@ -1,0 +1,192 @@
+"""Finds the way from an object to one of its parts, for messages: `Mutex.peers[0]._sock`."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import functools
+import re
+import threading
+import types
+import weakref
+from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import Any, Final, TypeVar
+
+import attrs
+
+from checker.model.description import show
+from checker.objects.ground.clock import Instant
+from checker.objects.memory.holders import holder_of
+
+T = TypeVar("T")
+MAX_OBJECTS: Final = 100_000
+MAX_CLASSES: Final = 1_000
+_POINTER: Final = tuple.__itemsize__  # bytes
+identity: Final = object.__hash__  # as `id`, which takes longer: it calls the audit hook of guard.py
+_SIMPLE: Final = (int, float, str, bytes, type(None), complex)
+_VALUES: Final = (complex, range, type(Ellipsis), type(NotImplemented), re.Pattern)
+_ADDRESS: Final = re.compile(r" at 0x[0-9a-fA-F]+")
+# Their objects have counters of the process, or belong to it.
+_NOT_CONTENTS: Final = ("logging", "concurrent.futures.thread", "unittest.mock", "_pytest")
+_VALUE_MODULES: Final = ("datetime", "decimal", "fractions", "uuid", "pathlib", "ipaddress")
+
+
+def _cache_by_class(function: Callable[[type], T]) -> Callable[[type], T]:
+    """Remember the results of *function* for recent classes."""
+    return functools.lru_cache(maxsize=MAX_CLASSES)(function)
+
+
+def parts(thing: Any) -> Iterator[tuple[str, Any]]:
+    """Yield each object that *thing* refers to, with the text that leads there from *thing*."""
+    if type(thing) in weakref.ProxyTypes or isinstance(thing, (types.ModuleType, type)):
+        return
+    if isinstance(thing, dict):
+        for name, value in sorted(thing.items(), key=lambda item: _text_of(item[0])):
+            yield f"[{_text_of(name)}]", value
+            yield f"[key {_text_of(name)}]", name
+    elif isinstance(thing, (list, tuple, collections.deque)):
+        yield from ((f"[{number}]", value) for number, value in enumerate(thing))
+    elif isinstance(thing, (set, frozenset)):
+        yield from (("{...}", value) for value in sorted(thing, key=_text_of))
+    elif isinstance(thing, types.MethodType):
+        yield ".__self__", thing.__self__
+    elif isinstance(thing, types.FunctionType):
+        for name, cell in zip(thing.__code__.co_freevars, thing.__closure__ or (), strict=True):
+            if cell != types.CellType():
+                yield f"<{name}>", cell.cell_contents
+        yield from (("()", value) for value in thing.__defaults__ or ())
+    elif isinstance(thing, functools.partial):
+        yield from ((".func", thing.func), (".args", thing.args), (".keywords", thing.keywords))
+    for name, value in attributes(thing).items():
+        yield f".{name}", value
+
+
+def _text_of(thing: Any) -> str:
+    """Return a text that is the same in every process: it has no address."""
+    return _ADDRESS.sub("", show(thing() if isinstance(thing, weakref.ref) else thing))
+
+
+def attributes(thing: Any) -> dict[str, Any]:
+    """Return the attributes of one object, in slots too, sorted by name."""
+    if type(thing) in (dict, list, tuple, set):
+        return {}
+    slots = {name: getattr(thing, name) for name in slots_of(type(thing)) if hasattr(thing, name)}
+    found = {**slots, **getattr(thing, "__dict__", {})}
+    return {name: found[name] for name in sorted(found)}
+
+
+@_cache_by_class
+def slots_of(kind: type) -> tuple[str, ...]:
+    """Return the names of all slots of a class, as its objects have them."""
+    found: list[str] = []
+    for base in kind.__mro__:
+        given = base.__dict__.get("__slots__", ())
+        for name in (given,) if isinstance(given, str) else given:
+            if name not in ("__dict__", "__weakref__"):
+                private = name.startswith("__") and not name.endswith("__")
+                found.append(f"_{base.__name__.lstrip('_')}{name}" if private else name)
+    return tuple(found)
+
+
+@_cache_by_class
+def is_value_class(kind: type) -> bool:
+    """Check whether objects of a class of the standard library are told apart by `==`.
+
+    Their attributes say less: a Path keeps its hash there, which differs from process to process.
+    """
+    is_compared = getattr(kind, "__hash__", None) not in (None, object.__hash__)
+    package = kind.__module__.partition(".")[0]
+    return kind in _VALUES or package == "zoneinfo" or (package in _VALUE_MODULES and is_compared)
+
+
+def path_to(root: Any, wanted: Any) -> str:
+    """Return the shortest way from *root* to *wanted*, beginning with the name of the root's class."""
+    start = type(root).__name__
+    if root is wanted:
+        return start
+    known = {identity(root)}
+    queue = collections.deque([(start, root)])
+    while queue and len(known) < MAX_OBJECTS:
+        path, thing = queue.popleft()
+        for name, part in parts(thing):
+            if part is wanted:
+                return path + name
+            if identity(part) not in known:
+                known.add(identity(part))
+                queue.append((path + name, part))
+    return f"something in {start}"
+
+
+def contents(
+    root: Any, *, most: int = MAX_OBJECTS, ignore: Collection[str] = (), stops_at: Collection[str] = ()
+) -> dict[str, str]:
+    """Return the text of every simple value that *root* leads to, by its path. It is the same in every process.
+
+    Members of a set have one path, and their texts are sorted. The attributes in *ignore* are left out, and so are the
+    objects of the packages in *stops_at*.
+    """
+    found: dict[str, list[str]] = {}
+    known = {identity(root)}
+    queue = [(type(root).__name__, root)]
+    for path, thing in queue:
+        left_out = {f".{name}" for name in ignored_names(type(thing), ignore)} if ignore else ()
+        for name, part in _parts_with_data(thing):
+            kind = type(part)
+            if name in left_out or getattr(kind, "IS_ENVIRONMENT", False) or kind.__module__.startswith(_NOT_CONTENTS):
+                continue
+            if issubclass(kind, _SIMPLE) or is_value_class(kind):
+                text = "a time" if kind is Instant else _ADDRESS.sub("", show(part))
+                found.setdefault(path + name, []).append(text)
+            elif (
+                identity(part) not in known and len(queue) < most and kind.__module__.partition(".")[0] not in stops_at
+            ):
+                known.add(identity(part))
+                queue.append((path + name, part))
+    return {path: texts[0] if len(texts) == 1 else ", ".join(sorted(texts)) for path, texts in found.items()}
+
+
+def _parts_with_data(thing: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the parts of *thing*, and the data that it holds if its class is written in C."""
+    holder = holder_of(type(thing))
+    if holder is not None and holder.write is not None:
+        yield from ((f"<{number}>", item) for number, item in enumerate(holder.read(thing)))
+    yield from parts(thing)
+
+
+def ignored_names(kind: type, ignore: Iterable[str]) -> set[str]:
+    """Return the names of the attributes that *ignore* (`attribute`, or `Class.attribute`) means in a class."""
+    classes = {base.__name__ for base in kind.__mro__}
+    pairs = [name.rpartition(".") for name in ignore]
+    return {name for owner, _, name in pairs if not owner or owner in classes}
+
+
+def is_python_class(kind: type, slots: tuple[str, ...]) -> bool:
+    """Check whether the objects of a class consist of `__dict__` and *slots*.
+
+    Beside these, an object has room for its header and its weak references. A class written in C needs more.
+    """
+    if issubclass(kind, types.SimpleNamespace | threading.local):
+        return True
+    return kind.__basicsize__ <= object.__basicsize__ + _POINTER * (len(slots) + (kind.__weakrefoffset__ > 0))
+
+
+def frozen_fields(kind: Any) -> tuple[str, ...] | None:
+    """Return the names of the fields of a frozen attrs class or dataclass, or None for another class.
+
+    A class whose methods store something later, as `cached_property` does, is not frozen.
+    """
+    members = [(name, one) for base in kind.__mro__ for name, one in vars(base).items()]
+    if any(_stores_later(name, member) for name, member in members):
+        return None
+    if "__dataclass_params__" in vars(kind) and kind.__dataclass_params__.frozen:
+        return tuple(field.name for field in dataclasses.fields(kind))
+    if attrs.has(kind) and kind.__setattr__.__name__ == "_frozen_setattrs":
+        return tuple(field.name for field in attrs.fields(kind))
+    return None
+
+
+def _stores_later(name: str, member: Any) -> bool:
+    code = getattr(member.fget if isinstance(member, property) else member, "__code__", None)
+    if isinstance(code, types.CodeType) and not name.startswith("__"):
+        return not {"__setattr__", "__dict__", "vars"}.isdisjoint(code.co_names)
+    return isinstance(member, functools.cached_property) or name == "__getattr__"

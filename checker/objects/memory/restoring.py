@@ -1,0 +1,96 @@
+"""Writes contents back into the objects that they were taken from: one function for each kind of object."""
+
+from __future__ import annotations
+
+import collections
+import types
+from typing import Any, Final
+
+from checker.objects.memory.paths import identity
+
+_PADDING: Final = [[one + 0.5 for one in range(size)] for size in (5, 20)]
+"""Members that make the table of a small set grow to 32 and 128 places."""
+
+
+def put_bytes(target: bytearray, contents: bytes) -> None:
+    """Replace the bytes."""
+    bytearray.__setitem__(target, slice(None), contents)
+
+
+def put_deque(target: collections.deque[Any], contents: list[Any]) -> None:
+    """Replace the members."""
+    collections.deque.clear(target)  # a method of a subclass would run the user's code
+    collections.deque.extend(target, contents)
+
+
+def put_set(target: set[Any], contents: list[Any]) -> None:
+    """Replace the members."""
+    set.clear(target)
+    set.update(target, contents)
+
+
+def turn_set(members: set[Any]) -> None:
+    """Give a set another order of iteration, as far as it has one.
+
+    The order depends on the hashes, on the order of insertion, and on the size of the set's table. The table grows with
+    the set, and does not shrink when members leave.
+    """
+    if len(members) < 2:
+        return
+    before = list(members)
+    members.clear()
+    members.update(reversed(before))
+    if len(before) > 8:  # some of them share a place
+        return
+    order = list(map(identity, before))
+    for padding in _PADDING:
+        if list(map(identity, members)) != order:
+            return
+        if members.isdisjoint(padding):
+            members.update(padding)
+            for one in padding:  # one by one: `difference_update` would make the table smaller
+                members.discard(one)
+
+
+def put_factory(target: collections.defaultdict[Any, Any], factory: Any) -> None:
+    """Replace the function that makes missing values."""
+    target.default_factory = factory
+
+
+def put_slots(target: Any, contents: tuple[tuple[str, ...], dict[str, Any], type]) -> None:
+    """Set the slots that were set, and delete the others."""
+    slots, held, kind = contents
+    if type(target) is not kind:
+        object.__setattr__(target, "__class__", kind)
+    for name in slots:
+        if name in held:
+            object.__setattr__(target, name, held[name])
+        elif hasattr(target, name):
+            object.__delattr__(target, name)
+
+
+def put_cell(target: types.CellType, contents: Any) -> None:
+    """Replace the value of a variable that functions share."""
+    target.cell_contents = contents
+
+
+def put_lock(target: Any, locked: bool) -> None:
+    """Lock or release a lock."""
+    if target.locked() and not locked:
+        target.release()
+    elif locked:
+        target.acquire(blocking=False)
+
+
+def depth_of(lock: Any) -> int:
+    """Return how often a lock that its owner may take again was taken. Only its text says so."""
+    return int(repr(lock).partition("count=")[2].split()[0])
+
+
+def put_rlock(target: Any, depth: int) -> None:
+    """Take or release such a lock, until it was taken *depth* times."""
+    present = depth_of(target)
+    for _ in range(present - depth if target._is_owned() else 0):
+        target.release()
+    for _ in range(depth - present):
+        target.acquire(blocking=False)

@@ -1,0 +1,1 @@
+"""The ways to run the code of a node."""

@@ -1,0 +1,1 @@
+"""Runs asyncio services, on an event loop in which time stands still."""

@@ -1,0 +1,564 @@
+"""An asyncio event loop for one node. Time stands still in it.
+
+A step runs turns of the loop until all tasks wait. What they wait for comes with a later event: a message, or a timer
+that the search fires. In another outcome of the step, the loop stops between two turns (`turns.py`), a function in a
+thread takes longer (`executors.py`), or data is read later (`sockets.py`). Any other event can come then, and the event
+`loop_turn` continues the unfinished work.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import bisect
+import gc
+import itertools
+import logging
+import sys
+import types
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from typing import Any, Final, NoReturn
+
+from attrs import frozen
+
+from checker.objects.ground.clock import Instant
+from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
+from checker.objects.runtimes.aio.loop_network import LoopNetwork
+from checker.objects.runtimes.aio.sockets import SPLIT_GAP, Sockets
+from checker.objects.runtimes.aio.stand_ins import STAND_INS
+from checker.objects.runtimes.aio.turns import (
+    STEP,
+    Unfinished,
+    is_service_callback,
+    name_of,
+    place_of,
+    position_of,
+    task_of,
+)
+from checker.objects.world.guard import StepInterrupted
+from checker.objects.world.node import Node
+from checker.objects.world.replacements import LoopTimer
+
+_CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
+_SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
+LOOP_TURN: Final = "loop_turn"
+PAUSED: Final = "the loop pauses"
+TURN_GAP: Final = (
+    "tasks and callbacks started or woke each other, and other events did not come between all of these turns: "
+    'ObjectSystem(..., interleave="all") tries that'
+)
+MAX_TURNS: Final = 100  # of one step; a task that spins with `sleep(0)` is left for `loop_turn` then
+MAX_CLOSES: Final = 100  # a coroutine that goes on waiting after so many calls of `close` is left alone
+
+
+class NumberedFuture(asyncio.Future[Any]):
+    """A future whose hash is no address, so the order of a set of futures is the same in every run."""
+
+    __slots__ = ("_number",)
+    _result: Any  # private to asyncio
+
+    def __init__(self, loop: VirtualLoop) -> None:
+        self._number = next(loop.node.numbers)
+        super().__init__(loop=loop)
+
+    def __hash__(self) -> int:
+        return self._number
+
+    def __repr__(self) -> str:
+        return f"future: {self._exception or self._result!r}" if self.done() else "pending future"
+
+
+class NumberedTask(asyncio.Task[Any]):
+    """The same for tasks."""
+
+    __slots__ = ("_number",)
+    _log_destroy_pending: bool  # private to asyncio
+
+    def __init__(self, loop: VirtualLoop, coroutine: Any, **named: Any) -> None:
+        self._number = next(loop.node.numbers)
+        loop.tasks.add(self)  # first: an eager task begins to run in the next line
+        try:
+            super().__init__(coroutine, loop=loop, **named)
+        except TypeError:  # it is no coroutine
+            loop.tasks.discard(self)
+            raise
+
+    def __hash__(self) -> int:
+        return self._number
+
+    def __repr__(self) -> str:
+        return f"{self.get_name()} {'has ended' if self.done() else 'waits'}"
+
+
+@frozen(repr=False)
+class PendingTimer:
+    """A timer that can fire next, at its place in the order of deadlines."""
+
+    name: str
+    place: int
+
+    def __repr__(self) -> str:
+        return self.name
+
+
+_AnyLoop: Any = asyncio.AbstractEventLoop  # its abstract methods that are missing here raise NotImplementedError
+
+
+class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class of type Any
+    """Runs the tasks of one node, and keeps its timers, the next one first."""
+
+    def __init__(self, node: Node, sockets: Sockets) -> None:
+        self.node, self.sockets = node, sockets
+        self.timers: list[asyncio.TimerHandle] = []
+        self.tasks: set[NumberedTask] = set()  # those that run, or whose exception may still be awaited
+        self._ready: deque[asyncio.Handle] = deque()
+        self._due: list[asyncio.TimerHandle] = []  # they join the next turn, behind what is ready
+        self._threads = Threads(node)
+        self._is_made = False  # the first step makes the object, and nothing can come between its turns
+        self._task_factory: Any = None
+        self._errors: list[BaseException] = []
+        self._exception_handler: Callable[[Any, dict[str, Any]], object] | None = None
+
+    # --- what the search calls ----------------------------------------------------------------------------------------
+
+    def run(self, act: Callable[[], Any]) -> Any:
+        """Call *act*, then run everything that is ready. If *act* returned a coroutine, return its task.
+
+        Raise the first exception that nobody handles: in a callback, or in a task that nobody awaits.
+        """
+        self.node.numbers = itertools.count()
+        STEP.begin()
+        with self._running():
+            result = self._run_step(act)
+        self._is_made = True
+        if STEP.has_read_unframed:
+            self.node.gaps.add(SPLIT_GAP)
+        elif STEP.delay_place is not None:
+            later = self.node.choices.taken[STEP.delay_place + 1 :]
+            if all(count == 1 for _, count in later):  # else another outcome may read in another way
+                self.node.choices.retract(STEP.delay_place)
+        STEP.begin()
+        if self._errors:
+            raise self._errors[0]
+        return result
+
+    def _run_step(self, act: Callable[[], Any]) -> Any:
+        """Run the event, and the turns after it.
+
+        In a paused loop, the event overtakes what is ready until it has reached code of the service. In a real loop it
+        would have come that many turns earlier.
+        """
+        held, was_paused = list(self._ready), bool(self._ready or self._due)
+        result = act()
+        if result is False and was_paused:
+            return result
+        STEP.is_intruder = was_paused and not STEP.is_continued
+        overtakes = STEP.is_intruder and (asyncio.iscoroutine(result) or self.node.interleave != "all")
+        for _ in held if overtakes else ():
+            self._ready.popleft()
+        if asyncio.iscoroutine(result):
+            result = self.create_task(result, eager_start=False)
+            self._run_turn()  # the event has just said that it is possible, so nothing comes before its first lines
+        for _ in range(MAX_TURNS if overtakes else 0):
+            if self._ready and not STEP.has_run_service:
+                self._run_turn()
+        self._ready.extendleft(reversed(held) if overtakes else ())
+        STEP.has_run_service |= STEP.is_intruder
+        self._run_turns(may_pause=self._is_made and result is not False, made=result)
+        return result
+
+    def _run_turns(self, *, may_pause: bool, made: Any) -> None:
+        """Run turns until nothing is ready, or until the loop pauses.
+
+        One chance to pause is enough for a step: the `loop_turn` after that pause has the next one.
+        """
+        choices, is_watched = self.node.choices, may_pause
+        for count in itertools.count():
+            if not self._ready and not self._due:
+                self._forget_finished_tasks()
+                if not self._ready and not self._due:
+                    return
+            place, was_before = len(choices.taken), STEP.has_run_service
+            is_offered = is_watched and self._is_pause_worthwhile(count)
+            if is_offered and self.node.interleave == "none":
+                self.node.gaps.add(AWAIT_GAP)
+                is_offered = is_watched = False
+            is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
+            if is_long or (is_offered and choices.decide(PAUSED)):
+                self.tasks -= {task for task in self.tasks if task.done() and not task._log_traceback}
+                return
+            STEP.has_run_service = False
+            self._run_turn()
+            if is_offered and (STEP.has_run_service or self.node.interleave == "all"):
+                is_watched = False
+            elif is_offered:
+                choices.retract(place)
+            elif is_watched and was_before and STEP.has_run_service:
+                self.node.gaps.add(TURN_GAP)
+            STEP.has_run_service |= was_before
+
+    def _is_pause_worthwhile(self, count: int) -> bool:
+        """Check whether code of the service has run in this step, and waits for something."""
+        if self.node.interleave == "all":
+            return count > 0 or not STEP.is_continued
+        if STEP.is_intruder:  # a second event in the same pause multiplies states; `sleep(0)` asks for it
+            return any(not task.done() and task._fut_waiter is None for task in STEP.waiting)
+        # The wait for a thread has outcomes of its own.
+        return any(not task.done() and task._fut_waiter not in STEP.thread_futures for task in STEP.waiting)
+
+    def _run_turn(self) -> None:
+        """Run the callbacks that are ready now. Those that they schedule belong to the next turn."""
+        if self._due:
+            self._due.sort(key=asyncio.TimerHandle.when)
+            self._ready += self._due
+            self._due.clear()
+        for _ in range(len(self._ready)):
+            self._run_handle(self._ready.popleft())
+
+    def _run_handle(self, handle: asyncio.Handle) -> None:
+        """Run one callback, and note whether code of the service has run in it."""
+        if handle.cancelled():
+            return
+        task = task_of(handle)
+        if task is None:
+            STEP.has_run_service |= is_service_callback(handle._callback)  # type: ignore[attr-defined]  # private
+            handle._run()
+            return
+        before = position_of(task)
+        handle._run()
+        after = position_of(task)
+        if before != after:
+            STEP.has_run_service = True
+            if after is not None:
+                STEP.waiting.append(task)
+
+    def fire(self, in_order: bool) -> bool:
+        """Advance the clock to the deadline of a timer, and make its callback ready. Return False if there is none.
+
+        It is the next timer if they fire *in_order*. Otherwise the search chooses.
+        """
+        if not self.timers:
+            return False
+        STEP.has_run_service = False
+        possible = self.timers[:1] if in_order else self.timers
+        chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
+        timer = self.timers.pop(chosen.place)
+        self.node.now = max(self.node.now, float(timer.when()))
+        self._ready.append(timer)
+        return True
+
+    def has_unfinished_work(self) -> bool:
+        """Check whether `proceed` has something to do."""
+        return bool(self._ready or self._due or [*self._threads.unfinished(), *self.sockets.unfinished()])
+
+    def proceed(self) -> bool:
+        """Continue what an earlier step has left unfinished. Return False if there is nothing."""
+        work = [*self._threads.unfinished(), *self.sockets.unfinished()]
+        if self._ready or self._due:
+            work.append(Unfinished(self._name_of_next_turn(), _continue))
+        if not work:
+            return False
+        STEP.has_run_service = False
+        self.node.choose(work).finish()
+        return True
+
+    def _name_of_next_turn(self) -> str:
+        handles: list[Any] = [*self._ready, *self._due]
+        tasks = [task for task in map(task_of, handles) if task is not None]
+        return f"continue {place_of(tasks[0]) if tasks else name_of(handles[0]._callback)}"
+
+    def close_tasks(self) -> bool:
+        """End all tasks, because the search continues elsewhere. Return whether there were any.
+
+        Python would end them when it finds that nobody needs them any more, and run their `finally` blocks then. This
+        must not happen in the middle of another step.
+        """
+        had_tasks = bool(self.tasks)
+        if not had_tasks and not self.sockets.connections:
+            self.sockets.forget()
+            return False
+        self.sockets.forget()
+        with self._running(), _without_logs():
+            STEP.is_over = True
+            while self.tasks:
+                tasks, self.tasks = self.tasks, set()
+                for task in tasks:
+                    asyncio.tasks._unregister_task(task)
+                    task._log_destroy_pending = False
+                    _close(task.get_coro())
+        return had_tasks
+
+    @contextmanager
+    def _running(self) -> Iterator[None]:
+        """Make this the running loop of the thread. The caller of the search may have a loop and a task of its own."""
+        outside, hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
+        caller = None if outside is None else asyncio.current_task(outside)
+        if outside is not None and caller is not None:
+            asyncio.tasks._leave_task(outside, caller)
+        asyncio._set_running_loop(self)
+        sys.set_asyncgen_hooks(None, self._close_generator)
+        try:
+            with STAND_INS:
+                yield
+        finally:
+            sys.set_asyncgen_hooks(*hooks)
+            asyncio._set_running_loop(outside)
+            if outside is not None and caller is not None:
+                asyncio.tasks._enter_task(outside, caller)
+
+    def _close_generator(self, generator: Any) -> None:
+        """End an asynchronous generator that nobody refers to any more, if this loop still runs."""
+        if asyncio._get_running_loop() is self:
+            self.create_task(generator.aclose(), name="aclose")
+
+    # --- code that runs a loop by itself, as `asyncio.run` does ------------------------------------------------------
+
+    def make_inner_loop(self) -> VirtualLoop:
+        """Return another loop of this node, for a plain function that blocks until a coroutine has ended."""
+        return VirtualLoop(self.node, self.sockets.for_inner_loop())
+
+    def run_until_complete(self, future: Any) -> Any:
+        """Return the result of *future*. Timers fire in their order, and no other event comes in the meantime."""
+        if asyncio.current_task(self) is not None:
+            raise RuntimeError("This event loop is already running")
+        with self._running():
+            task = asyncio.ensure_future(future, loop=self)
+            while not task.done():
+                if not self._ready and not self._due:
+                    self._wait_for_timer()
+                self._run_turn()
+        if self._errors:
+            raise self._errors.pop(0)
+        return task.result()
+
+    def _wait_for_timer(self) -> None:
+        calls = list(self._threads.unfinished())
+        if calls:
+            calls[0].finish()
+        elif self.timers and not self.sockets.connections and not self.sockets.endpoints:
+            self.node.now = max(self.node.now, float(self.timers[0].when()))
+            self._ready.append(self.timers.pop(0))
+        else:
+            self.close_tasks()
+            raise StepInterrupted(
+                "blocks in asyncio.run() or run_until_complete() for something that a later event brings: let the "
+                "event return the coroutine"
+            )
+
+    def close(self) -> None:
+        """Cancel the tasks, and let them end."""
+        tasks = sorted((task for task in self.tasks if not task.done()), key=hash)
+        for task in tasks:
+            task.cancel()
+        if tasks:
+            self.run_until_complete(asyncio.wait(tasks))
+
+    async def shutdown_asyncgens(self) -> None:
+        """Do nothing: generators are closed when nobody refers to them any more."""
+
+    async def shutdown_default_executor(self, _timeout: float | None = None) -> None:
+        """Do nothing: there is no thread."""
+
+    # --- tasks --------------------------------------------------------------------------------------------------------
+
+    def create_task(self, coro: Any, *, name: str | None = None, context: Any = None, **named: Any) -> Any:
+        """Return a task. Its name is that of the coroutine: a number would differ from run to run."""
+        is_eager = named.get("eager_start")
+        if is_eager is None:
+            is_eager = self._task_factory is not None
+        name = name or str(getattr(coro, "__qualname__", "task"))
+        task = NumberedTask(self, coro, name=name, context=context, **({"eager_start": True} if is_eager else {}))
+        if is_eager and not task.done() and position_of(task) is not None:
+            STEP.has_run_service = True
+            STEP.waiting.append(task)
+        return task
+
+    def set_task_factory(self, factory: Any) -> None:
+        """Start tasks eagerly, if *factory* is that of asyncio. Refuse any other one."""
+        if factory is not None and factory is not getattr(asyncio, "eager_task_factory", None):
+            _refuse("a task factory of its own")()
+        self._task_factory = factory
+
+    def get_task_factory(self) -> Any:
+        """Return the factory that was set."""
+        return self._task_factory
+
+    def create_future(self) -> asyncio.Future[Any]:
+        """Return a future of this loop."""
+        return NumberedFuture(self)
+
+    def _forget_finished_tasks(self) -> None:
+        """Forget the tasks that are done, and hand on the exceptions that nobody can await any more."""
+        done = [task for task in self.tasks if task.done()]
+        failed: list[Any] = [task for task in done if not task.cancelled() and task._log_traceback]
+        self.tasks.difference_update(done)
+        for task in sorted(failed, key=lambda one: (one.get_name(), repr(one._exception))):
+            if self._is_in_a_frame(task):
+                self.tasks.add(task)
+            else:
+                message = f"{task.get_name()} raised, and nobody awaits it"
+                self.call_exception_handler({"message": message, "exception": task.exception(), "task": task})
+
+    def _is_in_a_frame(self, wanted: asyncio.Task[Any]) -> bool:
+        """Check whether a coroutine that still runs has *wanted* in a variable, or in a list there."""
+        found: list[Any] = [task.get_coro() for task in self.tasks if not task.done()]
+        known = set(map(id, found))
+        while found:
+            for part in gc.get_referents(found.pop()):
+                if part is wanted:
+                    return True
+                if isinstance(part, _CONTAINERS) and id(part) not in known:
+                    known.add(id(part))
+                    found.append(part)
+        return False
+
+    # --- callbacks and timers -----------------------------------------------------------------------------------------
+
+    def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
+        """Call *callback* in this step, after everything that is ready now."""
+        handle = asyncio.Handle(callback, args, self, context)
+        self._ready.append(handle)
+        return handle
+
+    call_soon_threadsafe = call_soon
+
+    def call_later(self, delay: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
+        """Call *callback* after *delay* seconds."""
+        return self.call_at(self.time() + delay, callback, *args, context=context)
+
+    def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
+        """Call *callback* when the search fires the timer, or in this step if it is due."""
+        timer = asyncio.TimerHandle(Instant(when), callback, args, self, context)
+        if when <= self.time():
+            self._due.append(timer)
+        else:
+            bisect.insort_right(self.timers, timer, key=lambda one: one.when())
+        return timer
+
+    def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
+        self.timers = [timer for timer in self.timers if timer is not handle]
+
+    def time(self) -> float:
+        """Return the time of the node's clock."""
+        return self.node.time()
+
+    def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
+        """Return the future of func(*args), which runs in this step or in a later one."""
+        return self._threads.submit(executor, partial(func, *args), may_defer=self._is_made)
+
+    def set_default_executor(self, executor: Any) -> None:
+        """Let the number of threads of *executor* limit the calls that name no executor."""
+        self._threads.default_executor = executor
+
+    # --- exceptions ---------------------------------------------------------------------------------------------------
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        """Hand an exception that nobody handles to the handler of the user's code, or let the step fail."""
+        error, message = context.get("exception"), str(context.get("message"))
+        if isinstance(error, asyncio.CancelledError) or message.endswith(_SAID_BY_GARBAGE):
+            return
+        if error is None and message.startswith("Unclosed "):  # a warning of aiohttp
+            return
+        if self._exception_handler is not None and isinstance(error, Exception | None):
+            self._exception_handler(self, context)
+        elif not (isinstance(error, ConnectionError) and "client_connected_cb" in message):  # a client may go away
+            self._errors.append(error or RuntimeError(message))
+
+    default_exception_handler = call_exception_handler
+
+    def set_exception_handler(self, handler: Any) -> None:
+        """Let *handler* decide about exceptions that nobody handles."""
+        self._exception_handler = handler
+
+    def get_exception_handler(self) -> Any:
+        """Return the handler that was set."""
+        return self._exception_handler
+
+    # --- settings that other loops have -------------------------------------------------------------------------------
+
+    def get_debug(self) -> bool:
+        """Return False."""
+        return False
+
+    def is_running(self) -> bool:
+        """Return True."""
+        return True
+
+    def is_closed(self) -> bool:
+        """Return False."""
+        return False
+
+    def set_debug(self, _enabled: bool) -> None:
+        """Do nothing: the debug mode measures real time."""
+
+    def add_signal_handler(self, *_given: Any) -> None:
+        """Do nothing: no signal comes."""
+
+    def remove_signal_handler(self, _signal: int) -> bool:
+        """Return False: there was no handler."""
+        return False
+
+
+def _refuse(name: str) -> Any:
+    def refuse(*_given: Any, **_named: Any) -> NoReturn:
+        raise StepInterrupted(f"uses {name}, which an event loop in a search lacks: replace it while it is checked")
+
+    return refuse
+
+
+for _name in dir(asyncio.AbstractEventLoop):
+    if not _name.startswith("_") and _name not in vars(VirtualLoop) and _name not in vars(LoopNetwork):
+        setattr(VirtualLoop, _name, _refuse(f"loop.{_name}()"))
+
+
+@contextmanager
+def _without_logs() -> Iterator[None]:
+    """Discard what tasks log when they are closed: no real process would say it."""
+    real = logging.Logger.callHandlers
+    logging.Logger.callHandlers = _discard  # type: ignore[method-assign]
+    try:
+        yield
+    finally:
+        logging.Logger.callHandlers = real  # type: ignore[method-assign]
+
+
+def _discard(self: logging.Logger, record: logging.LogRecord) -> None:
+    pass
+
+
+def _continue() -> None:
+    STEP.is_continued = True
+
+
+def _close(coroutine: Any) -> None:
+    """End a coroutine, however often it waits in its `finally` blocks."""
+    for _ in range(MAX_CLOSES):
+        try:
+            coroutine.close()
+        except RuntimeError:  # it waits again
+            continue
+        except BaseException:  # nobody would hear of it in a real process either
+            with suppress(BaseException):
+                coroutine.close()
+        return
+
+
+def _name_of(timer: asyncio.TimerHandle) -> str:
+    """Return what a timer is for: `sleep in Lease.hold`, `timeout in Lease.ask`, or the name of its callback."""
+    callback: Any = timer._callback  # type: ignore[attr-defined]  # private to asyncio
+    owner = getattr(callback, "__self__", None)
+    name = getattr(callback, "__qualname__", type(callback).__name__)
+    if isinstance(owner, asyncio.Timeout):
+        return f"timeout in {place_of(owner._task)}"  # type: ignore[attr-defined]  # private to asyncio
+    if type(owner).__name__ == "CancelScope" and getattr(owner, "_host_task", None) is not None:  # of anyio
+        return f"timeout in {place_of(getattr(owner, '_host_task', None))}"
+    if isinstance(owner, LoopTimer):
+        return str(getattr(owner.function, "__qualname__", "timer"))
+    if getattr(callback, "__module__", "").partition(".")[0] != "asyncio":
+        return str(name)
+    futures = [one for one in timer._args if isinstance(one, asyncio.Future)]
+    tasks = [getattr(waiting, "__self__", None) for future in futures for waiting, _ in future._callbacks or ()]
+    places = [place_of(task) for task in tasks if isinstance(task, asyncio.Task)]
+    return " in ".join(["sleep" if "set_result" in name else "timeout", *places[:1]])

@@ -1,0 +1,145 @@
+"""The methods of an event loop that open connections, servers and endpoints, on the network of the search."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from typing import Any, Final
+
+from checker.errors import UsageError
+from checker.objects.runtimes.aio.raw_sockets import VirtualSocket
+from checker.objects.runtimes.aio.sockets import Sockets
+from checker.objects.runtimes.aio.transports import StreamConnection, StreamServer
+
+TLS_GAP: Final = "connections with TLS carried plain data: no handshake and no certificate was checked"
+
+
+class LoopNetwork:
+    """A base class of `VirtualLoop`. The arguments are those of asyncio; the ones that tune a socket have no effect."""
+
+    sockets: Sockets
+
+    async def create_datagram_endpoint(
+        self, protocol_factory: Any, local_addr: Any = None, remote_addr: Any = None, *, sock: Any = None, **_named: Any
+    ) -> Any:
+        """Open a datagram endpoint."""
+        if sock is not None:
+            local_addr, remote_addr = _virtual(sock).local, sock.remote
+        return self.sockets.open_endpoint(protocol_factory(), local_addr, remote_addr)
+
+    async def create_server(
+        self, protocol_factory: Any, host: Any = None, port: Any = None, **named: Any
+    ) -> StreamServer:
+        """Listen for connections."""
+        sock = named.get("sock")
+        server = self.sockets.listen(protocol_factory, *((host, port) if sock is None else _address_of(sock)))
+        server.extra = self._tls_info(named.get("ssl"))
+        if named.get("start_serving", True):
+            server.start()
+        return server
+
+    async def create_connection(self, protocol_factory: Any, host: Any = None, port: Any = None, **named: Any) -> Any:
+        """Connect to a node. Raise ConnectionRefusedError if it does not listen on *port*."""
+        sock = named.get("sock")
+        connection = await self._connect(host, port) if sock is None else _connection_of(sock)
+        connection._extra.update(self._tls_info(named.get("ssl")))  # type: ignore[attr-defined]  # private to asyncio
+        protocol = protocol_factory()
+        connection.begin(protocol)
+        return connection, protocol
+
+    async def connect_accepted_socket(self, protocol_factory: Any, sock: Any, **named: Any) -> Any:
+        """Hand a socket from `sock_accept` to a protocol."""
+        return await self.create_connection(protocol_factory, sock=sock, **named)
+
+    async def start_tls(self, transport: Any, protocol: Any, sslcontext: Any, **_named: Any) -> Any:
+        """Return *transport*, whose data stays plain."""
+        transport._extra.update(self._tls_info(sslcontext))
+        transport.set_protocol(protocol)
+        return transport
+
+    async def getaddrinfo(self, host: Any, port: Any, *, type: int = 0, **_named: Any) -> Any:
+        """Return *host* as it is: nodes have names, and no other addresses."""
+        name = host.decode() if isinstance(host, bytes) else host or "0.0.0.0"
+        protocol = socket.IPPROTO_UDP if type == socket.SOCK_DGRAM else socket.IPPROTO_TCP
+        return [(socket.AF_INET, socket.SocketKind(type or socket.SOCK_STREAM), protocol, "", (name, int(port or 0)))]
+
+    async def getnameinfo(self, sockaddr: Any, _flags: int = 0) -> tuple[str, str]:
+        """Return host and port as texts."""
+        return str(sockaddr[0]), str(sockaddr[1])
+
+    async def sock_connect(self, sock: Any, address: Any) -> None:
+        """Connect *sock* to a node. Raise ConnectionRefusedError if it does not listen there."""
+        if _virtual(sock).type == socket.SOCK_DGRAM:
+            sock.connect(address)
+            return
+        sock.connection = await self._connect(address[0], address[1])
+        sock.at(sock.connection.socket.local, sock.connection.socket.remote)
+
+    async def sock_accept(self, sock: Any) -> tuple[VirtualSocket, Any]:
+        """Return the socket and the address of the next client."""
+        if _virtual(sock).server is None:
+            sock.server = self.sockets.listen(None, *_address_of(sock))
+            sock.server.start()
+        await sock.server.wait_until(sock.server.accepted.__len__)
+        accepted: VirtualSocket = sock.server.accepted.pop(0).socket
+        return accepted, accepted.remote
+
+    async def sock_sendall(self, sock: Any, data: Any) -> None:
+        """Send *data*. Raise BrokenPipeError if the connection is no more."""
+        _reader_of(sock)
+        sock.connection.write(data)
+        if sock.connection.was_closed:
+            raise BrokenPipeError(f"the {sock.connection!r} is closed")
+
+    async def sock_recv(self, sock: Any, nbytes: int) -> bytes:
+        """Return up to *nbytes* bytes, or none at the end of the data."""
+        return await _reader_of(sock).read(nbytes)
+
+    async def sock_recv_into(self, sock: Any, buf: Any) -> int:
+        """Read into *buf*, and return the number of bytes."""
+        data = await self.sock_recv(sock, len(buf))
+        buf[: len(data)] = data
+        return len(data)
+
+    async def _connect(self, host: Any, port: Any) -> StreamConnection:
+        connection = self.sockets.connect(host, port)
+        try:
+            await connection.established
+        except asyncio.CancelledError:
+            if connection.established is None:  # it was accepted in the turn in which the task was cancelled
+                connection.close()
+            raise
+        return connection
+
+    def _tls_info(self, context: Any) -> dict[str, Any]:
+        if not context:
+            return {}
+        self.sockets.node.gaps.add(TLS_GAP)
+        return {"sslcontext": context}
+
+
+def _virtual(sock: Any) -> VirtualSocket:
+    if not isinstance(sock, VirtualSocket):
+        raise UsageError("the event loop got a real socket, which was opened before the search: open it in make=")
+    return sock
+
+
+def _address_of(sock: Any) -> Any:
+    return _virtual(sock).getsockname()[:2]
+
+
+def _connection_of(sock: Any) -> StreamConnection:
+    connection: StreamConnection | None = _virtual(sock).connection
+    if connection is None:
+        raise OSError("the socket is not connected")
+    return connection
+
+
+def _reader_of(sock: Any) -> asyncio.StreamReader:
+    """Return the reader that collects the data of a socket without a protocol."""
+    connection = _connection_of(sock)
+    if sock.reader is None:
+        sock.reader = asyncio.StreamReader()
+        connection.begin(asyncio.StreamReaderProtocol(sock.reader))
+    reader: asyncio.StreamReader = sock.reader
+    return reader

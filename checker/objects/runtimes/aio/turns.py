@@ -1,0 +1,114 @@
+"""Finds the turns of an event loop between which another event can come.
+
+A real loop looks for new events after each turn. A step runs many turns, so the search has another outcome for it, in
+which the loop stops between two of them. That matters only if code of the service runs both before and after the stop:
+otherwise the other event could as well come before or after the whole step.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import gc
+import types
+from collections.abc import Callable, Iterator
+from typing import Any, Final
+
+from attrs import frozen
+
+from checker.objects.ground.libraries import is_service_module
+from checker.objects.runtimes.aio.transports import TransportBase
+
+_WRAPPERS: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
+
+
+@frozen(repr=False)
+class Unfinished:
+    """Work that an earlier step has left for the event `loop_turn`."""
+
+    name: str
+    finish: Callable[[], None]
+
+    def __repr__(self) -> str:
+        return self.name
+
+
+class StepNotes:
+    """Notes on the step that runs now. They are no part of a state."""
+
+    def __init__(self) -> None:
+        self.begin()
+
+    def begin(self) -> None:
+        """Forget the step before."""
+        self.has_run_service = True  # since the step began; an event of the user counts
+        self.has_read_unframed = False  # a reader has taken whatever bytes its stream had
+        self.is_over = False  # the tasks are closed, because the search continues elsewhere
+        self.thread_futures: list[Any] = []  # of the calls that the step has handed to threads
+        self.has_deferred_call = False
+        self.is_intruder = False  # the event comes while the loop pauses
+        self.is_continued = False  # the step only continues that loop
+        self.delay_place: int | None = None  # of a decision that matters only if a read is unframed
+        self.waiting: list[Any] = []  # tasks that have run code of the service
+
+
+STEP: Final = StepNotes()
+
+
+def _frames_of(task: Any) -> Iterator[tuple[Any, types.FrameType, Any]]:
+    """Yield each coroutine in which *task* waits, the outermost first, with its frame and what it waits for."""
+    thing = task.get_coro()
+    while thing is not None:
+        kind = type(thing)
+        if kind is types.CoroutineType:
+            frame, inner = thing.cr_frame, thing.cr_await
+        elif kind is types.GeneratorType:
+            frame, inner = thing.gi_frame, thing.gi_yieldfrom
+        elif kind is types.AsyncGeneratorType:
+            frame, inner = thing.ag_frame, thing.ag_await
+        else:
+            frame, inner = None, gc.get_referents(thing)[0] if kind.__name__ in _WRAPPERS else None
+        if frame is not None:
+            yield thing, frame, inner
+        thing = inner
+
+
+def position_of(task: Any) -> tuple[Any, Any] | None:
+    """Return the innermost coroutine of the service in which *task* waits, and what that waits for.
+
+    The result changes whenever this coroutine runs. It is None if the task waits in libraries only.
+    """
+    found = None
+    for coroutine, frame, inner in _frames_of(task):
+        if is_service_module(frame.f_globals.get("__name__")):
+            found = coroutine, inner
+    return found
+
+
+def place_of(task: Any) -> str:
+    """Return the name of the innermost function of the service in which *task* waits, or else that of the task."""
+    position = position_of(task)
+    return str(task.get_name() if position is None else position[0].__qualname__)
+
+
+def task_of(handle: Any) -> Any:
+    """Return the task that *handle* continues, or None if it is another callback."""
+    owner = getattr(handle._callback, "__self__", None)
+    return owner if isinstance(owner, asyncio.tasks.Task) else None
+
+
+def is_service_callback(callback: Any) -> bool:
+    """Check whether *callback* is a function of the service."""
+    while isinstance(callback, functools.partial):
+        callback = callback.func
+    owner = getattr(callback, "__self__", None)
+    served = owner.protocol if isinstance(owner, TransportBase) else None
+    return is_service_module(getattr(callback, "__module__", None) if served is None else type(served).__module__)
+
+
+def name_of(callback: Any) -> str:
+    """Return the name of a function, also behind `partial` and `Context.run`."""
+    while isinstance(callback, functools.partial):
+        is_context = type(getattr(callback.func, "__self__", None)).__name__ == "Context"
+        callback = callback.args[0] if is_context and callback.args else callback.func
+    return str(getattr(callback, "__qualname__", type(callback).__name__))

@@ -1,0 +1,1 @@
+"""Takes the steps of nodes, and keeps the states that they lead to."""

@@ -1,0 +1,336 @@
+"""Makes the process look like the machine of one node while that node takes a step, and takes that back afterwards.
+
+`boundary.py` leads calls to the running node. `variables.py` gives it its own global variables. This module switches
+both for each step, and adds context variables and imports.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import decimal
+import importlib.util
+import io
+import mmap
+import pickle
+import sys
+import threading
+import types
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from contextlib import suppress
+from functools import cache, partial
+from typing import Any, Final
+
+from checker.errors import UsageError, did_you_mean
+from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.libraries import LIBRARIES
+from checker.objects.ground.redirects import RUNNING, Function, original, outside, redirect
+from checker.objects.memory import lifetimes
+from checker.objects.memory.holders import Holder
+from checker.objects.memory.places import C_FUNCTION, PlaceFinder, Way
+from checker.objects.memory.survey import Survey
+from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
+from checker.objects.world import boundary
+from checker.objects.world.files import REAL_MAP
+from checker.objects.world.guard import GUARD, StepInterrupted, refuse
+from checker.objects.world.node import Node
+from checker.objects.world.output import OUTPUT
+from checker.objects.world.randomness import unique_bytes
+from checker.objects.world.refusals import REPLACE, refusal
+
+_ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio", "Timer"}
+_FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
+_BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
+_NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, draw them with node.choose"
+_NUMPY_GENERATOR: Final = Holder(
+    lambda generator: (pickle.dumps(generator.get_state()),),
+    lambda generator, items: generator.set_state(pickle.loads(items[0])),
+)
+_ENTERED: Final[list[Control]] = []  # a state may be read in the middle of a step
+
+
+class Control:
+    """The surroundings of the nodes of one system.
+
+    *functions* are `make` and the handlers. All global variables of *packages* belong to the nodes; of other modules
+    of the user, those that the code names.
+    """
+
+    def __init__(
+        self, functions: Sequence[Any], packages: Iterable[str], ignore: Iterable[str], actors: Iterable[Hashable]
+    ) -> None:
+        _install()
+        packages = tuple(dict.fromkeys(packages))
+        self._named = _modules_in(packages)
+        self._own = [sys.modules[name] for name in map(_module_of, functions) if name in sys.modules]
+        libraries = [one.__name__.partition(".")[0] for one in self._own if one.__name__ != "builtins"]
+        libraries = [name for name in libraries if name not in sys.stdlib_module_names]
+        self.finder = PlaceFinder((*packages, *(name for name in libraries if not _is_user_module(name))), ignore)
+        for module in self._named:
+            self.finder.add_module(module)
+        self.finder.add((function, Way("what make= holds", is_shared=True)) for function in functions)
+        for place in self.finder.places:
+            if place.holder is None and isinstance(place.owner, types.ModuleType):
+                place.thing.update({name: mmap.mmap for name, value in place.first.items() if value is REAL_MAP})
+        self.variables = Variables(self.finder)
+        self.variables.adopt()
+        self.variables.was_reconfigured = False
+        self.survey = Survey()
+        self._survey(self.finder.foreign)
+        self.sharing = Sharing(self.finder, actors)
+        self._ignores = bool(tuple(ignore))
+        self._decimal = _settings_of(decimal.getcontext())
+        self._context = contextvars.Context()
+        for variable in self.finder.context_variables:
+            with suppress(LookupError):
+                self._context.run(variable.set, contextvars.copy_context()[variable])
+        if self._decimal != _settings_of(decimal.DefaultContext):
+            self._context.run(decimal.setcontext, decimal.getcontext().copy())
+        self.context = self._context
+        self.imported: list[str] = []  # the libraries that steps have imported
+        self._outer: list[Any] = []
+
+    @property
+    def uses_asyncio(self) -> bool:
+        """Check whether the code refers to asyncio, to a library on top of it, or to `threading.Timer`."""
+        values = [value for module in self._named or self._own for value in vars(module).values()]
+        names = {getattr(one, "__name__" if isinstance(one, types.ModuleType) else "__module__", "") for one in values}
+        packages = self.finder.foreign | {str(name).partition(".")[0] for name in names}
+        return not _ASYNCHRONOUS.isdisjoint(packages) or ("threading" in packages and "Timer" in self.finder.names)
+
+    @property
+    def is_outdated(self) -> bool:
+        """Check whether other code has replaced a function or a constant since this object was made."""
+        if not _ENTERED:
+            self.variables.adopt()
+        return self.variables.was_reconfigured
+
+    @property
+    def gaps(self) -> list[str]:
+        """Return a sentence for all state outside of the nodes that is not saved."""
+        escaped = [
+            f"steps have changed {name}, which all nodes and all runs shared: if it is more than a cache, write "
+            f"control=[{name.partition('.')[0]!r}]"
+            for name in self.survey.changed()[:3]
+        ]
+        return escaped + [
+            f"{way.text} is an object of a C extension that was made before the search, so changes to it were not "
+            f"saved: make it in make=, or name it in ignore= if it does not change"
+            for way in self.finder.unreadable
+        ]
+
+    def _survey(self, packages: Iterable[str]) -> None:
+        self.survey.add(package for package in packages if not self.finder.is_tracked(package, None))
+
+    def enter(self, node: Node) -> None:
+        """Begin a step of *node*, whose contents were put back."""
+        outer = None
+        if _ENTERED:
+            outer = RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, _ENTERED[-1].suspend()
+        self._outer.append(outer)
+        _ENTERED.append(self)
+        boundary.LIBRARY_HOOKS.run()
+        self.variables.adopt()
+        memory = node.memory
+        self.variables.write((*memory.get("variables", ()), *getattr(memory.get("ignored"), "changes", ())))
+        self._make_context(memory.get("context", ()))
+        node.begin_step()
+        for way, resource in self.finder.resources:
+            _fence(resource, way)
+        OUTPUT.begin_step()
+        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, threading.get_ident()
+
+    def leave(self) -> None:
+        """End the step. Call `save` before: here the global variables get their first values."""
+        RUNNING.thread = None
+        OUTPUT.end_step()
+        _ENTERED.pop()
+        for _, resource in self.finder.resources:
+            _fence(resource, None)
+        self.variables.reset()
+        if (outer := self._outer.pop()) is not None:
+            RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes = outer
+            _ENTERED[-1].variables.write(changes)
+
+    def begin_process(self) -> None:
+        """Give the running node what a new process has, beside the first values of variables."""
+        self._make_context(())
+        if "numpy" in self.finder.foreign and "random" in self.finder.names and "default_rng" not in self.finder.names:
+            with outside():
+                from numpy.random import mtrand
+            self.variables.watch(mtrand._rand, "numpy.random", _NUMPY_GENERATOR)
+            mtrand.seed(int.from_bytes(unique_bytes(4)))
+            RUNNING.node.gaps.add(_NUMPY_GAP)
+
+    def suspend(self) -> Changes:
+        """Take back the changes of the running step, and return them."""
+        visible, ignored = self.variables.read()
+        self.variables.reset()
+        return (*visible, *ignored)
+
+    def save(self, node: Node) -> None:
+        """Put the changes of variables into the memory of *node*. What is as it was stays the same object."""
+        memory = node.memory
+        visible, ignored = self.variables.read()
+        if not is_same(visible, memory.setdefault("variables", ())):
+            memory["variables"] = visible
+        if self._ignores and not is_same(ignored, memory.setdefault("ignored", IgnoredChanges(())).changes):
+            memory["ignored"] = IgnoredChanges(ignored)
+        values = self._context_values() if len(self.context) else ()
+        if not values:
+            memory.pop("context", None)
+        elif not is_same(values, memory.get("context", ())):
+            memory["context"] = values
+
+    # --- context variables --------------------------------------------------------------------------------------------
+
+    def _make_context(self, values: Iterable[tuple[Any, Any]]) -> None:
+        """Make the context in which the node's code runs: that of a new process, with *values*."""
+        self.context = self._context.copy()
+        for variable, value in (*self._context.items(), *values):
+            if variable is decimal.Context:
+                self.context.run(decimal.setcontext, _context_of(value))
+            else:
+                self.context.run(variable.set, value.copy() if isinstance(value, decimal.Context) else value)
+
+    def _context_values(self) -> tuple[tuple[Any, Any], ...]:
+        found: list[tuple[Any, Any]] = []
+        for variable, value in sorted(self.context.items(), key=lambda item: item[0].name):
+            if isinstance(value, decimal.Context):  # the first use of a Decimal makes it, and its flags keep changing
+                found += [(decimal.Context, _settings_of(value))] if _settings_of(value) != self._decimal else []
+            elif self._context.get(variable, found) is not value:
+                found.append((variable, value))
+        return tuple(found)
+
+    # --- imports ------------------------------------------------------------------------------------------------------
+
+    def import_module(self, name: str, load: Callable[[], Any]) -> Any:
+        """Import a module in a step, with the effect that an import before the search would have had.
+
+        A library is imported in the real world. The user's module runs on a machine of its own.
+        """
+        with outside(), GUARD.paused():
+            if not _is_user_module(name.partition(".")[0]):
+                module = load()
+                boundary.LIBRARY_HOOKS.run()
+                self.imported.append(name)
+                if self.finder.is_tracked(name, None):
+                    self._adopt_import(lambda: module)
+                self._survey([name.partition(".")[0]])
+                return module
+        node, machine = RUNNING.node, Node("import")
+        machine.gaps, machine.folder, machine.given_folders = node.gaps, node.folder, node.given_folders
+        machine.memory["files"] = {path: None for path, file in node.memory["files"].items() if file is None}
+        RUNNING.node = machine
+        try:
+            module = self._adopt_import(load)
+        finally:
+            RUNNING.node = node
+        if any(machine.memory["files"].values()):
+            del sys.modules[name]  # every step must come to the same end
+            refuse(f"imports {name}, which writes files while it is imported: let make= write them")
+        return module
+
+    def _adopt_import(self, load: Callable[[], Any]) -> Any:
+        changes, was_reconfigured = self.suspend(), self.variables.was_reconfigured
+        try:
+            module = load()
+            self.finder.add_module(module)
+            return module
+        finally:
+            self.variables.adopt()
+            self.variables.was_reconfigured = was_reconfigured
+            self.variables.write(changes)
+
+
+@cache
+def _install() -> None:
+    boundary.install()
+    lifetimes.install()
+    redirect(_BOOTSTRAP._find_and_load, _find_and_load)
+    for function in (_BOOTSTRAP._find_spec, importlib.machinery.SourceFileLoader.get_code):
+        redirect(function, partial(_call_outside, function))
+
+
+def _find_and_load(name: str, importer: Function) -> Any:
+    load = partial(original(_BOOTSTRAP._find_and_load), name, importer)
+    return load() if name in sys.modules else _ENTERED[-1].import_module(name, load)
+
+
+def _call_outside(function: Function, *given: Any, **named: Any) -> Any:
+    with outside():
+        return function(*given, **named)
+
+
+def _is_user_module(name: str) -> bool:
+    """Check whether a module at the top level is the user's own. It need not be imported."""
+    module = sys.modules.get(name)
+    spec = importlib.util.find_spec(name) if module is None else getattr(module, "__spec__", None)
+    if spec is None:
+        return module is not None
+    if spec.has_location:
+        return is_user_file(spec.origin)
+    return is_user_file(next(iter(spec.submodule_search_locations or ()), None))
+
+
+def _fence(resource: Any, way: Way | None) -> None:
+    """Refuse the use of a real file or database that was opened before the search. Without a *way*, allow it again."""
+    text = way and f"uses {way.text}, a real file or database that was opened before the search: open it in make="
+    if isinstance(resource, C_FUNCTION):
+        _fence_c_function(resource, way)
+    elif hasattr(resource, "set_authorizer"):
+
+        def deny(*_action: Any) -> int:
+            StepInterrupted(str(text))  # SQLite would swallow it; the user's next line raises it
+            return 1
+
+        with suppress(resource.ProgrammingError):  # it is closed
+            resource.set_authorizer(deny if text else None)
+    elif isinstance(resource, io.IOBase) and not _is_standard_stream(resource):
+        for name in _FILE_METHODS:
+            if text:
+                vars(resource)[name] = lambda *_given: refuse(text)
+            else:
+                vars(resource).pop(name, None)
+
+
+def _fence_c_function(function: Any, way: Way | None) -> None:
+    """Refuse a call through `ctypes` while its first argument is converted. Python announces none before 3.14."""
+    if way is None:
+        function.argtypes = getattr((function.argtypes or [None])[0], "replaced", function.argtypes)
+    elif not hasattr((function.argtypes or [None])[0], "replaced"):
+        text = f"calls {way.text} through ctypes, which would reach the real machine: {REPLACE}"
+        function.argtypes = [types.SimpleNamespace(from_param=refusal(text), replaced=function.argtypes)]
+
+
+def _is_standard_stream(stream: Any) -> bool:
+    return str(getattr(stream, "name", "")) in ("<stdin>", "<stdout>", "<stderr>", "1", "2")
+
+
+def _context_of(settings: tuple[Any, ...]) -> decimal.Context:
+    digits, rounding, least, most, capitals, clamp, traps = settings
+    return decimal.Context(digits, rounding, least, most, capitals, clamp, None, list(traps))
+
+
+def _settings_of(context: decimal.Context) -> tuple[Any, ...]:
+    traps = tuple(trap for trap, is_on in context.traps.items() if is_on)
+    return context.prec, context.rounding, context.Emin, context.Emax, context.capitals, context.clamp, traps
+
+
+def _module_of(function: Any) -> str:
+    return str(getattr(function, "__module__", None) or type(function).__module__)
+
+
+def _modules_in(packages: Iterable[str]) -> list[types.ModuleType]:
+    """Return the modules named in *packages*, and those below them, as far as they are loaded."""
+    found = []
+    for package in packages:
+        inside = [
+            module
+            for name, module in sorted(sys.modules.items())
+            if isinstance(module, types.ModuleType) and (name == package or name.startswith(f"{package}."))
+        ]
+        if not inside:
+            known = sorted({name.partition(".")[0] for name in sys.modules})
+            raise UsageError(f"control names {package!r}, which is not imported; {did_you_mean(package, known)}")
+        found += inside
+    return found

@@ -1,0 +1,234 @@
+"""The state of one node, as the checker and its properties see it."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any, Final, Protocol, TypeAlias
+
+from attrs import frozen
+
+from checker.model.description import describe
+from checker.model.real_types import builtin_type
+from checker.model.system import ActorId
+from checker.objects.ground.choices import NodeEvent, Taken
+from checker.objects.memory.paths import contents
+from checker.objects.steps.runner import History, ObjectRunner, Reaction
+from checker.objects.views.attributes import UNKNOWN, attribute_in, class_in
+from checker.objects.views.object_view import ObjectView
+from checker.objects.views.pictures import KeptObjects, Picture, Viewer
+
+
+class StateReader(Protocol):
+    """The part of `ObjectSystem` that a state uses."""
+
+    read_names: set[str]  # of attributes that a property has read
+
+    @property
+    def runner(self) -> ObjectRunner:
+        """Return the runner of the objects."""
+
+    def read(self, state: NodeState, question: Callable[[Any], Any]) -> Any:
+        """Return question(object), while the object is as it was in *state*."""
+
+    def state_after(self, actor: ActorId, events: Iterable[NodeEvent]) -> NodeState:
+        """Return the state of *actor* after *events*, from its beginning."""
+
+
+class Record:
+    """All that is known of a state.
+
+    `histories` has one or two ways into it. `outcomes` has the result of each event that was tried, and `options` what
+    the node chose in it. `conflicts` has the events after which a node behaves differently from others in the same
+    state, with the reason.
+    """
+
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+    __slots__ = (
+        "actor",
+        "alike",
+        "conflicts",
+        "fingerprint",
+        "histories",
+        "kind",
+        "number",
+        "options",
+        "outcomes",
+        "system",
+        "viewer",
+    )
+
+    def __init__(self, system: StateReader, number: int, history: History) -> None:
+        self.system, self.actor, self.number = system, history.actor, number
+        self.histories = [history]
+        self.outcomes: dict[NodeEvent, Outcome] = {}
+        self.options: dict[NodeEvent, Taken] = {}
+        self.conflicts: dict[NodeEvent, str] = {}
+        self.fingerprint = b""
+        self.alike: set[Record] = set()  # states that differ in the order of dicts only
+        self.kind: type | None = None  # of the object
+        self.viewer: Viewer | None = None
+
+    def add(self, history: History) -> bool:
+        """Keep *history* as the second way into this state, if it can show more than those that are known.
+
+        Of two, the second one is replaced if it does not differ from the first in ignored attributes, and *history*
+        does. A way that took more or less time is no use: code that keeps `int(time.time())` would seem to depend on
+        something hidden, although its states differ in nothing but the date.
+        """
+        first, last = self.histories[0], self.histories[-1]
+        if history.before is first.before and history.event == first.event:
+            return False
+        if history.snapshot.now != first.snapshot.now:
+            return False
+        hidden = first.snapshot.hidden
+        if first is last:
+            self.histories.append(history)
+        elif last.snapshot.hidden == hidden != history.snapshot.hidden:
+            self.histories[1] = history
+        else:
+            return False
+        return True
+
+
+@frozen
+class RaisedError:
+    """An exception that the user's code raised."""
+
+    kind: type[Exception]
+    text: str
+
+
+Result: TypeAlias = "tuple[NodeState, Reaction] | Exception | None"  # None: the event is impossible
+Outcome: TypeAlias = "tuple[NodeState, Reaction] | RaisedError | None"  # the same, as it is kept
+
+
+class _State:
+    __slots__ = ("_NodeState__record", "__dict__")
+
+
+class NodeState(_State):
+    """A node at one moment. It has the attributes of the user's object, as frozen copies that can be kept.
+
+    Lists, dicts and sets equal the originals but cannot be changed. Other mutable objects are `ObjectView`s. Methods
+    can be called; what they change is undone. Every attribute is read once and then kept. `isinstance`, `match` and the
+    operators take the state for the object.
+
+    Two states of one node are equal only if they are the same object: `ObjectSystem` makes one for each distinct state.
+    """
+
+    __slots__ = ()
+    IS_STAND_IN = True
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+    IS_IMMUTABLE = True
+
+    def __init__(self, record: Record) -> None:
+        self.__record = record
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__") and name.endswith("__"):
+            raise AttributeError(name)
+
+        record = self.__record
+        record.system.read_names.add(name)
+        value = attribute_in(record.histories[0].snapshot, name)
+        if value is UNKNOWN:
+            value = getattr(self._as_view(), name)
+        _own_attributes(self)[name] = value
+        return value
+
+    def _as_view(self) -> ObjectView:
+        """Return the view of the node's object."""
+        record = self.__record
+        if record.viewer is None:
+            history, read = record.histories[0], partial(_read, self)
+            if history.snapshot.can_put_back:
+                record.viewer = KeptObjects(read, self)
+            else:
+                record.system.runner.pictures.are_wanted = True
+                record.viewer = history.picture or read(Picture)
+                record.viewer.read = read
+        return record.viewer.root
+
+    @property
+    def __dict__(self) -> Any:  # type: ignore[override]  # `vars` shows the object, not what was read so far
+        found = vars(self._as_view())
+        self.__record.system.read_names.update(found)
+        return found
+
+    def __bool__(self) -> bool:
+        return not (hasattr(self.__class__, "__bool__") or hasattr(self.__class__, "__len__")) or bool(self._as_view())
+
+    def _equals(self, other: object) -> Any:
+        if type(other) is NodeState and other.__record.actor == self.__record.actor:
+            return self is other
+        if type(other) is ObjectView and other is self._as_view():
+            return True
+        return NotImplemented if self.__class__.__eq__ is object.__eq__ else self._as_view().__eq__(other)
+
+    # The search takes a value with a method `__eq__` apart to number it. A state needs no more than its identity.
+    __eq__ = property(lambda self: self._equals)
+    __hash__ = object.__hash__
+
+    @property  # type: ignore[misc]  # unittest.mock does the same
+    def __class__(self) -> Any:
+        record = self.__record
+        if record.kind is None:
+            kind = class_in(record.histories[0].snapshot)
+            record.kind = self._as_view().__class__ if kind is UNKNOWN else kind
+        return record.kind
+
+    def __deepcopy__(self, _memo: object) -> NodeState:
+        return self
+
+    def __reduce__(self) -> Any:
+        record = self.__record
+        return restore_state, (record.system, record.actor, record.histories[0].events, _fingerprint(self))
+
+    def __repr__(self) -> str:
+        text: str = self.__record.system.read(self, lambda thing: describe(thing, opened=True).text)
+        return text
+
+
+_own_attributes: Final = _State.__dict__["__dict__"].__get__
+
+
+def _forward(name: str) -> Callable[..., Any]:
+    return lambda state, *given: getattr(state._as_view(), name)(*given)
+
+
+for _name in ("len", "iter", "contains", "getitem", "lt", "le", "gt", "ge"):
+    setattr(NodeState, f"__{_name}__", _forward(f"__{_name}__"))
+
+
+def _read(state: NodeState, question: Callable[[Any], Any]) -> Any:
+    with builtin_type():
+        return record_of(state).system.read(state, question)
+
+
+def record_of(state: NodeState) -> Record:
+    """Return the record of *state*. It is no ordinary attribute, since the user's object may have one of that name."""
+    record: Record = state._NodeState__record
+    return record
+
+
+def restore_state(system: StateReader, actor: ActorId, events: tuple[NodeEvent, ...], fingerprint: bytes) -> NodeState:
+    """Return the state to which *events* lead. So a state travels to other processes as its history.
+
+    If the object has other contents there than in the process that it comes from, the state equals no other one.
+    """
+    state = system.state_after(actor, events)
+    return state if _fingerprint(state) == fingerprint else NodeState(record_of(state))
+
+
+def _fingerprint(state: NodeState) -> bytes:
+    """Return a hash of the object's contents that is the same in every process."""
+    record = record_of(state)
+    if not record.fingerprint:
+        text = repr(record.system.read(state, contents))
+        record.fingerprint = hashlib.blake2b(text.encode(errors="surrogatepass"), digest_size=16).digest()
+    return record.fingerprint
+
+
+__all__ = ["NodeState", "Record", "record_of", "restore_state"]

@@ -1,0 +1,283 @@
+"""Closes the world of a step: each way from Python to the machine leads to the running node, or is refused.
+
+`install` does this once for the process. Clocks, the process and logging are here; files, random numbers, databases
+and refusals have modules of their own.
+"""
+
+from __future__ import annotations
+
+import atexit
+import datetime
+import importlib
+import logging
+import os
+import select
+import socket
+import sys
+import threading
+import time
+import types
+import zlib
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import cache, partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import (
+    RUNNING,
+    Function,
+    expect_cpython,
+    original,
+    outside,
+    redirect,
+    redirect_class_method,
+    referrers,
+    rehash_tables,
+)
+from checker.objects.memory.foreign import OF_NODE
+from checker.objects.memory.holders import BASIC, Holder, Items
+from checker.objects.world import files, randomness, refusals, replacements
+from checker.objects.world.refusals import REPLACE, close_module, refusal
+
+_CLOCKS: Final = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
+_HARMLESS_IN_OS: Final = (
+    *("fspath", "strerror", "uname", "cpu_count", "sched_getaffinity", "sched_yield", "sysconf", "confstr"),
+    *("getuid", "geteuid", "getgid", "getegid", "getgroups", "isatty", "get_terminal_size", "device_encoding"),
+    *("major", "minor", "makedev", "waitstatus_to_exitcode", "_is_inputhook_installed", "_create_environ"),
+)
+_SUBMIT_GAP: Final = (
+    "each function that was submitted to a thread pool ran at once and in one go, so no other event came before its "
+    "end: to try that, await loop.run_in_executor, or let an event (events=) run it"
+)
+_GRPC: Final = (
+    "uses gRPC, whose threads and sockets are in C code that no search controls: call the servicer's methods from "
+    "on_message, and give the client a stub that sends with node.send(target, message)"
+)
+
+
+@cache
+def install() -> None:
+    """Redirect everything that Python itself has. Libraries follow when they are imported."""
+    expect_cpython()
+    with outside():
+        for part in (files, randomness, replacements, refusals):
+            part.install()
+        _install_clocks()
+        _install_process()
+        _install_logging()
+        system = importlib.import_module(os.name)
+        paths = [name for name in vars(system) if name.startswith(("_path_", "_getfull", "WIF", "WEXIT", "WTERM"))]
+        close_module(system, (*_HARMLESS_IN_OS, *paths))
+        close_module(time, ("mktime", "strptime", "get_clock_info", "clock_getres"))
+        close_module(select, ("poll",))
+        close_module(sys.modules["_signal"], ("getsignal", "strsignal", "valid_signals", "default_int_handler"))
+        LIBRARY_HOOKS.run()
+        rehash_tables()
+
+
+# --- clocks -----------------------------------------------------------------------------------------------------------
+
+
+def _install_clocks() -> None:
+    for name in _CLOCKS:
+        if hasattr(time, name):
+            redirect(getattr(time, name), lambda _clock=None: RUNNING.node.time())
+            redirect(getattr(time, f"{name}_ns"), lambda _clock=None: round(RUNNING.node.time() * 10**6) * 1000)
+    for convert in (time.gmtime, time.localtime, time.ctime):
+        redirect(convert, partial(_at_present, convert))
+    redirect(time.asctime, lambda moment=None: original(time.asctime)(moment or time.localtime()))
+    redirect(time.strftime, lambda form, moment=None: original(time.strftime)(form, moment or time.localtime()))
+    redirect(time.sleep, _sleep)
+    redirect(select.select, _select)
+    redirect(threading.Condition.wait, _wait)
+    methods = {"now": _now, "utcnow": _utcnow, "today": _today}
+    for found in referrers(datetime.datetime, datetime.date):  # such as `default_factory=datetime.now`
+        if type(found) is types.BuiltinFunctionType and found.__name__ in methods:
+            redirect(found, partial(methods[found.__name__], found.__self__))
+    for name, method in methods.items():
+        redirect_class_method(datetime.date if name == "today" else datetime.datetime, name, method)
+
+
+def _at_present(convert: Function, seconds: float | None = None) -> Any:
+    return original(convert)(RUNNING.node.time() if seconds is None else seconds)
+
+
+def _now(kind: Any, tz: Any = None) -> Any:
+    return kind.fromtimestamp(RUNNING.node.time(), tz)
+
+
+def _utcnow(kind: Any) -> Any:
+    return _now(kind, datetime.UTC).replace(tzinfo=None)
+
+
+def _today(kind: Any) -> Any:
+    return kind.fromtimestamp(RUNNING.node.time())
+
+
+def _sleep(seconds: float) -> None:
+    if seconds < 0:
+        raise ValueError("sleep length must be non-negative")
+    RUNNING.node.sleep(seconds)
+
+
+def _select(read: Any, write: Any, error: Any, timeout: float | None = None) -> tuple[Any, Any, Any]:
+    """Wait for files. Without any, this is another way to sleep."""
+    if read or write or error or timeout is None:
+        refusal(f"waits for a real file or socket (select.select), and nobody would answer: {REPLACE}")()
+    _sleep(timeout or 0)
+    return [], [], []
+
+
+def _wait(condition: threading.Condition, timeout: float | None = None) -> Any:
+    """Wait for another thread. A node has none, so the time runs out."""
+    if timeout is not None:
+        RUNNING.node.sleep(timeout)
+    return original(threading.Condition.wait)(condition, None if timeout is None else 0)
+
+
+# --- the process ------------------------------------------------------------------------------------------------------
+
+
+def _install_process() -> None:
+    signals = sys.modules["_signal"]
+    redirect(os.getpid, lambda: 1000 + zlib.crc32(repr(RUNNING.node.name).encode(errors="replace")) % 4_000_000)
+    redirect(os.getppid, lambda: 1)
+    redirect(socket.gethostname, lambda: str(RUNNING.node.name))
+    redirect(signals.signal, lambda _number, _handler: signals.SIG_DFL)  # no signal comes
+    redirect(atexit.register, lambda function, *_given, **_named: function)  # a node ends by a crash only
+    if hasattr(os, "register_at_fork"):
+        redirect(os.register_at_fork, lambda **_hooks: None)
+    for change in (os.putenv, os.unsetenv):
+        redirect(change, lambda *_given: RUNNING.watch(vars(os.environ)["_data"], "os.environ", BASIC[dict]))
+    redirect(ThreadPoolExecutor.submit, _submit)
+
+
+def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **named: Any) -> Future[Any]:
+    """Run a function of a thread pool at once."""
+    if pool._shutdown:
+        raise RuntimeError("cannot schedule new futures after shutdown")
+    RUNNING.node.gaps.add(_SUBMIT_GAP)
+    future: Future[Any] = Future()
+    future.set_running_or_notify_cancel()
+    try:
+        result = function(*given, **named)
+    except Exception as error:
+        future.set_exception(error)
+    else:
+        future.set_result(result)
+    return future
+
+
+# --- logging ----------------------------------------------------------------------------------------------------------
+
+
+def _read_logger(logger: logging.Logger) -> Items:
+    return logger.level, logger.propagate, logger.disabled, tuple(logger.filters), *logger.handlers
+
+
+def _write_logger(logger: logging.Logger, items: Items) -> None:
+    logger.level, logger.propagate, logger.disabled, logger.filters[:], *logger.handlers[:] = items
+    logger.manager._clear_cache()  # type: ignore[attr-defined]  # private to logging
+
+
+_LOGGER: Final = Holder(_read_logger, _write_logger)
+
+
+def _install_logging() -> None:
+    """Give each node its own settings of loggers. Handlers of the real process write to no real file or socket."""
+    for method in (logging.Logger.addHandler, logging.Logger.removeHandler, logging.Logger.setLevel):
+        redirect(method, partial(_configure, method))
+    redirect(logging.shutdown, lambda *_given: None)  # it would close the handlers of the real process
+    redirect(logging.Handler.__init__, _make_handler)
+    redirect(logging.Handler.handle, _handle)
+
+
+def _configure(method: Function, logger: logging.Logger, value: Any) -> None:
+    RUNNING.watch(logger, f"the logger {logger.name!r}", _LOGGER)
+    original(method)(logger, value)
+
+
+def _make_handler(handler: logging.Handler, level: int = logging.NOTSET) -> None:
+    original(logging.Handler.__init__)(handler, level)
+    setattr(handler, OF_NODE, True)
+
+
+def _handle(handler: logging.Handler, record: logging.LogRecord) -> Any:
+    is_real = isinstance(handler, logging.FileHandler) or type(handler).__module__ == "logging.handlers"
+    if is_real and not hasattr(handler, OF_NODE):
+        return False
+    return original(logging.Handler.handle)(handler, record)
+
+
+# --- modules that may be imported later -------------------------------------------------------------------------------
+
+
+def _install_databases(module: Any) -> None:
+    from checker.objects.world import databases  # it imports sqlite3, which Python may lack
+
+    databases.install(module)
+
+
+def _install_log_configuration(module: Any) -> None:
+    def watch_all_loggers() -> None:
+        for logger in (logging.root, *logging.root.manager.loggerDict.values()):
+            if isinstance(logger, logging.Logger):
+                RUNNING.watch(logger, f"the logger {logger.name!r}", _LOGGER)
+
+    redirect(module._clearExistingHandlers, watch_all_loggers)  # each way to configure begins with this
+
+
+def _install_fcntl(module: Any) -> None:
+    files.install_locks(module)
+    close_module(module)
+
+
+def _refuse_calls(text: str, *names: str) -> Callable[[Any], None]:
+    """Return a hook that refuses functions of a library, before its C code can reach the machine."""
+
+    def install_refusals(module: Any) -> None:
+        for name in names:
+            function = getattr(module, name, None)
+            if isinstance(function, types.FunctionType | types.BuiltinFunctionType):
+                redirect(function, refusal(text))
+
+    return install_refusals
+
+
+def _refuse_library(package: str, *names: str) -> Callable[[Any], None]:
+    text = f"uses {package}, whose C code would reach real files or sockets: replace it while the class is checked"
+    return _refuse_calls(text, *names)
+
+
+class LibraryHooks:
+    """Redirects the functions of some modules, as soon as they are imported."""
+
+    def __init__(self) -> None:
+        self._module_count = 0
+        self._waiting: dict[str, Callable[[Any], None]] = {
+            "sqlite3": _install_databases,
+            "logging.config": _install_log_configuration,
+            "fcntl": _install_fcntl,
+            "_dbm": files.install_dbm,
+            "_gdbm": files.install_dbm,
+            "_multiprocessing": close_module,
+            "_posixshmem": close_module,
+            "_posixsubprocess": close_module,
+            "resource": partial(close_module, harmless=("getpagesize",)),
+            "grpc": _refuse_calls(_GRPC, "server", "insecure_channel", "secure_channel"),
+            "grpc.aio": _refuse_calls(_GRPC, "server", "insecure_channel", "secure_channel", "init_grpc_aio"),
+            "duckdb": _refuse_library("duckdb", "connect"),
+            "psycopg2": _refuse_library("psycopg2", "connect"),
+            "uvloop": _refuse_library("uvloop", "new_event_loop", "run"),
+        }
+
+    def run(self) -> None:
+        """Run the hooks of the modules that were imported since the last call."""
+        if self._module_count != len(sys.modules):
+            for name in [name for name in self._waiting if sys.modules.get(name) is not None]:
+                if not getattr(sys.modules[name].__spec__, "_initializing", False):
+                    self._waiting.pop(name)(sys.modules[name])
+            self._module_count = len(sys.modules)
+
+
+LIBRARY_HOOKS: Final = LibraryHooks()

@@ -1,0 +1,281 @@
+"""The disk of a node, in memory: files, folders and open descriptors.
+
+Written data is at one of three places, as on a real machine. In the buffer of a file object, a restart loses it. In
+`File.data`, it survives a restart, but a power failure can lose it. After `fsync` it is in `File.synced`, and stays.
+Names are alike: a change in a folder is certain only when the folder is synced. Syncing a new file also keeps its name.
+
+A node's memory has the names under "files", the synced names under "synced", and the descriptors under "open".
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any, Final, NoReturn
+
+from checker.errors import UsageError
+from checker.objects.ground.installation import is_installed
+from checker.objects.ground.redirects import RUNNING, outside
+from checker.objects.world.node import Node
+
+FIRST_DESCRIPTOR: Final = 1 << 20  # no real one is that large
+POWER_GAP: Final = (
+    "a power failure kept or lost the unsynced changes of each file as a whole, and those of all folders together: "
+    "torn writes were not tried"
+)
+
+
+class File:
+    """The contents of a file. Several names and descriptors can lead to it."""
+
+    has_log = False  # a database with a write-ahead log
+
+    def __init__(self, data: bytes = b"") -> None:
+        self.data = self.synced = data
+
+    def write(self, position: int, data: bytes) -> None:
+        """Replace the bytes at *position*."""
+        self.data = self.data[:position].ljust(position, b"\0") + data + self.data[position + len(data) :]
+
+    def resize(self, size: int) -> None:
+        """Cut the file, or fill it with zeros."""
+        self.data = self.data[:size].ljust(size, b"\0")
+
+
+Names = dict[str, File | None]  # by absolute path; None is a folder
+
+
+class OpenFile:
+    """The file or folder behind a descriptor. `file` is None for a folder."""
+
+    def __init__(self, path: str, file: File | None, flags: int) -> None:
+        self.path, self.file, self.flags, self.position = path, file, flags, 0
+        self.user: object = None  # a weak reference to the file object that closes the descriptor when it dies
+
+
+def fail(code: int, path: Any = None, hint: str = "") -> NoReturn:
+    """Raise the OSError of an error code."""
+    raise OSError(code, os.strerror(code) + hint, *(() if path is None else (os.fspath(path),)))
+
+
+def parent_of(path: str) -> str:
+    """Return the folder that has *path*."""
+    return os.path.dirname(path)  # noqa: PTH120  # a Path takes ten times as long
+
+
+def resolve(path: Any, dir_fd: int | None = None) -> str:
+    """Return the absolute path of a name or descriptor."""
+    if isinstance(path, int):
+        return opened(path).path
+    name = os.fsdecode(path)
+    if not name:
+        fail(errno.ENOENT, path)
+    node = RUNNING.node
+    base = node.memory.get("folder", node.folder) if dir_fd is None else opened(dir_fd).path
+    return os.path.normpath(os.path.join(base, name))  # noqa: PTH118
+
+
+def names() -> Names:
+    """Return the files and folders of the running node."""
+    found: Names = RUNNING.node.memory["files"]
+    return found
+
+
+def is_folder(path: str) -> bool:
+    """Check whether the node has a folder at *path*."""
+    return names().get(path, ...) is None or path in RUNNING.node.given_folders or parent_of(path) == path
+
+
+def exists(path: str) -> bool:
+    """Check whether the node has a file or a folder at *path*."""
+    return path in names() or is_folder(path)
+
+
+def find(path: str, given: Any) -> File | None:
+    """Return the file at *path*, or None for a folder. Raise FileNotFoundError with the name as it was *given*."""
+    if not exists(path):
+        if names().get(parent_of(path)) is not None:
+            fail(errno.ENOTDIR, given)
+        fail(errno.ENOENT, given, note_real(path))
+    return names().get(path)
+
+
+def note_real(path: str) -> str:
+    """Note it if the real disk has a file at *path*, or a folder with files. Return a hint for an error, or ""."""
+    with outside():
+        try:
+            real = Path(path)
+            is_there = real.is_file() or (real.is_dir() and any(real.iterdir()))
+        except (OSError, ValueError):
+            is_there = False
+    if not is_there or is_installed(path) or Path(path).name in (".netrc", "_netrc"):  # HTTP clients look for it
+        return ""
+    shown = shown_path(path)
+    RUNNING.node.gaps.add(
+        f"a node looked for {shown!r}, but does not see the real disk: ObjectSystem(..., files=[{shown!r}]) gives "
+        f"each node a copy"
+    )
+    return f" on the node's disk (files=[{shown!r}] gives it a copy of the real one)"
+
+
+def shown_path(path: str) -> str:
+    """Return *path* from the folder in which the node began, if it is in there."""
+    folder = RUNNING.node.folder
+    return "." if path == folder else path.removeprefix(folder + os.sep)
+
+
+def is_real_folder(path: str) -> bool:
+    """Check whether the real disk has a folder at *path*."""
+    with outside():
+        return os.path.isdir(path)  # noqa: PTH112
+
+
+def children(folder: str, among: Iterable[str] | None = None) -> list[str]:
+    """Return the paths in a folder, sorted."""
+    return sorted(path for path in (names() if among is None else among) if parent_of(path) == folder != path)
+
+
+def add(path: str, file: File | None) -> None:
+    """Give a file or a new folder a name. Missing folders above it are taken to have been there all the time."""
+    parent = parent_of(path)
+    if names().get(parent) is not None:
+        fail(errno.ENOTDIR, path)
+    if not is_folder(parent):
+        if not is_real_folder(parent):
+            RUNNING.node.gaps.add(
+                f"the folder {shown_path(parent)!r} was taken to exist, although no node made it: make it with "
+                f"os.makedirs, or give it in files="
+            )
+        add(parent, None)
+        _put(RUNNING.node.memory.setdefault("synced", {}), parent, None)
+    _put(names(), path, file)
+
+
+def _put(table: Names, path: str, file: File | None) -> None:
+    """Add a name, and keep all sorted: the order in which files were made must not tell states apart."""
+    is_sorted = path in table or not table or next(reversed(table)) < path
+    table[path] = file
+    if not is_sorted:
+        entries = sorted(table.items(), key=lambda entry: entry[0])
+        table.clear()
+        table.update(entries)
+
+
+# --- descriptors ------------------------------------------------------------------------------------------------------
+
+
+def descriptors() -> dict[int, OpenFile]:
+    """Return the open files of the running node."""
+    found: dict[int, OpenFile] = RUNNING.node.memory.get("open", {})
+    return found
+
+
+def opened(number: int) -> OpenFile:
+    """Return what a descriptor stands for."""
+    found = descriptors().get(number)
+    if found is None:
+        fail(
+            errno.EBADF,
+            hint="" if number >= FIRST_DESCRIPTOR else " (a step cannot use descriptors of the real process)",
+        )
+    return found
+
+
+def new_descriptor(target: OpenFile) -> int:
+    """Return the lowest free descriptor, which now stands for *target*."""
+    table = RUNNING.node.memory.setdefault("open", {})
+    number = next(one for one in range(FIRST_DESCRIPTOR, FIRST_DESCRIPTOR + len(table) + 1) if one not in table)
+    table[number] = target
+    return number
+
+
+def close_descriptor(number: int) -> None:
+    """Free a descriptor."""
+    opened(number)
+    del descriptors()[number]
+    if not descriptors():
+        del RUNNING.node.memory["open"]
+
+
+# --- durability -------------------------------------------------------------------------------------------------------
+
+
+def sync_file(file: File) -> None:
+    """Make the contents of a file survive a power failure. A file that has no synced name gets its present ones."""
+    file.synced = file.data
+    synced: Names = RUNNING.node.memory.setdefault("synced", {})
+    if not any(one is file for one in synced.values()):
+        for path in [path for path, one in names().items() if one is file and path not in synced]:
+            _sync_name(synced, path)
+
+
+def sync_folder(folder: str) -> None:
+    """Make the names in a folder survive a power failure."""
+    synced: Names = RUNNING.node.memory.setdefault("synced", {})
+    for gone in set(children(folder, synced)) - set(names()):
+        for path in [path for path in synced if path == gone or path.startswith(gone + os.sep)]:
+            del synced[path]
+    for path in children(folder):
+        _sync_name(synced, path)
+
+
+def _sync_name(synced: Names, path: str) -> None:
+    while path in names():
+        _put(synced, path, names()[path])
+        path = parent_of(path)
+
+
+def lose_power(node: Node) -> None:
+    """Choose which of the unsynced changes of *node* are lost, and take them back."""
+    present, synced = names(), node.memory.get("synced", {})
+    if present != synced:
+        node.gaps.add(POWER_GAP)
+        if node.choices.decide("loses changes of folders"):
+            present.clear()
+            present.update(synced)
+    for path, file in present.items():
+        if file is not None and file.data != file.synced:
+            node.gaps.add(POWER_GAP)
+            if node.choices.decide(f"loses writes to {shown_path(path)}"):
+                file.data = file.synced
+            file.synced = file.data
+    if present or synced:
+        node.memory["synced"] = dict(present)
+
+
+# --- the files that a node begins with --------------------------------------------------------------------------------
+
+
+def read_files(files: Iterable[Any] | Mapping[Any, str | bytes]) -> dict[str, bytes | None]:
+    """Return the argument `files` of an ObjectSystem by absolute path. None is a folder."""
+    found: dict[str, bytes | None] = {}
+    if isinstance(files, Mapping):
+        for name, data in files.items():
+            if not isinstance(data, str | bytes):
+                raise UsageError(f"files gives {name!r} the contents {data!r}; write a text or bytes")
+            found[os.path.abspath(name)] = data.encode() if isinstance(data, str) else data  # noqa: PTH100
+        return found
+    if isinstance(files, str | bytes | os.PathLike):
+        raise UsageError(f"files is {files!r}; write a list, as in files=[{files!r}]")
+    for name in files:
+        top = Path(os.path.abspath(name))  # noqa: PTH100  # `resolve` would follow links
+        try:
+            for path in (top, *top.rglob("*")) if top.is_dir() else (top,):
+                found[str(path)] = None if path.is_dir() else path.read_bytes()
+        except OSError as error:
+            raise UsageError(f"files names {str(name)!r}, which cannot be read: {error.strerror}") from None
+    return found
+
+
+def fill(node: Node, files: Mapping[str, bytes | None]) -> None:
+    """Put *files* on the empty disk of *node*. They are synced."""
+    table: Names = node.memory["files"]
+    for path, data in files.items():
+        table[path] = None if data is None else File(data)
+        while (path := parent_of(path)) not in node.given_folders and path not in table:
+            table[path] = None
+    if table:
+        node.memory["files"] = dict(sorted(table.items(), key=lambda entry: entry[0]))
+        node.memory["synced"] = dict(node.memory["files"])

@@ -1,0 +1,1 @@
+"""The network as the sockets of a node see it: addresses, datagrams and connections."""

@@ -1,0 +1,79 @@
+"""The surroundings of one object: it sends through a `Node` in place of a socket."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Hashable, Iterable
+from typing import Any, TypeVar
+
+from checker.model.system import Send
+from checker.objects.ground.choices import Choices
+from checker.objects.ground.clock import START, Instant
+from checker.objects.memory.messages import pack
+from checker.objects.world.time_jumps import is_read_by_service
+
+T = TypeVar("T")
+
+
+class Node:
+    """Stands for the machine that an object runs on. The object sends and reads the clock here.
+
+    `memory` has everything that belongs to the node and can change: the object itself, its files, and so on. A snapshot
+    of the node is a snapshot of it. The clock is the node's own, and moves only when the node sleeps.
+    """
+
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+
+    def __init__(self, name: Hashable) -> None:
+        self.name = name
+        self.numbers = itertools.count()  # of futures and tasks in this step
+        self.choices = Choices()
+        self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
+        self.interleave = "awaits"  # see ObjectSystem
+        self.has_read_clock = False
+        self.explores_random = False
+        self.folder = ""  # in which its process begins
+        self.given_folders: frozenset[str] = frozenset()  # that exist on its empty disk
+        self.reset()
+        self.begin_step()
+
+    def reset(self) -> None:
+        """Become a new machine, with an empty disk."""
+        self.memory: dict[str, Any] = {"files": {}}
+        self.now = START
+
+    def begin_step(self) -> None:
+        """Forget what the step before has sent, marked and replied."""
+        self.sends: list[Send] = []
+        self.marks: list[str] = []
+        self.replies: list[Any] = []
+        self.choices.end()
+
+    def send(self, target: Hashable, message: Any) -> None:
+        """Send a copy of *message* to the node named *target*."""
+        self.sends.append(Send(target, pack(message)))
+
+    def reply(self, result: Any) -> None:
+        """Answer a client, or anybody else outside of the system."""
+        self.replies.append(pack(result))
+
+    def mark(self, text: str) -> None:
+        """Name what happens in this step (`became leader`): traces and coverage show it."""
+        self.marks.append(text)
+
+    def choose(self, options: Iterable[T]) -> T:
+        """Return one of *options*. The search tries each of them."""
+        return self.choices.choose(options)
+
+    def time(self) -> float:
+        """Return the time of this node's clock, in seconds."""
+        if not self.has_read_clock:
+            self.has_read_clock = is_read_by_service()
+        return Instant(self.now)
+
+    def sleep(self, seconds: float) -> None:
+        """Advance this node's clock. Nothing else happens in the meantime."""
+        self.now += max(0.0, float(seconds))
+
+    def __repr__(self) -> str:
+        return f"Node({self.name!r})"

@@ -1,0 +1,219 @@
+"""Gives a node its random numbers and bytes. There are three kinds.
+
+* Bytes, UUIDs and numbers from a huge range serve as names. They differ between all draws and all nodes.
+* A generator that a step has seeded is part of the node's state, and gives its true sequence.
+* All other numbers are the same in every step, so that a random timeout does not make every state a new one. With
+  `explore_random`, the search chooses them.
+"""
+
+from __future__ import annotations
+
+import _random
+import hashlib
+import itertools
+import os
+import random
+import uuid
+from collections.abc import Sequence
+from functools import partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
+from checker.objects.memory.foreign import SEEDED
+
+HUGE: Final = 10**9  # a range of this size is for names, not for timeouts
+LARGEST: Final = 1 - 2**-53  # that random() returns
+MAX_EXPLORED_BITS: Final = 8
+FIXED_GAP: Final = (
+    "random numbers were the same in every step, so not all that they can decide was tried: "
+    "ObjectSystem(..., explore_random=True) tries it"
+)
+_MAKE_GAP: Final = (
+    "random numbers that make draws at the start were not explored: draw them in an event, or check each value"
+)
+_EXTREMES_GAP: Final = (
+    "{} returned only its smallest and its largest number: to try a branch in between, choose it with "
+    "random.choices or node.choose"
+)
+_BYTES_GAP: Final = "random bytes had one value in each draw: to try all values of a few bytes, use random.randrange"
+_FIRST: Final = random.Random(0).random()
+_SHARED: Final[random.Random] = random._inst  # behind the functions of the module
+
+
+class FixedNumbers:
+    """The sequence of a generator with the seed 0, which begins again in every step."""
+
+    def __init__(self) -> None:
+        self._generator = _random.Random()
+        self.begin_step()
+
+    def begin_step(self) -> None:
+        """Start the sequence again."""
+        self._has_drawn = self._is_seeded = False
+
+    def random(self) -> float:
+        """Return the next number between 0 and 1."""
+        if not self._has_drawn:  # most steps draw one timeout, and seeding is slow
+            self._has_drawn = True
+            return _FIRST
+        return self._seeded().random()
+
+    def getrandbits(self, bits: int) -> int:
+        """Return the next number with that many bits."""
+        return self._seeded().getrandbits(bits)
+
+    def _seeded(self) -> _random.Random:
+        if not self._is_seeded:
+            self._generator.seed(0)
+            if self._has_drawn:
+                self._generator.random()
+            self._is_seeded = self._has_drawn = True
+        return self._generator
+
+
+FIXED: Final = FixedNumbers()
+
+
+def unique_bytes(size: int, _flags: int = 0) -> bytes:
+    """Return the next bytes of the node. They look random in every part, and no other draw has them."""
+    if size < 0:
+        raise ValueError("negative argument not allowed")
+    node = RUNNING.node
+    if 0 < size < 4:
+        node.gaps.add(_BYTES_GAP)
+    count = node.memory["draws"] = node.memory.get("draws", 0) + 1
+    return hashlib.shake_128(f"{node.name!r} {count}".encode(errors="replace")).digest(size)
+
+
+def install() -> None:
+    """Redirect every source of random numbers of the standard library."""
+    for name in ("urandom", "getrandom"):
+        if hasattr(os, name):
+            redirect(getattr(os, name), unique_bytes)
+    plain: Any = random.Random
+    for name, replacement in (("random", _random_float), ("getrandbits", _getrandbits)):
+        redirect_method(plain, name, replacement)
+        redirect(getattr(random, name), partial(replacement, _SHARED))
+        redirect(vars(random.SystemRandom)[name], replacement)
+    for method in (_seed, _setstate, _getstate, _randbytes, _gauss, _choice, _choices):
+        redirect(getattr(plain, method.__name__[1:]), method)
+    redirect(plain._randbelow, _randbelow)
+    for version in (1, 6, 7):  # these keep their last time in a global variable
+        if hasattr(uuid, f"uuid{version}"):
+            redirect(getattr(uuid, f"uuid{version}"), partial(_timed_uuid, version))
+
+
+def _own(generator: random.Random) -> random.Random | None:
+    """Return the generator that gives the true sequence, if a step has seeded it and numbers are not explored."""
+    node = RUNNING.node
+    if node.explores_random and node.choices.is_open:
+        return None
+    own: random.Random | None = node.memory.get("random") if generator is _SHARED else generator
+    return own if getattr(own, SEEDED, False) else None
+
+
+def _is_explored() -> bool:
+    """Check whether the search chooses the next number. Otherwise note that it does not."""
+    node = RUNNING.node
+    if node.explores_random and node.choices.is_open:
+        return True
+    node.gaps.add(_MAKE_GAP if node.explores_random else FIXED_GAP)
+    return False
+
+
+def _random_float(generator: random.Random) -> float:
+    if (own := _own(generator)) is not None:
+        return _random.Random.random(own)
+    if not _is_explored():
+        return FIXED.random()
+    RUNNING.node.gaps.add(_EXTREMES_GAP.format("random()"))
+    return float(RUNNING.node.choose((0.0, LARGEST)))
+
+
+def _getrandbits(generator: random.Random, bits: int) -> int:
+    if (own := _own(generator)) is not None:
+        return _random.Random.getrandbits(own, bits)
+    if 1 << bits >= HUGE:
+        return _unique_below(1 << bits)
+    if not _is_explored():
+        return FIXED.getrandbits(bits)
+    if bits <= MAX_EXPLORED_BITS:
+        return int(RUNNING.node.choose(range(1 << bits)))
+    RUNNING.node.gaps.add(_EXTREMES_GAP.format(f"getrandbits({bits})"))
+    return int(RUNNING.node.choose((0, (1 << bits) - 1)))
+
+
+def _randbelow(generator: random.Random, count: int) -> int:
+    if _own(generator) is None:
+        if count >= HUGE:
+            return _unique_below(count)
+        if not _is_explored():
+            while (number := FIXED.getrandbits(count.bit_length())) >= count > 0:
+                pass
+            return number
+        return int(RUNNING.node.choose(range(count)))
+    return int(_real("_randbelow")(generator, count))
+
+
+def _unique_below(count: int) -> int:
+    return int.from_bytes(unique_bytes(count.bit_length() // 8 + 8)) % count
+
+
+def _randbytes(generator: random.Random, size: int) -> bytes:
+    return unique_bytes(size) if _own(generator) is None else bytes(_real("randbytes")(generator, size))
+
+
+def _choice(generator: random.Random, seq: Sequence[Any]) -> Any:
+    if len(seq) and _own(generator) is None and _is_explored():
+        return RUNNING.node.choose(seq)
+    return _real("choice")(generator, seq)
+
+
+def _choices(generator: Any, population: Any, weights: Any = None, *, cum_weights: Any = None, k: int = 1) -> Any:
+    if _own(generator) is None:
+        if weights is None and cum_weights is None and len(population) ** min(k, 30) >= HUGE:
+            return [population[_unique_below(len(population))] for _ in range(k)]
+        if _is_explored():
+            sums = list(cum_weights or itertools.accumulate(weights or [1] * len(population)))
+            possible = [one for one, low, high in zip(population, [0, *sums], sums, strict=False) if high > low]
+            return [_choice(generator, possible) for _ in range(k)]
+    return _real("choices")(generator, population, weights, cum_weights=cum_weights, k=k)
+
+
+def _gauss(generator: random.Random, *given: Any, **named: Any) -> Any:
+    """Draw a number of a normal distribution. The original keeps a second one for the next call."""
+    own = _own(generator)
+    return _real("gauss")(own or random.Random(), *given, **named)
+
+
+def _seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
+    if generator is _SHARED:
+        generator = RUNNING.node.memory["random"] = random.Random()
+    _real("seed")(generator, 0 if a is None else a, version)
+    setattr(generator, SEEDED, a is not None)
+
+
+def _setstate(generator: random.Random, state: tuple[Any, ...]) -> None:
+    if generator is _SHARED:
+        generator = RUNNING.node.memory["random"] = random.Random()
+    _real("setstate")(generator, state)
+    setattr(generator, SEEDED, True)
+
+
+def _getstate(generator: random.Random) -> Any:
+    if generator is _SHARED:
+        generator = RUNNING.node.memory.get("random") or random.Random()
+    return _real("getstate")(generator)
+
+
+def _real(method: str) -> Function:
+    return original(getattr(random.Random, method))
+
+
+def _timed_uuid(version: int, *_given: Any, **_named: Any) -> uuid.UUID:
+    """Return a UUID that begins with the time. Those of the versions 6 and 7 ascend."""
+    number = int.from_bytes(unique_bytes(16))
+    if version != 1:
+        order = int(RUNNING.node.time() * 1000) << 16 | RUNNING.node.memory["draws"] & 0xFFF
+        number = order << 64 | number >> 64
+    return uuid.UUID(int=number & ~(0xF << 76 | 3 << 62) | version << 76 | 2 << 62)

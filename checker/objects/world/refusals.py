@@ -1,0 +1,117 @@
+"""Refuses what a node's world does not model, before it happens.
+
+The world is closed in two ways. Each function of the modules that call the operating system is refused unless it is
+modelled or known to be harmless, so a function of a later Python is refused too. And an audit hook refuses every
+announced access to the outside, whichever code makes it: a modelled call never gets that far.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+import threading
+import types
+from collections.abc import Collection
+from typing import Any, Final, NoReturn
+
+from checker.objects.ground.installation import is_installed
+from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
+from checker.objects.world.guard import refuse
+
+REPLACE: Final = "replace the call while the class is checked"
+_SEND: Final = "let the object send through node.send(target, message), and hand what arrives to on_message"
+_NO_ANSWER: Final = "and nobody would answer during a search"
+THREAD: Final = "starts a thread, which no search controls: let an event (events=) do what the thread does"
+_PROCESSES: Final = ("exec", "fork", "posix_spawn", "spawn", "startfile", "system")
+_EVENTS: Final = {
+    "builtins.input": ("waits for input", REPLACE),
+    "subprocess.Popen": ("starts a process", REPLACE),
+    "socket.bind": ("opens a socket", _SEND),
+    "socket.connect": ("opens a connection", _SEND),
+    "socket.getaddrinfo": ("asks for an address", _SEND),
+    "socket.gethostbyaddr": ("asks for an address", _SEND),
+    "socket.gethostbyname": ("asks for an address", _SEND),
+    "socket.sendmsg": ("sends through a socket", _SEND),
+    "socket.sendto": ("sends through a socket", _SEND),
+}
+_CLOSED_FAMILIES: Final = (
+    *("_posixsubprocess.", "_thread.start", "_winapi.", "ctypes.", "fcntl.", "mmap.", "msvcrt.", "os.", "pty."),
+    *("resource.", "signal.", "socket.", "sqlite3.", "syslog.", "webbrowser.", "winreg."),
+)
+_HARMLESS_EVENTS: Final = frozenset(
+    {
+        *("os.walk", "os.fwalk", "socket.__new__", "socket.getservbyname", "socket.getservbyport"),
+        *("ctypes.addressof", "ctypes.cdata/buffer", "ctypes.create_string_buffer", "ctypes.create_unicode_buffer"),
+    }
+)
+_SOCKET_METHODS: Final = (
+    *("_accept", "listen", "recv", "recv_into", "recvfrom", "recvfrom_into", "recvmsg", "recvmsg_into"),
+    *("send", "sendall", "shutdown"),
+)
+
+
+class _Verdicts(dict[str, bool]):
+    """Says for each audit event whether it may be refused."""
+
+    def __missing__(self, event: str) -> bool:
+        is_closed = event.startswith(_CLOSED_FAMILIES) and event not in _HARMLESS_EVENTS
+        self[event] = is_closed or event == "open" or event in _EVENTS
+        return self[event]
+
+
+def install() -> None:
+    """Refuse threads, real sockets, and everything that Python announces as an access to the outside."""
+    verdicts, running = _Verdicts(), RUNNING
+
+    def on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
+        if running.thread is not None and verdicts[event] and running.is_here:  # every `id()` comes here
+            _check(event, arguments)
+
+    sys.addaudithook(on_audit_event)
+    starts = [one for name, one in vars(sys.modules["_thread"]).items() if name.startswith("start_")]
+    for start in (threading.Thread.start, *starts):
+        redirect(start, refusal(THREAD))
+    for name in _SOCKET_METHODS:
+        if hasattr(socket.socket, name):
+            redirect_method(socket.socket, name, refusal(f"uses a real socket ({name}), {_NO_ANSWER}: {_SEND}"))
+
+
+def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> None:
+    """Refuse each C function of *module* that is neither redirected nor *harmless*."""
+    shown = "os" if module.__name__ == os.name else module.__name__.lstrip("_")
+    for name, function in list(vars(module).items()):
+        if isinstance(function, types.BuiltinFunctionType) and name not in harmless and original(function) is function:
+            if name.startswith(_PROCESSES):
+                text = f"starts a process ({shown}.{name}), {_NO_ANSWER}: {REPLACE}"
+            elif name in ("_exit", "abort"):
+                text = f"ends the process ({shown}.{name}): raise an exception instead"
+            else:
+                text = _not_modelled(f"{shown}.{name}")
+            redirect(function, refusal(text))
+
+
+def refusal(text: str) -> Function:
+    """Return a function that ends the step with *text*."""
+
+    def refuse_call(*_given: Any, **_named: Any) -> NoReturn:
+        refuse(text)
+
+    return refuse_call
+
+
+def _not_modelled(call: str) -> str:
+    return f"calls {call}, which would reach the real machine: {REPLACE}"
+
+
+def _check(event: str, arguments: tuple[Any, ...]) -> None:
+    if event in _EVENTS:
+        what, advice = _EVENTS[event]
+        refuse(f"{what} ({event}), {_NO_ANSWER}: {advice}")
+    if event.startswith("ctypes.") and sys._getframe(2).f_globals.get("__name__") == redirect.__module__:
+        return  # the checker itself reads memory
+    if event != "open":
+        refuse(_not_modelled(event))
+    path, _mode, flags = arguments
+    if flags & (os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC) or isinstance(path, int) or not is_installed(path):
+        refuse(f"opens the real file {path!r} in a way that bypasses the node's files: use open() or os.open()")
