@@ -86,10 +86,10 @@ def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Obs
     """Return the contents of the node's object and files, and what it has sent."""
     if reaction is None:
         return _observe_failure(None)
-    thing = node.memory["object"]
+    thing = node.memory.object
     found = contents([thing], ignore=runner.ignore, stops_at=LIBRARIES | {"asyncio"})
     found = {type(thing).__name__ + path.removeprefix("list[0]"): text for path, text in found.items()}
-    for name, value in (("files", node.memory["files"]), ("", readable(reaction))):
+    for name, value in (("files", node.memory.files), ("", readable(reaction))):
         found |= {name + path.removeprefix("dict"): text for path, text in contents(value).items()}
     return found
 

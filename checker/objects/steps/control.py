@@ -131,8 +131,8 @@ class Control:
         boundary.LIBRARY_HOOKS.run()
         self.variables.adopt()
         memory = node.memory
-        self.variables.write((*memory.get("variables", ()), *getattr(memory.get("ignored"), "changes", ())))
-        self._make_context(memory.get("context", ()))
+        self.variables.write((*memory.variables, *memory.ignored.changes))
+        self._make_context(memory.context)
         node.begin_step()
         for way, resource in self.finder.resources:
             _fence(resource, way)
@@ -171,15 +171,15 @@ class Control:
         """Put the changes of variables into the memory of *node*. What is as it was stays the same object."""
         memory = node.memory
         visible, ignored = self.variables.read()
-        if not is_same(visible, memory.setdefault("variables", ())):
-            memory["variables"] = visible
-        if self._ignores and not is_same(ignored, memory.setdefault("ignored", IgnoredChanges(())).changes):
-            memory["ignored"] = IgnoredChanges(ignored)
+        if not memory.has("variables") or not is_same(visible, memory.variables):
+            memory.variables = visible
+        if self._ignores and not (memory.has("ignored") and is_same(ignored, memory.ignored.changes)):
+            memory.ignored = IgnoredChanges(ignored)
         values = self._context_values() if len(self.context) else ()
         if not values:
-            memory.pop("context", None)
-        elif not is_same(values, memory.get("context", ())):
-            memory["context"] = values
+            vars(memory).pop("context", None)
+        elif not is_same(values, memory.context):
+            memory.context = values
 
     # --- context variables --------------------------------------------------------------------------------------------
 
@@ -219,13 +219,13 @@ class Control:
                 return module
         node, machine = RUNNING.node, Node("import")
         machine.gaps, machine.folder, machine.given_folders = node.gaps, node.folder, node.given_folders
-        machine.memory["files"] = {path: None for path, file in node.memory["files"].items() if file is None}
+        machine.memory.files = {path: None for path, file in node.memory.files.items() if file is None}
         RUNNING.node = machine
         try:
             module = self._adopt_import(load)
         finally:
             RUNNING.node = node
-        if any(machine.memory["files"].values()):
+        if any(machine.memory.files.values()):
             del sys.modules[name]  # every step must come to the same end
             refuse(f"imports {name}, which writes files while it is imported: let make= write them")
         return module

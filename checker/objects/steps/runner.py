@@ -35,6 +35,7 @@ from checker.objects.world import disk
 from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.addresses import AddressBook
 from checker.objects.world.node import Node
+from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.randomness import FIXED
 from checker.objects.world.time_jumps import TIME_JUMP, jump, note_plain_times
 
@@ -44,7 +45,6 @@ START: Final = "start"  # a node sends what its object has sent while it was mad
 TIMER: Final = "timer"
 MAX_OPAQUE_STATES: Final = 20_000
 MAX_REFUSALS_COMPARED: Final = 16  # of each event: how often the state is compared after it has returned False
-_KEPT_BY_A_CRASH: Final = frozenset({"files", "synced", "draws", "loop", "object", "variables", "ignored"})
 _LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
 _MOST_YOUNG_OBJECTS: Final = 1_000
 _OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
@@ -200,7 +200,7 @@ class ObjectRunner:
         def act(node: Node) -> tuple[History, Reaction] | None:
             if self._has_begun_anew or not before.snapshot.can_put_back:
                 self._control.save(node)
-            variables = node.memory["variables"]
+            variables = node.memory.variables
             try:
                 if self._handle(node, event) is False:
                     self._look_for_effects(node, before, event)
@@ -208,11 +208,11 @@ class ObjectRunner:
             finally:
                 self.taken = node.choices.taken
             snapshot = self._snapshot(node, before, event)
-            if variables is not node.memory["variables"] and not self.is_crash(event):
+            if variables is not node.memory.variables and not self.is_crash(event):
                 node.gaps.update(
-                    filter(None, [self._control.sharing.check(node.name, variables, node.memory["variables"])])
+                    filter(None, [self._control.sharing.check(node.name, variables, node.memory.variables)])
                 )
-            picture = self.pictures.after_step(node.memory["object"], snapshot)
+            picture = self.pictures.after_step(node.memory.object, snapshot)
             if node.now != before.snapshot.now and self.uses_asyncio:
                 note_plain_times(node)
             return History(before.actor, snapshot, before, event, picture, self._idle_kinds(node)), self._reaction(node)
@@ -228,7 +228,7 @@ class ObjectRunner:
         return result
 
     def _idle_kinds(self, node: Node) -> tuple[str, ...]:
-        loop = node.memory.get("loop")
+        loop = node.memory.loop
         if loop is None:
             return ()
         possible = {TIMER: loop.timers, LOOP_TURN: loop.has_unfinished_work()}
@@ -260,7 +260,7 @@ class ObjectRunner:
     def look_at(self, history: History, snapshotter: Snapshotter) -> ObjectSnapshot:
         """Return what another *snapshotter* sees after *history*."""
         snapshotter.statics = self._snapshotter.statics
-        snapshot: ObjectSnapshot = self.read_node(history, lambda node: snapshotter.take(node.memory, node.now))
+        snapshot: ObjectSnapshot = self.read_node(history, lambda node: snapshotter.take(vars(node.memory), node.now))
         return snapshot
 
     def read_node(self, history: History, question: Callable[[Node], Any]) -> Any:
@@ -283,7 +283,10 @@ class ObjectRunner:
             if self.uses_asyncio or (count > MAX_REFUSALS_COMPARED and count.bit_count() > 1):
                 return
             self._control.save(node)
-            if self._snapshotter.take(node.memory, node.now).key == before.snapshot.key or self._snapshotter.is_opaque:
+            if (
+                self._snapshotter.take(vars(node.memory), node.now).key == before.snapshot.key
+                or self._snapshotter.is_opaque
+            ):
                 return
         node.gaps.add(
             f"the event {bare.kind} returned False after it had {'sent a message' if has_sent else 'changed its node'}"
@@ -299,7 +302,7 @@ class ObjectRunner:
 
         def ask(node: Node) -> Any:
             Instant.now = node.now
-            return self._control.context.run(question, node.memory["object"])
+            return self._control.context.run(question, node.memory.object)
 
         return self._continue(history, ask)
 
@@ -319,7 +322,7 @@ class ObjectRunner:
         begins = self._needs_replay(snapshot)
         if not begins:
             snapshot.put_back()
-            node.memory, node.now = snapshot.root, snapshot.now
+            node.memory.__dict__, node.now = snapshot.root, snapshot.now
         for members in turned:
             turn_set(members)
 
@@ -372,7 +375,7 @@ class ObjectRunner:
         finally:
             GUARD.end()
             self._control.leave()
-            is_harmless = self._is_plain_run and not self.has_finalizers and not node.memory["files"]
+            is_harmless = self._is_plain_run and not self.has_finalizers and not node.memory.files
             lifetimes.disarm_finalizers(None if is_harmless else first_object)
             if collects:
                 gc.enable()
@@ -388,19 +391,19 @@ class ObjectRunner:
         FIXED.begin_step()
         self._control.context.run(self._start, node)
         if node.sends:
-            node.memory["unsent"] = node.sends
+            node.memory.unsent = node.sends
             self.sends_at_start = True
         node.begin_step()
 
     def _start(self, node: Node) -> None:
         """Start the process of a node: make its object."""
         if not self.uses_asyncio:
-            node.memory["object"] = _expect_no_coroutine(self._make(node.name, node), "make")
+            node.memory.object = _expect_no_coroutine(self._make(node.name, node), "make")
             return
-        node.memory["object"] = None
-        old = node.memory.get("loop")
+        node.memory.object = None
+        old = node.memory.loop
         sockets = Sockets(node, self._addresses) if old is None else old.sockets.after_crash()
-        loop = node.memory["loop"] = VirtualLoop(node, sockets)
+        loop = node.memory.loop = VirtualLoop(node, sockets)
         made = loop.run(lambda: self._make(node.name, node))
         if isinstance(made, asyncio.Task):
             if not made.done():
@@ -409,19 +412,18 @@ class ObjectRunner:
                     f"with asyncio.create_task(...), and return the object"
                 )
             made = made.result()
-        node.memory["object"] = made
+        node.memory.object = made
         self.listens_at_start |= bool(sockets.servers)
 
     def _crash(self, node: Node) -> None:
         """End the process of a node. What its tasks and finalizers do in the end has no effect."""
-        memory, now, loop = node.memory, node.now, node.memory.get("loop")
+        memory, now, loop = node.memory, node.now, node.memory.loop
         changes = self._control.suspend()
-        node.memory = {"files": {}, "loop": loop}
+        node.memory = NodeMemory()
+        node.memory.loop = loop
         self._close_tasks(node)
         lifetimes.disarm_finalizers(self._first_object)
-        memory["object"] = None
-        for name in memory.keys() - _KEPT_BY_A_CRASH:
-            del memory[name]
+        memory.end_process()
         self._control.variables.reset()
         self._control.variables.write(changes)
         self._control.variables.reset(keeps_shared=True)  # the new process imports the modules again
@@ -431,7 +433,7 @@ class ObjectRunner:
         self._control.begin_process()
 
     def _close_tasks(self, node: Node) -> None:
-        loop = node.memory.get("loop")
+        loop = node.memory.loop
         if loop is not None and loop.close_tasks():
             self._control.variables.forget_reading()
 
@@ -448,20 +450,21 @@ class ObjectRunner:
             self._control.context.run(self._start, node)
             return None
         node.choices.begin(chosen)
-        if "unsent" in node.memory:
-            node.sends += node.memory.pop("unsent")
+        if node.memory.unsent:
+            node.sends += node.memory.unsent
+            del node.memory.unsent
         act, run = self._action(node, event), self._control.context.run
         if self.uses_asyncio:
-            return run(node.memory["loop"].run, act)
+            return run(node.memory.loop.run, act)
         return _expect_no_coroutine(run(act), event.kind if isinstance(event, Local) else "on_message")
 
     def _action(self, node: Node, event: Event) -> Callable[[], Any]:
         """Return the function that lets the object handle *event*. It returns False if that is impossible."""
-        thing = node.memory["object"]
+        thing = node.memory.object
         if isinstance(event, Deliver):
             message = self._deliveries.unpack(event.message)
             if type(message) in (Datagram, Segment):
-                return partial(node.memory["loop"].sockets.receive, event.source, message)
+                return partial(node.memory.loop.sockets.receive, event.source, message)
             return partial(self._deliver, thing, event.source, message)
         if isinstance(event, Disconnected):
             return partial(self._disconnect, node, event.peer)
@@ -473,7 +476,7 @@ class ObjectRunner:
             return lambda: bool(node.sends)
         if event.kind == TIME_JUMP:
             return partial(jump, node)
-        loop: VirtualLoop = node.memory["loop"]
+        loop: VirtualLoop = node.memory.loop
         if event.kind == LOOP_TURN:
             return loop.proceed
         return partial(loop.fire, self._timers_in_order)
@@ -490,11 +493,11 @@ class ObjectRunner:
 
     def _disconnect(self, node: Node, peer: ActorId) -> Any:
         """Tell the sockets of the node and its object that the connection to *peer* was lost."""
-        loop = node.memory.get("loop")
+        loop = node.memory.loop
         concerns = loop is not None and loop.sockets.lose_peer(peer)
         if self._on_disconnect is None:
             return concerns
-        result = self._on_disconnect(node.memory["object"], peer)
+        result = self._on_disconnect(node.memory.object, peer)
         return result if asyncio.iscoroutine(result) else None
 
     def _arguments(self, event: Local) -> tuple[int, ...]:
@@ -513,9 +516,9 @@ class ObjectRunner:
         snapshotter = self._snapshotter
         snapshotter.met_statics = self._control.sharing.held[node.name]
         try:
-            snapshot = snapshotter.take(node.memory, node.now, None if before is None else before.snapshot)
+            snapshot = snapshotter.take(vars(node.memory), node.now, None if before is None else before.snapshot)
         except CannotSnapshot as error:
-            path = path_to(node.memory["object"], error.thing)
+            path = path_to(node.memory.object, error.thing)
             raise UsageError(
                 f"{path} is {error}, whose contents cannot be read: replace it while the class is checked, or name "
                 f"the attribute in ignore="
@@ -545,7 +548,7 @@ class ObjectRunner:
         self.has_finalizers |= snapshotter.has_weak_callbacks
         self.always_replays |= self.has_finalizers or lifetimes.has_pending_finalizers()
         if not self._has_begun_anew and (
-            self.always_replays or (snapshotter.weak_targets and self._strong.loses_object(node.memory))
+            self.always_replays or (snapshotter.weak_targets and self._strong.loses_object(vars(node.memory)))
         ):
             self._changed = None
             raise _ObjectOutlived

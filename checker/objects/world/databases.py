@@ -104,7 +104,8 @@ class DatabaseConnection(sqlite3.Connection):
         self._file, self._is_closed = file, False
         self._loaded = self._clean = b""  # the file and the image, when they last had the same contents
         self._settings = _Settings()
-        self._process = RUNNING.node.memory.setdefault("databases", _Process())
+        memory = RUNNING.node.memory
+        self._process = memory.databases = memory.databases or _Process()
         self.set_authorizer(None)
         for name in _DATE_FUNCTIONS:
             self.create_function(name, -1, partial(_date_function, name), deterministic=True)
@@ -181,7 +182,7 @@ class DatabaseConnection(sqlite3.Connection):
 
     @property
     def _is_current(self) -> bool:
-        return RUNNING.is_here and RUNNING.node.memory.get("databases") is self._process
+        return RUNNING.is_here and RUNNING.node.memory.databases is self._process
 
     def set_authorizer(self, authorizer_callback: Any) -> None:
         """Let a function decide about each access. The node's own rules come first."""

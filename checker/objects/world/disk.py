@@ -3,8 +3,6 @@
 Written data is at one of three places, as on a real machine. In the buffer of a file object, a restart loses it. In
 `File.data`, it survives a restart, but a power failure can lose it. After `fsync` it is in `File.synced`, and stays.
 Names are alike: a change in a folder is certain only when the folder is synced. Syncing a new file also keeps its name.
-
-A node's memory has the names under "files", the synced names under "synced", and the descriptors under "open".
 """
 
 from __future__ import annotations
@@ -73,13 +71,13 @@ def resolve(path: Any, dir_fd: int | None = None) -> str:
     if not name:
         fail(errno.ENOENT, path)
     node = RUNNING.node
-    base = node.memory.get("folder", node.folder) if dir_fd is None else opened(dir_fd).path
+    base = (node.memory.folder or node.folder) if dir_fd is None else opened(dir_fd).path
     return os.path.normpath(os.path.join(base, name))  # noqa: PTH118
 
 
 def names() -> Names:
     """Return the files and folders of the running node."""
-    found: Names = RUNNING.node.memory["files"]
+    found: Names = RUNNING.node.memory.files
     return found
 
 
@@ -149,7 +147,7 @@ def add(path: str, file: File | None) -> None:
                 f"os.makedirs, or give it in files="
             )
         add(parent, None)
-        _put(RUNNING.node.memory.setdefault("synced", {}), parent, None)
+        _put(RUNNING.node.memory.synced, parent, None)
     _put(names(), path, file)
 
 
@@ -168,7 +166,8 @@ def _put(table: Names, path: str, file: File | None) -> None:
 
 def descriptors() -> dict[int, OpenFile]:
     """Return the open files of the running node."""
-    found: dict[int, OpenFile] = RUNNING.node.memory.get("open", {})
+    memory = RUNNING.node.memory
+    found: dict[int, OpenFile] = memory.open if memory.has("open") else {}
     return found
 
 
@@ -185,7 +184,7 @@ def opened(number: int) -> OpenFile:
 
 def new_descriptor(target: OpenFile) -> int:
     """Return the lowest free descriptor, which now stands for *target*."""
-    table = RUNNING.node.memory.setdefault("open", {})
+    table = RUNNING.node.memory.open
     number = next(one for one in range(FIRST_DESCRIPTOR, FIRST_DESCRIPTOR + len(table) + 1) if one not in table)
     table[number] = target
     return number
@@ -196,7 +195,7 @@ def close_descriptor(number: int) -> None:
     opened(number)
     del descriptors()[number]
     if not descriptors():
-        del RUNNING.node.memory["open"]
+        del RUNNING.node.memory.open
 
 
 # --- durability -------------------------------------------------------------------------------------------------------
@@ -205,7 +204,7 @@ def close_descriptor(number: int) -> None:
 def sync_file(file: File) -> None:
     """Make the contents of a file survive a power failure. A file that has no synced name gets its present ones."""
     file.synced = file.data
-    synced: Names = RUNNING.node.memory.setdefault("synced", {})
+    synced: Names = RUNNING.node.memory.synced
     if not any(one is file for one in synced.values()):
         for path in [path for path, one in names().items() if one is file and path not in synced]:
             _sync_name(synced, path)
@@ -213,7 +212,7 @@ def sync_file(file: File) -> None:
 
 def sync_folder(folder: str) -> None:
     """Make the names in a folder survive a power failure."""
-    synced: Names = RUNNING.node.memory.setdefault("synced", {})
+    synced: Names = RUNNING.node.memory.synced
     for gone in set(children(folder, synced)) - set(names()):
         for path in [path for path in synced if path == gone or path.startswith(gone + os.sep)]:
             del synced[path]
@@ -229,7 +228,7 @@ def _sync_name(synced: Names, path: str) -> None:
 
 def lose_power(node: Node) -> None:
     """Choose which of the unsynced changes of *node* are lost, and take them back."""
-    present, synced = names(), node.memory.get("synced", {})
+    present, synced = names(), node.memory.synced if node.memory.has("synced") else {}
     if present != synced:
         node.gaps.add(POWER_GAP)
         if node.choices.decide("loses changes of folders"):
@@ -242,7 +241,7 @@ def lose_power(node: Node) -> None:
                 file.data = file.synced
             file.synced = file.data
     if present or synced:
-        node.memory["synced"] = dict(present)
+        node.memory.synced = dict(present)
 
 
 # --- the files that a node begins with --------------------------------------------------------------------------------
@@ -271,11 +270,11 @@ def read_files(files: Iterable[Any] | Mapping[Any, str | bytes]) -> dict[str, by
 
 def fill(node: Node, files: Mapping[str, bytes | None]) -> None:
     """Put *files* on the empty disk of *node*. They are synced."""
-    table: Names = node.memory["files"]
+    table: Names = node.memory.files
     for path, data in files.items():
         table[path] = None if data is None else File(data)
         while (path := parent_of(path)) not in node.given_folders and path not in table:
             table[path] = None
     if table:
-        node.memory["files"] = dict(sorted(table.items(), key=lambda entry: entry[0]))
-        node.memory["synced"] = dict(node.memory["files"])
+        node.memory.files = dict(sorted(table.items(), key=lambda entry: entry[0]))
+        node.memory.synced = dict(node.memory.files)

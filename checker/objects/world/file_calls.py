@@ -254,7 +254,7 @@ def getcwd() -> str:
 def chdir(path: Any) -> None:
     """Change the node's current folder."""
     listdir(path)
-    RUNNING.node.memory["folder"] = resolve(path)
+    RUNNING.node.memory.folder = resolve(path)
 
 
 # --- descriptors ------------------------------------------------------------------------------------------------------
@@ -348,7 +348,7 @@ def fsync(fd: Any) -> None:
 
 def sync() -> None:
     """Make everything survive a power failure."""
-    RUNNING.node.memory["synced"] = dict(names())
+    RUNNING.node.memory.synced = dict(names())
     for file in filter(None, names().values()):
         file.synced = file.data
 

@@ -10,6 +10,7 @@ from checker.model.system import Send
 from checker.objects.ground.choices import Choices
 from checker.objects.ground.clock import START, Instant
 from checker.objects.memory.messages import pack
+from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.time_jumps import is_read_by_service
 
 T = TypeVar("T")
@@ -18,8 +19,7 @@ T = TypeVar("T")
 class Node:
     """Stands for the machine that an object runs on. The object sends and reads the clock here.
 
-    `memory` has everything that belongs to the node and can change: the object itself, its files, and so on. A snapshot
-    of the node is a snapshot of it. The clock is the node's own, and moves only when the node sleeps.
+    The clock is the node's own, and moves only when the node sleeps.
     """
 
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
@@ -39,7 +39,7 @@ class Node:
 
     def reset(self) -> None:
         """Become a new machine, with an empty disk."""
-        self.memory: dict[str, Any] = {"files": {}}
+        self.memory = NodeMemory()
         self.now = START
 
     def begin_step(self) -> None:

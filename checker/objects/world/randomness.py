@@ -81,8 +81,8 @@ def unique_bytes(size: int, _flags: int = 0) -> bytes:
     node = RUNNING.node
     if 0 < size < 4:
         node.gaps.add(_BYTES_GAP)
-    count = node.memory["draws"] = node.memory.get("draws", 0) + 1
-    return hashlib.shake_128(f"{node.name!r} {count}".encode(errors="replace")).digest(size)
+    node.memory.draws += 1
+    return hashlib.shake_128(f"{node.name!r} {node.memory.draws}".encode(errors="replace")).digest(size)
 
 
 def install() -> None:
@@ -108,7 +108,7 @@ def _own(generator: random.Random) -> random.Random | None:
     node = RUNNING.node
     if node.explores_random and node.choices.is_open:
         return None
-    own: random.Random | None = node.memory.get("random") if generator is _SHARED else generator
+    own: random.Random | None = node.memory.random if generator is _SHARED else generator
     return own if getattr(own, SEEDED, False) else None
 
 
@@ -188,21 +188,21 @@ def _gauss(generator: random.Random, *given: Any, **named: Any) -> Any:
 
 def _seed(generator: random.Random, a: Any = None, version: int = 2) -> None:
     if generator is _SHARED:
-        generator = RUNNING.node.memory["random"] = random.Random()
+        generator = RUNNING.node.memory.random = random.Random()
     _real("seed")(generator, 0 if a is None else a, version)
     setattr(generator, SEEDED, a is not None)
 
 
 def _setstate(generator: random.Random, state: tuple[Any, ...]) -> None:
     if generator is _SHARED:
-        generator = RUNNING.node.memory["random"] = random.Random()
+        generator = RUNNING.node.memory.random = random.Random()
     _real("setstate")(generator, state)
     setattr(generator, SEEDED, True)
 
 
 def _getstate(generator: random.Random) -> Any:
     if generator is _SHARED:
-        generator = RUNNING.node.memory.get("random") or random.Random()
+        generator = RUNNING.node.memory.random or random.Random()
     return _real("getstate")(generator)
 
 
@@ -214,6 +214,6 @@ def _timed_uuid(version: int, *_given: Any, **_named: Any) -> uuid.UUID:
     """Return a UUID that begins with the time. Those of the versions 6 and 7 ascend."""
     number = int.from_bytes(unique_bytes(16))
     if version != 1:
-        order = int(RUNNING.node.time() * 1000) << 16 | RUNNING.node.memory["draws"] & 0xFFF
+        order = int(RUNNING.node.time() * 1000) << 16 | RUNNING.node.memory.draws & 0xFFF
         number = order << 64 | number >> 64
     return uuid.UUID(int=number & ~(0xF << 76 | 3 << 62) | version << 76 | 2 << 62)

@@ -19,12 +19,13 @@ from checker.model.real_types import codes_in
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.paths import MAX_OBJECTS, attributes, identity, parts
+from checker.objects.world.node_memory import NodeMemory
 
 
 class NodeWithClock(Protocol):
     """The part of `Node` that a jump uses."""
 
-    memory: dict[str, Any]
+    memory: NodeMemory
     now: float
     gaps: set[str]
     has_read_clock: bool
@@ -75,7 +76,7 @@ def is_read_by_service() -> bool:
 
 def jump(node: NodeWithClock) -> None:
     """Advance the clock of *node* by an amount that the search chooses."""
-    things = list(_reachable([node.memory["object"], node.memory.get("variables")]))
+    things = list(_reachable([node.memory.object, node.memory.variables]))
     distances = {float(thing) - node.now for thing in things if isinstance(thing, Instant)}
     durations = {number for thing in things for number in _durations_of(thing)}
     deadlines = distances | {start + length for start in (0.0, *distances) for length in durations}
@@ -84,13 +85,13 @@ def jump(node: NodeWithClock) -> None:
         node.gaps.add(f"a time jump could end behind more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
     node.sleep(node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds)
     if any(_is_plain_time(thing, node.now) for thing in things):
-        node.memory["jumped to"] = float(node.now)  # else nothing would tell this state from the one before
+        node.memory.jumped_to = float(node.now)  # else nothing would tell this state from the one before
 
 
 def note_plain_times(node: NodeWithClock) -> None:
     """Name the gap if a node whose timer has fired keeps a time that is no `Instant`."""
-    if node.has_read_clock and "jumped to" not in node.memory and PLAIN_TIME_GAP not in node.gaps:
-        things = _reachable([node.memory["object"], node.memory.get("variables")])
+    if node.has_read_clock and node.memory.jumped_to is None and PLAIN_TIME_GAP not in node.gaps:
+        things = _reachable([node.memory.object, node.memory.variables])
         if any(_is_plain_time(thing, node.now) for thing in things):
             node.gaps.add(PLAIN_TIME_GAP)
 

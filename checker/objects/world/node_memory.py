@@ -1,0 +1,56 @@
+"""Everything that belongs to a node and can change."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cached_property
+from random import Random
+from typing import Any, Final
+
+from checker.model.system import Send
+from checker.objects.memory.variables import Changes, IgnoredChanges
+
+_OF_THE_PROCESS: Final = ("open", "databases", "folder", "random", "context", "unsent", "jumped_to")
+
+
+class NodeMemory:
+    """The state of a node. A snapshot of the node is a snapshot of `vars(memory)`.
+
+    A field is stored when it is first set, so a node pays only for those that it uses. A field that returns to its
+    default is deleted: otherwise two equal states would differ.
+    """
+
+    object: Any = None  # that `make` has returned
+    loop: Any = None  # the event loop, with its tasks and timers
+    variables: Changes = ()  # of global variables and class attributes
+    ignored = IgnoredChanges(())  # the same for those that `ignore` names
+    context: tuple[tuple[Any, Any], ...] = ()  # context variables with their values
+    unsent: Sequence[Send] = ()  # what `make` has sent; it goes out with the first event
+    folder: str | None = None  # the working directory, once it has changed
+    databases: Any = None  # what the connections of sqlite3 share
+    draws = 0  # of unique bytes
+    random: Random | None = None  # behind the functions of the module `random`, once it has been seeded
+    jumped_to: float | None = None  # the clock after a time jump that nothing else would show
+
+    def __init__(self) -> None:
+        self.files: dict[str, Any] = {}  # by absolute path; None is a folder
+
+    @cached_property
+    def synced(self) -> dict[str, Any]:
+        """Return the names of files that survive a power failure."""
+        return {}
+
+    @cached_property
+    def open(self) -> dict[int, Any]:
+        """Return the open files, by descriptor."""
+        return {}
+
+    def has(self, field: str) -> bool:
+        """Check whether *field* is stored. Reading a dict would store an empty one."""
+        return field in self.__dict__
+
+    def end_process(self) -> None:
+        """Forget what a crash destroys."""
+        self.object = None
+        for field in _OF_THE_PROCESS:
+            self.__dict__.pop(field, None)
