@@ -1,4 +1,7 @@
-"""Lists the commands and options of a cluster, and how a report can tell that a search has exercised each."""
+"""The table of Raft's features and events, for the built-in Raft and for `RaftAdapter`.
+
+A report of a search lists each feature and command as exercised or not.
+"""
 
 from __future__ import annotations
 
@@ -18,45 +21,114 @@ _WITHOUT_BOUNDS: Final = "a search without --bound, or a scenario"
 
 
 @frozen
-class _Option:
-    """The marks that show an option at work, and the least budgets that lead to one. None means that no bound does."""
+class RaftEvent:
+    """A local event of any Raft.
 
+    budget: the bound that it spends.
+    feature: the feature that it belongs to; None if every Raft may have it.
+    number: the meaning of its number in a user's system, if it needs one.
+    words: the beginning of its kinds, if it is about servers. Their names follow: `transfer to s2`.
+    """
+
+    budget: str
+    feature: str | None = None
+    number: str = ""
+    words: str = ""
+
+
+_POSITION: Final = "the position of a server among the actors, from 0"
+EVENTS: Final[Mapping[str, RaftEvent]] = {
+    "timeout": RaftEvent("timeouts"),
+    "heartbeat": RaftEvent("heartbeats"),
+    "command": RaftEvent("commands", number="the number of the command, which makes it differ from all others"),
+    "read": RaftEvent("reads", "reads", "the number of the read"),
+    "compact": RaftEvent("snapshots", "snapshots"),
+    "expire": RaftEvent("leases"),
+    "transfer": RaftEvent("transfers", "transfer", _POSITION, "transfer to"),
+    "add": RaftEvent("changes", "membership", _POSITION, "add"),
+    "remove": RaftEvent("changes", "membership", _POSITION, "remove"),
+    "demote": RaftEvent("changes", "learners", _POSITION, "learner"),
+    "change_voters": RaftEvent("changes", "joint", "a bit for the position of each new voter", "voters"),
+    "crash": RaftEvent("crashes"),
+    "restart": RaftEvent("restarts"),
+}
+
+
+@frozen
+class RaftFeature:
+    """A feature that a Raft may have.
+
+    option: the option of the built-in Raft that turns it on.
+    marks: the marks that show the built-in Raft using it.
+    budgets: the least bounds that lead to such a mark; None if no bounds do. *also* is what else it takes.
+    is_portable: a `RaftAdapter` can declare it.
+    refines: the feature that it needs. A report does not name a refinement while it is off.
+    """
+
+    option: str
     marks: tuple[Mark, ...]
     budgets: Mapping[str, int] | None
     also: str = ""
+    is_portable: bool = False
+    refines: str | None = None
 
 
 _ONE_COMMAND: Final = {"timeouts": 1, "commands": 1}
 _READ: Final = "a --command that only reads"
-_OPTIONS: Final = {
-    "prevote": _Option((Mark.BECAME_PRECANDIDATE,), {"timeouts": 1}),
-    "check_quorum": _Option((Mark.KEPT_QUORUM, Mark.LOST_QUORUM, Mark.STUCK_TO_LEADER), {"timeouts": 2, "leases": 1}),
-    "transfer": _Option((Mark.BEGAN_TRANSFER,), {"timeouts": 1, "transfers": 1}),
-    "forget_leader": _Option((Mark.FORGOT_LEADER,), {"timeouts": 1, "forgets": 1}),
-    "linearizable_reads": _Option((Mark.ANSWERED_READ,), {"timeouts": 1, "commands": 1}, _READ),
-    "lease_reads": _Option((Mark.READ_IN_LEASE,), {"timeouts": 1, "heartbeats": 1, "commands": 1}, _READ),
-    "sessions": _Option((Mark.REPEATED_ANSWER, Mark.PASSED_OVER_REPETITION), None),
-    "progress": _Option((Mark.HELD_BACK_ENTRIES, Mark.BEGAN_PROBING), {"timeouts": 1, "commands": 2}),
-    "pipelining": _Option((Mark.ACCEPTED_COMMAND,), {"timeouts": 1, "commands": 1}),
-    "reject_hint": _Option((Mark.BACKED_UP,), {"timeouts": 2, "commands": 1}),
-    "membership": _Option((Mark.ACCEPTED_CHANGE,), None),
-    "removed_leader_stays": _Option((Mark.ACCEPTED_CHANGE,), None),
-    "catch_up": _Option((Mark.ACCEPTED_CHANGE,), None),
-    "snapshots": _Option((Mark.TOOK_SNAPSHOT,), {"timeouts": 1, "commands": 1, "snapshots": 1}),
-    "snapshot_every": _Option((Mark.TOOK_SNAPSHOT,), {"timeouts": 1}, "more commands than the option counts"),
-    "async_storage": _Option((Mark.STORED,), {"timeouts": 1, "stores": 4, "receipts": 4, "applies": 2}),
+_CHANGE: Final = (Mark.ACCEPTED_CHANGE,)
+FEATURES: Final[Mapping[str, RaftFeature]] = {
+    "prevote": RaftFeature("prevote", (Mark.BECAME_PRECANDIDATE,), {"timeouts": 1}, is_portable=True),
+    "check_quorum": RaftFeature(
+        "check_quorum",
+        (Mark.KEPT_QUORUM, Mark.LOST_QUORUM, Mark.STUCK_TO_LEADER),
+        {"timeouts": 2, "leases": 1},
+        is_portable=True,
+    ),
+    "transfer": RaftFeature("transfer", (Mark.BEGAN_TRANSFER,), {"timeouts": 1, "transfers": 1}, is_portable=True),
+    "forget_leader": RaftFeature("forget_leader", (Mark.FORGOT_LEADER,), {"timeouts": 1, "forgets": 1}),
+    "reads": RaftFeature("linearizable_reads", (Mark.ANSWERED_READ,), _ONE_COMMAND, _READ, is_portable=True),
+    "lease_reads": RaftFeature(
+        "lease_reads", (Mark.READ_IN_LEASE,), {"timeouts": 1, "heartbeats": 1, "commands": 1}, _READ
+    ),
+    "sessions": RaftFeature("sessions", (Mark.REPEATED_ANSWER, Mark.PASSED_OVER_REPETITION), None),
+    "progress": RaftFeature("progress", (Mark.HELD_BACK_ENTRIES, Mark.BEGAN_PROBING), {"timeouts": 1, "commands": 2}),
+    "pipelining": RaftFeature("pipelining", (Mark.ACCEPTED_COMMAND,), _ONE_COMMAND),
+    "reject_hint": RaftFeature("reject_hint", (Mark.BACKED_UP,), {"timeouts": 2, "commands": 1}),
+    "membership": RaftFeature("membership", _CHANGE, None, is_portable=True),
+    "learners": RaftFeature("membership", _CHANGE, None, is_portable=True, refines="membership"),
+    "joint": RaftFeature("membership", _CHANGE, None, is_portable=True, refines="membership"),
+    "removed_leader_stays": RaftFeature("removed_leader_stays", _CHANGE, None, refines="membership"),
+    "catch_up": RaftFeature("catch_up", _CHANGE, None, refines="membership"),
+    "snapshots": RaftFeature("snapshots", (Mark.TOOK_SNAPSHOT,), {**_ONE_COMMAND, "snapshots": 1}, is_portable=True),
+    "snapshot_every": RaftFeature(
+        "snapshot_every",
+        (Mark.TOOK_SNAPSHOT,),
+        {"timeouts": 1},
+        "more commands than the option counts",
+        refines="snapshots",
+    ),
+    "async_storage": RaftFeature(
+        "async_storage", (Mark.STORED,), {"timeouts": 1, "stores": 4, "receipts": 4, "applies": 2}
+    ),
 }
-# These refine another option, so a report does not name them while they are off.
-_REFINEMENTS: Final = frozenset({"removed_leader_stays", "catch_up", "snapshot_every"})
+PORTABLE_FEATURES: Final = tuple(name for name, feature in FEATURES.items() if feature.is_portable)
+
+
+def features_with(options: Options) -> frozenset[str]:
+    """Return the features that the built-in Raft has with *options*."""
+    return frozenset(name for name, feature in FEATURES.items() if getattr(options, feature.option))
 
 
 def option_features(options: Options, bounds: Bounds) -> Iterator[Feature]:
-    """Yield a feature for each option of Raft."""
-    for name, option in _OPTIONS.items():
+    """Yield each option of the built-in Raft, for a report."""
+    for feature in FEATURES.values():
+        name = feature.option
+        if name == feature.refines:
+            continue  # the option has a row of its own
         if getattr(options, name):
-            flag = _WITHOUT_BOUNDS if option.budgets is None else _flags(option.budgets, bounds, option.also)
-            yield Feature(f"option {name}", frozenset(option.marks), flag, is_expected=True)
-        elif name not in _REFINEMENTS:
+            flag = _WITHOUT_BOUNDS if feature.budgets is None else _flags(feature.budgets, bounds, feature.also)
+            yield Feature(f"option {name}", frozenset(feature.marks), flag, is_expected=True)
+        elif feature.refines is None:
             yield Feature(f"option {name}", frozenset(), f"--option {name}=on")
 
 

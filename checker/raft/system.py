@@ -34,6 +34,7 @@ from checker.model.system import (
     State,
     Step,
 )
+from checker.raft.builtin_reader import BuiltinReader
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.features import command_features, option_features, request_features
 from checker.raft.logs import describe_log, describe_terms
@@ -283,6 +284,11 @@ class RaftSystem:
             EventKind("restart", budget="restarts"),
             *((EventKind(WIPE, budget="wipes"),) if lost_disks else ()),
         )
+
+    @property
+    def reader(self) -> BuiltinReader:
+        """A new reader of this cluster's servers, messages and events."""
+        return BuiltinReader(self)
 
     def states_of(self, server: str) -> StandardStateMap:
         """Return the rules of *server*."""

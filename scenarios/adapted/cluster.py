@@ -21,7 +21,8 @@ from checker.model.system import Disconnected, Event, Local, State, Step, Suppor
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of
-from checker.raft.adapter.views import FOLLOWER, Confirmation, ServerView
+from checker.raft.adapter.views import Confirmation
+from checker.raft.view import FOLLOWER, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
 from raftframe.effects import Timer
@@ -102,7 +103,7 @@ class AdaptedCluster(RaftCluster):
 
     def peers_of(self, name: str, group: Collection[str]) -> list[str]:
         """Return the running voters and learners of *name* in *group* with which it can talk in both directions."""
-        members = self.view(name).replicas or self.names
+        members = self.system.reader.voters(self.view(name)).members
         linked = (peer for peer in group if not {(name, peer), (peer, name)} & self.cut)
         return [peer for peer in linked if peer != name and peer in members and self.is_running(peer)]
 
@@ -117,8 +118,7 @@ class AdaptedCluster(RaftCluster):
 
     def has_majority(self, leader: str, peers: Collection[str]) -> bool:
         """Check whether *leader* and *peers* are a majority of its members."""
-        members = self.view(leader).members or self.names
-        return 2 * len({leader, *peers}.intersection(members)) > len(members)
+        return has_majority({leader, *peers}, self.system.reader.voters(self.view(leader)))
 
     def stable_leader(self) -> str | None:
         """Return the leader that a majority follows, and that nobody whom it reaches will depose."""

@@ -74,9 +74,8 @@ class AdaptedRaft(RaftDialect):
     def vocabulary_of(cls, system: System) -> Vocabulary:
         assert isinstance(system, RaftAdapter)
         own = super().vocabulary_of(system)
-        events = dict.fromkeys(
-            (*ADAPTED_RAFT.events, *(kind for kind in own.events if kind.split()[-1] not in (*own.actors, "expire")))
-        )
+        known = system.reader.events  # Raft's events have verbs of their own
+        events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
         return evolve(
             ADAPTED_RAFT, default_servers=len(own.actors), events=(*events,), budgets=own.budgets, built=system.features
         )

@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 from checker.model.system import Disconnected
 from checker.raft.adapter.events import FAIL_WRITE
-from checker.raft.adapter.views import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
+from checker.raft.view import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
 from raftframe.effects import Timer
 from scenarios.adapted import vocabulary as adapted
 from scenarios.adapted.cluster import READ, AdaptedCluster

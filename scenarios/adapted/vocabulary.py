@@ -17,7 +17,7 @@ from scenarios.language.text import unquoted
 from scenarios.language.tree import ServersStatement, Statement
 from scenarios.language.verbs import Verb, by_name
 from scenarios.raft import tree as raft
-from scenarios.raft.reader import RaftReader
+from scenarios.raft.reader import RaftLineReader
 from scenarios.raft.vocabulary import ANY_RAFT
 
 FEATURES: Final[Mapping[str, str]] = {
@@ -84,7 +84,7 @@ class Has(Condition):
     operations: tuple[str, ...]
 
 
-class AdaptedReader(RaftReader):
+class AdaptedReader(RaftLineReader):
     """Reads one line of a scenario about an adapted Raft."""
 
     def _voters(self, _span: Span, *servers: Selector) -> Selectors:

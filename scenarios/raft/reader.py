@@ -61,7 +61,7 @@ def written_command(text: str) -> str:
     return text if is_plain(text) and not (has_meaning or has_tail or is_split or is_other or is_open) else quoted(text)
 
 
-class RaftReader(LineReader):
+class RaftLineReader(LineReader):
     """Reads one line of a scenario about Raft."""
 
     field_word = _FIELD_WORD

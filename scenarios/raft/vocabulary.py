@@ -11,13 +11,13 @@ from raftframe.marks import Mark
 from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
 from scenarios.raft import catalogue, checks, words
 from scenarios.raft.hints import OTHER_LINES, SYNONYMS
-from scenarios.raft.reader import RaftReader
+from scenarios.raft.reader import RaftLineReader
 from scenarios.raft.verb_table import BUILT_IN_VERBS, RAFT_VERBS
 
 ANY_RAFT: Final = Vocabulary(
     verbs=RAFT_VERBS,
     grammar=Path(__file__).with_name("raft.lark").read_text(encoding="utf-8"),
-    reader=RaftReader,
+    reader=RaftLineReader,
     checks=(checks.check_operations, checks.check_conditions),
     needs_of=checks.needs_of,
     name_patterns={"server": r"s[1-9]\d{0,3}", "client": r"c[1-9]\d{0,3}"},

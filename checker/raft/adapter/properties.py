@@ -14,7 +14,8 @@ from attrs import evolve, frozen
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as builtin
-from checker.raft.adapter.views import LEADER, REQUEST_VOTE, VOTE, AdaptedServer, Confirmation, Reader
+from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
+from checker.raft.view import LEADER, REQUEST_VOTE, VOTE
 from raftframe import Entry, Log
 
 

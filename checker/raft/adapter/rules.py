@@ -16,7 +16,8 @@ from checker.model.properties import Reason
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.raft.adapter.properties import is_crash, server_of
 from checker.raft.adapter.steps import Stepper, support_after
-from checker.raft.adapter.views import (
+from checker.raft.adapter.views import AdaptedServer
+from checker.raft.view import (
     APPEND,
     APPENDED,
     CANDIDATE,
@@ -25,9 +26,10 @@ from checker.raft.adapter.views import (
     REQUEST_VOTE,
     SNAPSHOT,
     VOTE,
-    AdaptedServer,
     MessageView,
     ServerView,
+    configuration_of,
+    has_majority,
 )
 
 
@@ -74,9 +76,8 @@ class ServerStep:
 
     def is_majority(self, others: set[str]) -> bool:
         """Check whether the server and *others* are a majority of its members, before the step or after it."""
-        everybody = tuple(self.stepper.reader.names.values())
-        electorates = (view.members or everybody for view in (self.before, self.after))
-        return any(2 * len({self.name, *others}.intersection(voters)) > len(voters) for voters in electorates)
+        configurations = (configuration_of(view, self.stepper.names) for view in (self.before, self.after))
+        return any(has_majority({self.name, *others}, configuration) for configuration in configurations)
 
 
 def _terms(move: ServerStep) -> Reason:
@@ -205,7 +206,7 @@ def _leader_commit(move: ServerStep) -> Reason:
         who = f"only {', '.join(sorted(holders))} has" if holders else "no follower has"
         return f"committed index {after.commit}, which {who} acknowledged in term {after.term} (§5.3)"
     term = after.log.term_at(max(after.commit, after.log.base_index))
-    if term != after.term and not {move.name, *holders}.issuperset(after.members or move.stepper.reader.names.values()):
+    if term != after.term and not holders.issuperset(configuration_of(after, move.stepper.names).electors(move.name)):
         return f"committed an entry of term {term} in term {after.term} by counting replicas (§5.4.2)"
     return None
 

@@ -9,9 +9,10 @@ from functools import cached_property
 from attrs import evolve
 
 from checker.model.system import Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
-from checker.raft.adapter.events import TARGETED, find_timer
+from checker.raft.adapter.events import adapted_events, find_timer, number_of
 from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS, TIMEOUTS_OF_SILENCE, Test, joined, sequences
-from checker.raft.adapter.views import (
+from checker.raft.adapter.views import AdaptedServer, AdapterError, Confirmation, Reader
+from checker.raft.view import (
     APPENDED,
     CANDIDATE,
     FOLLOWER,
@@ -21,11 +22,8 @@ from checker.raft.adapter.views import (
     PRE_VOTE,
     REQUEST_VOTE,
     VOTE,
-    AdaptedServer,
-    AdapterError,
-    Confirmation,
-    Reader,
     ServerView,
+    configuration_of,
 )
 
 
@@ -40,11 +38,12 @@ class Stepper:
         self._features, self._has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
-        self._targeted = {
-            f"{words} {name}": Local(events[event], position)
-            for event, words in TARGETED.items()
-            if event in events
-            for position, name in enumerate(self._actors)
+        self.names = tuple(self._actors)
+        self.meanings = adapted_events({*events, "crash", *["expire"] * self.expires}, self.names)
+        self.orders = {  # the events about servers, as the user's system gets them
+            kind: Local(events[event.name], number_of(event, self.names))
+            for kind, event in self.meanings.items()
+            if event.servers
         }
 
     @property
@@ -77,7 +76,7 @@ class Stepper:
             steps = self._own(name, server.state, Disconnected(self._actors[str(event.peer)]))
         else:
             steps = self._local(name, server, event)
-        return tuple(self._adapted(server, event, step) for step in steps)
+        return tuple(self.adapted(server, event, step, self.reader.server(step.state)) for step in steps)
 
     def _own(self, name: str, state: State, event: Event) -> Steps:
         return as_steps(self.system.step(self._actors[name], state, event))
@@ -86,9 +85,9 @@ class Stepper:
 
     def _local(self, name: str, server: AdaptedServer, event: Local) -> Steps:
         leads, state = server.role == LEADER, server.state
-        if event.kind in self._targeted:
-            is_pointless = event.kind == f"{TARGETED['transfer']} {name}"
-            return self._own(name, state, self._targeted[event.kind]) if leads and not is_pointless else ()
+        if event.kind in self.orders:
+            is_possible = leads and not self.is_pointless(name, server.view, event.kind)
+            return self._own(name, state, self.orders[event.kind]) if is_possible else ()
         match event.kind:
             case "timeout":
                 return () if leads else self._timeout(name, server)
@@ -101,6 +100,13 @@ class Stepper:
             case "timer" if self.timer is not None:
                 return self._background(name, state, self.timer)
         return self._own(name, state, Local(self.events.get(event.kind, event.kind), event.number))
+
+    def is_pointless(self, name: str, view: ServerView, kind: str) -> bool:
+        """Check whether the order *kind* asks the leader *name* for what it has already."""
+        event = self.meanings[kind]
+        if event.name == "change_voters":
+            return {*event.servers} == {*configuration_of(view, self.names).voters}
+        return event.name == "transfer" and event.servers == (name,)
 
     @cached_property
     def _patience(self) -> int:
@@ -148,7 +154,7 @@ class Stepper:
         """Return the leader's next heartbeat. If each follower has a timer of its own, all of them fire."""
         kind = self.events["heartbeat"]
         view = self.reader.server(state)
-        if len(view.replicas or self._actors) == 1:  # nobody to send to, but it may commit
+        if len(configuration_of(view, self.names).members) == 1:  # nobody to send to, but it may commit
             waits = view.commit < view.log.last_index
             if waits and (steps := self._until(name, state, kind, self._commits)):
                 return steps
@@ -206,7 +212,8 @@ class Stepper:
 
         def costs(before: State, step: Step) -> bool:
             asks = self._asks_for_votes(before, step)
-            gives_up = self.reader.server(before).role != FOLLOWER == self.reader.server(step.state).role
+            then, now = self.reader.server(before).role, self.reader.server(step.state).role
+            gives_up = then != FOLLOWER and now == FOLLOWER
             return asks or gives_up or self._campaigns(before, step) or self._beats(before, step)
 
         found = self._sequences(name, state, timer, lambda s, t: works(s, t) or costs(s, t))
@@ -264,8 +271,8 @@ class Stepper:
                 raise AdapterError(f"a server sends to {send.target!r}; send to one of the actors: {actors}")
         return tuple([Send(self.reader.names[send.target], send.message) for send in step.sends])
 
-    def _adapted(self, server: AdaptedServer, event: Event, step: Step) -> Step:
-        view = self.reader.server(step.state)
+    def adapted(self, server: AdaptedServer, event: Event, step: Step, view: ServerView) -> Step:
+        """Return the adapter's step for *step* of the user's system, after which the server shows *view*."""
         outputs = [self.reader.answer(output) or output for output in step.outputs]
         waiting = server.waiting
         if not self._has_replies:
@@ -279,7 +286,7 @@ class Stepper:
         after = AdaptedServer(step.state, view, True, self._support(server, event, view), waiting)
         marks = (*step.marks, *_marks(server.view, view, step.marks))
         return Step(
-            server if after == server else after,
+            server if after == server and view == server.view else after,  # a live node changes in place
             self._sends(step),
             marks,
             tuple(outputs),

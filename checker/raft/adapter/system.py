@@ -31,13 +31,15 @@ from checker.model.system import (
 )
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
-from checker.raft.adapter.events import DEFAULT_EVENTS, FAIL_WRITE, FEATURES, adapted_kinds, find_events
+from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, find_events
 from checker.raft.adapter.properties import safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.trial import run_trial
-from checker.raft.adapter.views import AdaptedServer, AdapterError, MessageView, Reader, ReadFields
+from checker.raft.adapter.views import AdaptedServer, AdapterError, AdapterReader, Reader, ReadFields
+from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES
 from checker.raft.logs import describe_terms
+from checker.raft.view import MessageView
 from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
 
 _MOST_COMMAND_CHARACTERS: Final = 40
@@ -103,8 +105,8 @@ class RaftAdapter:
         if not isinstance(self._events, Mapping):
             raise AdapterError(f"events is {show(self._events)}; write a dict, as in events={{'timeout': 'tick'}}")
         choices: tuple[tuple[str, Iterable[object], Iterable[object]], ...] = (
-            ("event", self._events, DEFAULT_EVENTS),
-            ("feature", sorted(self._declared, key=str), FEATURES),
+            ("event", self._events, EVENTS),
+            ("feature", sorted(self._declared, key=str), PORTABLE_FEATURES),
             ("network", [self.network], NETWORKS),
             ("first_index", [self._first_index], (0, 1)),
         )
@@ -112,8 +114,10 @@ class RaftAdapter:
             for one in given:
                 if one not in list(known):
                     raise AdapterError(f"RaftAdapter knows no {what} {one!r}; {did_you_mean(one, known)}")
-        if "learners" in self._declared and "membership" not in self._declared:
-            raise AdapterError("features has 'learners', which the event 'add' promotes; write 'membership' too")
+        for feature in sorted(self._declared):
+            needed = FEATURES[feature].refines
+            if needed is not None and needed not in self._declared:
+                raise AdapterError(f"features has {feature!r}, which is a part of {needed!r}; write {needed!r} too")
         if not isinstance(self._servers, int) or self._servers < 1:
             raise AdapterError(f"servers is {self._servers!r}; write a number, 1 or more")
 
@@ -155,6 +159,11 @@ class RaftAdapter:
         implied = {"persistence": "restart" in self.stepper.events, "reordering": self.network not in ("fifo", "tcp")}
         implied["disk_faults"] = any(kind.name == FAIL_WRITE for kind in self.system.local_kinds)
         return self._declared | {name for name, has in implied.items() if has}
+
+    @cached_property
+    def reader(self) -> AdapterReader:
+        """The reader of this adapter's servers, messages and events."""
+        return AdapterReader(self.stepper.reader, self._declared, self.stepper.meanings)
 
     def with_servers(self, count: int) -> RaftAdapter:
         """Return the same Raft with *count* servers. Return this adapter if it was given a system of a fixed size."""
@@ -217,8 +226,7 @@ class RaftAdapter:
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """The events of Raft, each with a budget of its own, and the system's other events."""
-        names = [*map(str, self.actors)]
-        return adapted_kinds(self.system, self.stepper.events, names, expires=self.stepper.expires)
+        return tuple(adapted_kinds(self.system, self.stepper.events, self.stepper.meanings))
 
     def initial(self, actor: ActorId) -> AdaptedServer:
         """Return the server *actor* before its first event."""

@@ -16,23 +16,11 @@ from checker.errors import UsageError
 from checker.model.description import show
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Local, Message
-from checker.raft.adapter.events import TARGETED
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS
-from checker.raft.adapter.views import (
-    APPEND,
-    APPENDED,
-    FOLLOWER,
-    LEADER,
-    PRE_VOTE,
-    REQUEST_VOTE,
-    VOTE,
-    AdapterError,
-    Confirmation,
-    MessageView,
-    ServerView,
-)
+from checker.raft.adapter.views import AdapterError, Confirmation
+from checker.raft.view import APPEND, APPENDED, FOLLOWER, LEADER, PRE_VOTE, REQUEST_VOTE, VOTE, MessageView, ServerView
 
 MOST_MESSAGES: Final = 2_000
 MOST_ROUNDS: Final = 8
@@ -319,14 +307,14 @@ class _Trial:
     def check_learners(self) -> None:
         """Make the last server a learner, and a voter again."""
         name, everybody = [*self.servers][-1], tuple(sorted(self.servers))
-        self.take("s1", Local(f"{TARGETED['demote']} {name}"))
+        self.take("s1", Local(f"learner {name}"))
         self.expect(
             self.beat_until("s1", lambda: all(self.view(one).learners == (name,) for one in self.servers))
             and name not in (self.view("s1").members or ()),
             f"after the event 'demote' for {name}, `learners` in server= must list it, and `members` only the voters",
         )
         self._await_commit()
-        self.take("s1", Local(f"{TARGETED['add']} {name}"))
+        self.take("s1", Local(f"add {name}"))
         self.expect(
             self.beat_until("s1", lambda: all(self.view(one).members == everybody for one in self.servers)),
             f"the event 'add' must make the learner {name} a voter again",

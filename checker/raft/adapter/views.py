@@ -1,16 +1,15 @@
-"""Reads the servers, messages and replies of a user's Raft, and says what is wrong with the functions that read them.
-
-In a view, servers are called s1, s2 ... and the first index of a log is 1, whatever the implementation does.
-"""
+"""Reads the servers, messages and replies of a user's Raft, and says what is wrong with the adapter's functions."""
 
 from __future__ import annotations
 
+import marshal
 import re
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from enum import Enum
-from typing import Any, Final
+from functools import lru_cache
+from typing import Any, Final, TypeVar
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.description import describe_as_message, show
@@ -18,20 +17,31 @@ from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.memory.messages import pack, unpack
 from checker.objects.runtimes.aio.sockets import Datagram, Segment
+from checker.raft.view import (
+    APPEND,
+    APPENDED,
+    CANDIDATE,
+    DOWN,
+    FOLLOWER,
+    LEADER,
+    OTHER,
+    PRE_CANDIDATE,
+    PRE_VOTE,
+    PRE_VOTE_RESPONSE,
+    REQUEST_VOTE,
+    SNAPSHOT,
+    VOTE,
+    EventView,
+    MessageView,
+    RaftReader,
+    ServerView,
+)
 from raftframe import Entry, Log
 
-LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER, DOWN = "leader", "candidate", "precandidate", "follower", "down"
 ROLES: Final = {name: name for name in (LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER)} | {"learner": FOLLOWER}
 
-REQUEST_VOTE, VOTE = "RequestVote", "RequestVoteResponse"
-PRE_VOTE, PRE_VOTE_RESPONSE = "PreVote", "PreVoteResponse"
-APPEND, APPENDED = "AppendEntries", "AppendEntriesResponse"
-SNAPSHOT, INSTALLED = "InstallSnapshot", "InstallSnapshotResponse"
-OTHER: Final = "Other"
-VOTE_TYPES: Final = (REQUEST_VOTE, VOTE, PRE_VOTE, PRE_VOTE_RESPONSE)
-MESSAGE_TYPES: Final = (*VOTE_TYPES, APPEND, APPENDED, SNAPSHOT, INSTALLED, "TimeoutNow")
-
-SERVER_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "learners", "data")
+_VIEW_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "members", "learners", "data")
+SERVER_FIELDS: Final = (*_VIEW_FIELDS, "snapshot", "outgoing_voters")
 MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit", "grant")
 REPLY_FIELDS: Final = ("command", "read", "value")
 
@@ -44,51 +54,15 @@ _REQUESTS: Final = {
 }
 _TYPE_NAME: Final = re.compile(r"(?:msg)?(.*?)(?:request|req|args|(response|resp|reply|result))?(?:message|msg|rpc)?")
 _MOST_CACHED: Final = 100_000
+_MOST_CONTENTS: Final = 5_000  # a sampled run seldom meets the logs of an earlier one, and logs can be long
+
+T = TypeVar("T")
 
 ReadFields = Callable[[Any], Any]
 
 
 class AdapterError(UsageError):
     """The adapter is wrong, not the Raft behind it. The message names the argument of `RaftAdapter` to mend."""
-
-
-@frozen(cache_hash=True)
-class ServerView:
-    """The fields of one server. `applied`, `members` and `data` are None if the adapter does not read them."""
-
-    role: str
-    term: int
-    vote: str | None
-    commit: int
-    applied: int | None
-    log: Log
-    members: tuple[str, ...] | None
-    data: Hashable
-    learners: tuple[str, ...] = ()
-
-    @property
-    def replicas(self) -> tuple[str, ...] | None:
-        """The servers that get entries if this one leads; None for all."""
-        return (*self.members, *self.learners) if self.members else None
-
-
-@frozen
-class MessageView:
-    """The fields of one message; None where it has none. `terms` are those of its entries, if they are known."""
-
-    type: str
-    term: int | None = None
-    index: int | None = None
-    log_term: int | None = None
-    entries: int | None = None
-    commit: int | None = None
-    grant: bool | None = None
-    terms: tuple[int, ...] | None = None
-
-    def __str__(self) -> str:
-        numbers = ((name, getattr(self, name)) for name in MESSAGE_FIELDS[1:-1])
-        answer = {None: (), True: ("grant",), False: ("reject",)}[self.grant]
-        return " ".join((self.type, *(f"{name}={value}" for name, value in numbers if value is not None), *answer))
 
 
 @frozen
@@ -129,13 +103,31 @@ class AdaptedServer:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") or name in ("state", "view") or name.startswith("_attrs"):
             raise AttributeError(name)
-        return getattr(self.view if name in SERVER_FIELDS else self.state, name)
+        return getattr(self.view if name in _VIEW_FIELDS else self.state, name)
 
     def __getitem__(self, name: Any) -> Any:
         own: Any = self.state
         return own[name]
 
 
+class AdapterReader(RaftReader):
+    """The reader of a `RaftAdapter`. *own* reads the states and messages of the user's system."""
+
+    def __init__(self, own: Reader, features: frozenset[str], events: Mapping[str, EventView]) -> None:
+        super().__init__(tuple(own.names.values()), features, events)
+        self._own = own
+
+    def server(self, state: Any) -> ServerView:  # Any: an AdaptedServer
+        """Return the view that the server has got with its last step."""
+        view: ServerView = state.view
+        return view if state.is_up else evolve(view, role=DOWN)
+
+    def message(self, message: Message) -> MessageView:
+        """Return the fields of *message*."""
+        return self._own.message(message)
+
+
+@lru_cache(maxsize=256)
 def canonical_type(name: str) -> str:
     """Return the paper's name for a type of message: `request_vote_reply` is `RequestVoteResponse`.
 
@@ -148,7 +140,7 @@ def canonical_type(name: str) -> str:
 
 
 class _Fields:
-    """The result of one of the user's functions: a dict, or an object with attributes."""
+    """The result of a user's function: a dict, or an object with attributes. `get` returns a field or None."""
 
     def __init__(self, argument: str, read: ReadFields | None, thing: Any, known: Sequence[str]) -> None:
         self._argument, self._thing, self._is_default = argument, thing, read is None
@@ -158,14 +150,12 @@ class _Fields:
             raise AdapterError(
                 f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
             ) from error
-        if read is not None and isinstance(self.given, Mapping):
-            for name in self.given:
-                if name not in known:
-                    raise self.wrong(f"the unknown field {name!r}", did_you_mean(name, known))
-
-    def get(self, name: str) -> Any:
-        """Return the field, or None."""
-        return self.given.get(name) if isinstance(self.given, Mapping) else getattr(self.given, name, None)
+        given = self.given
+        is_mapping = isinstance(given, (dict, Mapping))  # the test for a dict is much faster
+        self.get: Callable[[str], Any] = given.get if is_mapping else lambda name: getattr(given, name, None)
+        for name in given if read is not None and is_mapping else ():
+            if name not in known:
+                raise self.wrong(f"the unknown field {name!r}", did_you_mean(name, known))
 
     def need(self, name: str) -> Any:
         """Return the field. Raise AdapterError if there is none."""
@@ -194,8 +184,28 @@ class _Fields:
         return AdapterError(f"the adapter's {self._argument}= returned {what} for {_named(self._thing)}; {way_out}")
 
 
+class _ByContent(dict[bytes, T]):
+    """Remembers results by the content of plain data, which may be mutable. Most steps change little of a server."""
+
+    def result(self, content: object, compute: Callable[..., T], *arguments: Any) -> T:
+        """Return compute(*arguments), which must depend on nothing but *content*."""
+        try:
+            key = marshal.dumps(content, 2)  # type: ignore[arg-type]  # later versions also encode shared objects
+        except ValueError:  # no plain data
+            return compute(*arguments)
+        found = self.get(key)
+        if found is None:
+            if len(self) == _MOST_CONTENTS:
+                self.clear()
+            found = self[key] = compute(*arguments)
+        return found
+
+
 class Reader:
-    """Makes views with the user's functions. Without a function, the thing itself must have the fields."""
+    """Makes views with the user's functions. Without a function, the thing itself must have the fields.
+
+    `server` and `message` remember hashable states and messages. `read_server` and `read_message` take any.
+    """
 
     def __init__(
         self,
@@ -211,6 +221,10 @@ class Reader:
         self._by_text = {str(actor): name for actor, name in self.names.items()}
         self._servers: dict[State, ServerView] = {}
         self._messages: dict[Message, MessageView] = {}
+        self._views: _ByContent[ServerView] = _ByContent()
+        self._logs: _ByContent[Log] = _ByContent()
+        self._entries: _ByContent[Entry] = _ByContent()
+        self._message_views: _ByContent[MessageView] = _ByContent()
 
     def server(self, state: State) -> ServerView:
         """Return the view of *state*."""
@@ -218,19 +232,40 @@ class Reader:
         if view is None:
             if len(self._servers) == _MOST_CACHED:
                 self._servers.clear()
-            view = self._servers[state] = self._read(state, self._read_server)
+            view = self._servers[state] = self.read_server(state)
         return view
 
     def message(self, message: Message) -> MessageView:
         """Return the view of *message*."""
-        view = self._messages.get(message)
+        try:
+            view = self._messages.get(message)
+        except TypeError:  # a message of live nodes need not be hashable
+            return self.read_message(message)
         if view is None:
             if len(self._messages) == _MOST_CACHED:
                 self._messages.clear()
-            is_handshake = isinstance(message, Segment) and not message.data
-            content = message.data if isinstance(message, Segment | Datagram) else unpack(message)
-            view = self._messages[message] = MessageView(OTHER) if is_handshake else self._read_message(content)
+            view = self._messages[message] = self.read_message(message)
         return view
+
+    def read_server(self, state: Any) -> ServerView:
+        """Return the view of *state* as it is now. Equal logs of plain data are usually the same `Log`."""
+        view: ServerView = self._read(state, self._read_server)
+        return view
+
+    def read_message(self, message: Any) -> MessageView:
+        """Return the view of *message*."""
+        if isinstance(message, Segment) and not message.data:  # a handshake
+            return MessageView(OTHER)
+        content = message.data if isinstance(message, (Segment, Datagram)) else unpack(message)
+        fields = _Fields("message", self._message, content, MESSAGE_FIELDS)
+        if fields.given is None:
+            return MessageView(OTHER)
+        kind = fields.get("type")
+        if kind is None:
+            is_object = self._message is None and not isinstance(content, Mapping)
+            kind = type(content) if is_object else fields.need("type")
+        kind, *values = _word(kind), *map(fields.get, MESSAGE_FIELDS[1:])
+        return self._message_views.result((kind, values), self._message_view, fields, canonical_type(kind), *values)
 
     def describe(self, message: Message) -> str:
         """Return one line, the type first. A message that is not the paper's shows its own fields."""
@@ -252,11 +287,14 @@ class Reader:
 
     def _read_server(self, thing: Any) -> ServerView:
         fields = _Fields("server", self._server, thing, SERVER_FIELDS)
-        role = _word(fields.need("role"))
+        role, log = _word(fields.need("role")), fields.need("log")
+        return self._views.result((role, *map(fields.get, SERVER_FIELDS[1:])), self._server_view, fields, role, log)
+
+    def _server_view(self, fields: _Fields, role: str, log: Any) -> ServerView:
         name = re.sub(r"[^a-z]", "", role.lower()).removeprefix("state").removesuffix("state")
         if name not in ROLES:
             raise fields.wrong(f"role = {role!r}", "give 'follower', 'candidate', 'leader' or 'precandidate'")
-        applied, members = fields.get("applied"), fields.get("members")
+        applied, snapshot = fields.get("applied"), fields.get("snapshot")
         try:
             data = pack(fields.get("data"))
         except TypeError as error:
@@ -267,11 +305,16 @@ class Reader:
             self._vote(fields),
             fields.number("commit", fields.need("commit"), self._shift),
             None if applied is None else fields.number("applied", applied, self._shift),
-            self._log(fields),
-            None if members is None else tuple(sorted({self._name(fields, "member", one) for one in members})),
+            self._logs.result((log, snapshot), self._log, fields, log, snapshot),
+            None if fields.get("members") is None else self._names(fields, "members", "member"),
             data,
-            tuple(sorted({self._name(fields, "learner", one) for one in fields.get("learners") or ()})),
+            self._names(fields, "learners", "learner"),
+            self._names(fields, "outgoing_voters", "outgoing voter"),
         )
+
+    def _names(self, fields: _Fields, name: str, what: str) -> tuple[str, ...]:
+        actors = fields.get(name)
+        return tuple(sorted({self._name(fields, what, one) for one in actors})) if actors else ()
 
     def _vote(self, fields: _Fields) -> str | None:
         vote = fields.get("vote")
@@ -283,11 +326,10 @@ class Reader:
             raise fields.wrong(f"the {what} {show(actor)}", f"give one of the actors: {', '.join(self._by_text)}")
         return self._by_text[str(actor)]
 
-    def _log(self, fields: _Fields) -> Log:
-        log, snapshot = fields.need("log"), fields.get("snapshot")
+    def _log(self, fields: _Fields, log: Any, snapshot: Any) -> Log:
         if not isinstance(log, Iterable) or isinstance(log, str | bytes | Mapping):
             raise fields.wrong(f"log = {show(log)}", "give a list of pairs (term, command)")
-        entries = tuple(_entry(fields, entry) for entry in log)
+        entries = tuple([self._entries.result(entry, _entry, fields, entry) for entry in log])
         if snapshot is None:
             return Log(entries)
         if not isinstance(snapshot, tuple | list) or len(snapshot) != 2:
@@ -296,14 +338,8 @@ class Reader:
         index = fields.number("the snapshot's index", snapshot[0], self._shift)
         return Log(entries, index, fields.term("the snapshot's term", snapshot[1]))
 
-    def _read_message(self, thing: Any) -> MessageView:
-        fields = _Fields("message", self._message, thing, MESSAGE_FIELDS)
-        if fields.given is None:
-            return MessageView(OTHER)
-        is_object = self._message is None and not isinstance(thing, Mapping) and fields.get("type") is None
-        kind = canonical_type(type(thing).__name__ if is_object else _word(fields.need("type")))
-        term, log_term, entries, grant = map(fields.get, ("term", "log_term", "entries", "grant"))
-        index, commit = fields.get("index"), fields.get("commit")
+    def _message_view(self, fields: _Fields, kind: str, *values: Any) -> MessageView:
+        term, index, log_term, entries, commit, grant = values
         if kind in (VOTE, PRE_VOTE_RESPONSE, APPENDED) and grant is None:
             raise fields.wrong(f"no 'grant' in a {kind}", "give True if it says yes, and False if it says no")
         terms = tuple(_term_of(fields, entry) for entry in entries) if isinstance(entries, list | tuple) else None

@@ -36,7 +36,7 @@ class AdapterGuide(RaftGuide):
         server = server_of(state)
         view, log = server.view, server.view.log
         rest = f"{len(view.members)} {actor in view.members}" if self._has_members and view.members else ""
-        members = view.replicas if self._has_members else None
+        members = (*view.members, *view.outgoing, *view.learners) if self._has_members and view.members else None
         base = log.base_index, log.base_term
         is_removed = self._has_members and actor not in (view.members or (actor,)) and view.commit == log.last_index
         role = REMOVED_LEADER if server.role == LEADER and is_removed else server.role

@@ -1,0 +1,132 @@
+"""One view of any Raft: its servers, its messages, its events and its features.
+
+The built-in Raft and `RaftAdapter` each have a `RaftReader`, and `reader_of` finds it. In a view, servers are called
+s1, s2 ... and the first index of a log is 1, whatever the implementation does. Majorities come from the
+`Configuration` that `RaftReader.voters` returns, through `has_majority`.
+"""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Hashable, Mapping
+from functools import lru_cache
+from typing import Final
+
+from attrs import frozen
+
+from checker.model.system import Message, State
+from raftframe import Configuration, Log
+from raftframe.old_pickles import fills_missing_fields
+from raftframe.quorum import is_joint_quorum
+
+LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER, DOWN = "leader", "candidate", "precandidate", "follower", "down"
+
+REQUEST_VOTE, VOTE = "RequestVote", "RequestVoteResponse"
+PRE_VOTE, PRE_VOTE_RESPONSE = "PreVote", "PreVoteResponse"
+APPEND, APPENDED = "AppendEntries", "AppendEntriesResponse"
+SNAPSHOT, INSTALLED = "InstallSnapshot", "InstallSnapshotResponse"
+OTHER: Final = "Other"
+VOTE_TYPES: Final = (REQUEST_VOTE, VOTE, PRE_VOTE, PRE_VOTE_RESPONSE)
+
+
+@fills_missing_fields
+@frozen(cache_hash=True)
+class ServerView:
+    """The fields of one server. `applied`, `members` and `data` are None if the Raft does not show them.
+
+    A server that is down has the role `down`, and otherwise shows what is on its disk.
+    members, outgoing: the new and the old voters of a joint configuration. Otherwise `outgoing` is empty.
+    data: the state of the application.
+    """
+
+    role: str
+    term: int
+    vote: str | None
+    commit: int
+    applied: int | None
+    log: Log
+    members: tuple[str, ...] | None
+    data: Hashable
+    learners: tuple[str, ...] = ()
+    outgoing: tuple[str, ...] = ()
+
+    @property
+    def is_up(self) -> bool:
+        """True if the server is running."""
+        return self.role != DOWN
+
+
+@frozen
+class MessageView:
+    """The fields of one message; None where it has none. `terms` are those of its entries, if they are known."""
+
+    type: str
+    term: int | None = None
+    index: int | None = None
+    log_term: int | None = None
+    entries: int | None = None
+    commit: int | None = None
+    grant: bool | None = None
+    terms: tuple[int, ...] | None = None
+
+    def __str__(self) -> str:
+        numbers = ((name, getattr(self, name)) for name in ("term", "index", "log_term", "entries", "commit"))
+        answer = {None: (), True: ("grant",), False: ("reject",)}[self.grant]
+        return " ".join((self.type, *(f"{name}={value}" for name, value in numbers if value is not None), *answer))
+
+
+@frozen
+class EventView:
+    """The meaning of a kind of local event. `name` is a key of `features.EVENTS`.
+
+    servers: the servers that the event is about, such as the successor in a transfer.
+    """
+
+    name: str
+    servers: tuple[str, ...] = ()
+
+
+class RaftReader(ABC):
+    """Reads one Raft. States and messages are those of its system, and need not be hashable.
+
+    names: all servers.
+    features: the keys of `features.FEATURES` that this Raft has.
+    events: the meaning of the system's local events, by kind. An event that only this Raft has is missing.
+    """
+
+    def __init__(self, names: tuple[str, ...], features: frozenset[str], events: Mapping[str, EventView]) -> None:
+        self.names, self.features, self.events = names, features, events
+
+    @abstractmethod
+    def server(self, state: State) -> ServerView:
+        """Return the fields of the server in *state*."""
+
+    @abstractmethod
+    def message(self, message: Message) -> MessageView:
+        """Return the fields of *message*."""
+
+    def voters(self, view: ServerView) -> Configuration:
+        """Return the configuration that the server uses. All servers vote if it shows none."""
+        return configuration_of(view, self.names)
+
+
+def reader_of(system: object) -> RaftReader | None:
+    """Return the reader of *system*, or None if it is no Raft."""
+    reader = getattr(system, "reader", None)
+    return reader if isinstance(reader, RaftReader) else None
+
+
+def configuration_of(view: ServerView, names: tuple[str, ...]) -> Configuration:
+    """Return the configuration in *view*. Without members, all *names* vote."""
+    return _configuration(view.members or names, view.outgoing, view.learners)
+
+
+@lru_cache(maxsize=4096)
+def _configuration(voters: tuple[str, ...], outgoing: tuple[str, ...], learners: tuple[str, ...]) -> Configuration:
+    """A voter that is about to become a learner may be listed as both. It still votes."""
+    return Configuration(voters, outgoing, tuple({*learners} - {*voters, *outgoing}))
+
+
+def has_majority(servers: Collection[str], configuration: Configuration) -> bool:
+    """Check whether *servers* contain a majority of the voters; of each half, in a joint configuration."""
+    return is_joint_quorum(servers, configuration.electorates)
