@@ -18,7 +18,7 @@ import traceback
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, ClassVar, TypeAlias, TypeVar
 
 from attrs import field, frozen
 
@@ -55,6 +55,13 @@ def failed_assertion(error: BaseException) -> Reason:
     return f"{text} ({Path(frame.filename).name}:{frame.lineno})"
 
 
+class ReturnedFalse(str):
+    """The reason of a property that has only returned False. It shows the states, which a page shows elsewhere."""
+
+    __slots__ = ()
+    BRIEF: ClassVar[str] = "it returned False"
+
+
 def reason_of(answer: object, states: Mapping[ActorId, object]) -> Any:  # Any: a property may say anything
     """Return the result of a plain function in the form of an invariant. False becomes a reason that shows *states*."""
     if not isinstance(answer, bool):
@@ -66,12 +73,12 @@ def reason_of(answer: object, states: Mapping[ActorId, object]) -> Any:  # Any: 
     texts = [shorten(describe(state).text, longest) for state in states.values()]
     shown = ", ".join(map("".join, zip(names, texts, strict=True)))
     clipped = shown if len(shown) <= MAX_SHOWN else f"{shown[:MAX_SHOWN]}..."
-    return f"it returned False{' for ' if clipped else ''}{clipped}"
+    return ReturnedFalse(f"{ReturnedFalse.BRIEF}{' for ' if clipped else ''}{clipped}")
 
 
 def without_states(reason: str) -> str:
     """Return *reason* without the states that `reason_of` has added, for a reader who sees them elsewhere."""
-    return reason.partition(" for ")[0] if reason.startswith("it returned ") else reason
+    return ReturnedFalse.BRIEF if isinstance(reason, ReturnedFalse) else reason
 
 
 def whole_state(actor: ActorId, state: State) -> Hashable:

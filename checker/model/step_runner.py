@@ -221,6 +221,20 @@ def advance_monitor(monitor: Monitor, state: Hashable, observation: Hashable) ->
     return evolve(went, broken=as_reason(went.broken))
 
 
+class HandlerError(str):
+    """The reason of a violation that is an exception of a step. `error` is the exception alone, as text."""
+
+    error: str
+
+    @classmethod
+    def of(cls, actor: ActorId, event: Event, error: BaseException) -> HandlerError:
+        """Return the reason for the *error* that *actor* raised on *event*."""
+        text = describe_error(error)
+        reason = cls(f"{actor} raised {text} on {describe_event(event)}")
+        reason.error = text
+        return reason
+
+
 def describe_event(event: Event) -> str:
     """Return one phrase: `timeout`, `command 2`, `m from s1`."""
     if isinstance(event, Deliver):
@@ -268,7 +282,7 @@ def _run(
     except (NondeterminismError, CannotCheckError):
         raise
     except (Exception, SystemExit) as error:
-        return (Step(state),), f"{actor} raised {describe_error(error)} on {describe_event(event)}"
+        return (Step(state),), HandlerError.of(actor, event, error)
     try:
         trouble = (_malformed if type(result) is Step else _malformed_result)(system, result, hash_of)
     except (Exception, SystemExit) as error:  # what it returned may raise whatever is done with it

@@ -266,13 +266,17 @@ class SupportsGaps(Protocol):
 class Feature:
     """A command or an option of a system. It was exercised if one of `signs`, events and marks, has happened.
 
-    `flag` says what would exercise it. If it `is_expected`, because the user has asked for it, a report warns without.
+    `budgets` are the least bounds that lead to it, or None if no bounds do. `option` is the option that would switch it
+    on, and `flag` is any other advice. If it `is_expected`, because the user has asked for it, a report warns without.
+    A feature without signs is left out of the search.
     """
 
     name: str
     signs: frozenset[str]
-    flag: str
+    flag: str = ""
     is_expected: bool = False
+    budgets: Mapping[str, int] | None = field(factory=dict, kw_only=True, hash=False)
+    option: str = field(default="", kw_only=True)
 
 
 @runtime_checkable

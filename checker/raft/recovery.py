@@ -22,6 +22,7 @@ from checker.model.state_space import DROPS, Action, LocalEvent, StateSpace
 from checker.model.system import Bounds
 from checker.model.temporal import AlwaysEventually, Eventually, EventuallyAlways, LeadsTo, describe_violation
 from checker.raft.synchronous import SynchronousCluster, SynchronousRaft, leaders
+from checker.search.facts import Gap, GapKind
 from checker.search.liveness import violation_masks
 from checker.search.report import Counterexample, Report
 from checker.traces.replay import Properties, replay_in_space
@@ -140,11 +141,11 @@ def check_recovery(
     graph = ClusterGraph.explore(space, limits or Limits(), stop)
     fair, known = graph.with_fairness(), np.arange(len(graph.clusters)) < graph.expanded
     found: list[Counterexample] = []
-    unclear: list[str] = []
+    unclear: list[Gap] = []
     for one in properties:
         lasso = find_lasso(fair, *violation_masks(one, graph.where, known))
         if lasso is not None and not _repeats(graph.space, _kinds(graph, fair, lasso.stem), _loop(graph, fair, lasso)):
-            unclear.append(f"a run that seems to violate {one.name} does not repeat with its real terms")
+            unclear.append(Gap(GapKind.LOOP_DOES_NOT_REPEAT, one.name))
         elif lasso is not None:
             found.append(_counterexample(one, graph, fair, lasso))
             if stop_at_first:
@@ -172,27 +173,19 @@ def check_recovery(
         visited_bytes=0,
         disk_bytes=0,
         collision_probability=0.0,
-        not_covered=(*unclear, *_not_covered(graph)),
+        gaps=(*unclear, *_gaps(graph, properties)),
         properties=tuple(one.name for one in properties),
-        happened=tuple(sorted({_verb_of(space.kinds[event]) for event in {event for _, _, event in graph.moves}})),
-        vacuous=tuple(
-            f"{one.name} was never at risk: its cause, {one.cause.name}, never holds"
-            for one in properties
-            if isinstance(one, LeadsTo) and not graph.where(one.cause).any()
-        ),
+        happened=tuple(sorted({space.verb_of(space.kinds[event]) for event in {move[2] for move in graph.moves}})),
     )
 
 
-def _verb_of(kind: str) -> str:
-    """Return an event of the cluster without its server and its network: `timeout` of `s1: timeout in network 2`."""
-    return kind.rpartition(": ")[2].partition(" in network ")[0]
-
-
-def _not_covered(graph: ClusterGraph) -> tuple[str, ...]:
-    """Return the runs that were not checked."""
-    if all(target != OUTSIDE for _source, target, _event in graph.moves):
-        return ()
-    return (f"no run was checked beyond a log of {graph.space.log} entries",)
+def _gaps(graph: ClusterGraph, properties: tuple[RecoveryProperty, ...]) -> Iterator[Gap]:
+    """Yield the runs that were not checked, and the properties that were never at risk."""
+    if any(target == OUTSIDE for _source, target, _event in graph.moves):
+        yield Gap(GapKind.LONGER_LOGS, count=graph.space.log)
+    for one in properties:
+        if isinstance(one, LeadsTo) and not graph.where(one.cause).any():
+            yield Gap(GapKind.CAUSE_NEVER_HOLDS, one.name, one.cause.name)
 
 
 def _repeats(space: SynchronousRaft, stem: list[str], loop: list[str]) -> bool:

@@ -118,6 +118,11 @@ class SynchronousRaft:
         """The number of distinct steps of single servers so far."""
         return len(self._known)
 
+    def verb_of(self, kind: str) -> str:
+        """Return the event *kind* without its server and its network: `timeout` for `s1: timeout in network 2`."""
+        event = self._calm.get(kind) or self._storm.get(kind)
+        return kind if event is None else event[1]
+
     def is_fair(self, kind: str) -> bool:
         """Check whether an event cannot stay away for ever: the storm ends, and then all timers fire."""
         return kind not in self._storm

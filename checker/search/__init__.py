@@ -3,7 +3,7 @@
 1. `problem` has the question, and `strategy` the kinds of search that a user can choose.
 2. `reduced` runs the default search, in which `portfolio` lets the three `methods` take turns.
 3. `run_search` runs any search, `confirm` replays what it has found, and `report` has the result. `evidence` and
-   `scope` say what the verdict covers.
+   `scope` fill in the `facts` about what the verdict covers, and `wording` has every sentence.
 4. `liveness` checks temporal properties on the graph of a full search.
 5. `step_comparison` repeats some steps in another process, and `stored_steps` keeps them for the next run.
 6. `certificate` keeps a search that has passed, so that the next run only asks the properties again.

@@ -18,12 +18,14 @@ from checker.engine.interface import Search
 from checker.engine.tables.tables import event_name
 from checker.engine.walks import ActionClasses, RandomWalks, RandomWalkSearch, WalkStore
 from checker.engine.watchdog import Limits
+from checker.model.description import type_of_message
 from checker.model.reachable_code import origin_of
 from checker.model.real_types import without_real_types
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, StateSpace, event_of
 from checker.model.system import Deliver, Event, System
 from checker.proofs.network_abstraction import NetworkAbstraction
 from checker.reductions.search import WORK_OF_A_STEP
+from checker.search.facts import Gap, GapKind
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 from checker.traces.lines import kind_of
@@ -46,7 +48,7 @@ class Evidence:
     first_depth: Mapping[str, int]
     observations: tuple[Sequence[Hashable], ...]  # by monitor
     has_messages: bool
-    shown: frozenset[str]  # the events of `enabled`, as traces name them
+    shown: frozenset[tuple[str, str | None]]  # the events of `enabled` as traces name them, with the type of a message
 
     @classmethod
     def of(cls, search: Search) -> Evidence:
@@ -107,9 +109,10 @@ class Evidence:
             "marks": Counter(dict(sorted(self.marks.items()))),
             "events": Counter(dict(sorted(self.events.items()))),
             "first_depth": dict(sorted(self.first_depth.items())),
-            "happened": (*sorted(self.shown), *self._faults(space)),
+            "happened": (*sorted({name for name, _type in self.shown}), *self._faults(space)),
+            "delivered": tuple(sorted({type_ for _name, type_ in self.shown if type_ is not None})),
             "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in self.enabled),
-            "vacuous": tuple(self._idle_monitors(space)),
+            "gaps": tuple(_idle_monitors(space, self.observations)),
         }
 
     def _faults(self, space: StateSpace) -> Iterator[str]:
@@ -124,32 +127,57 @@ class Evidence:
             if is_possible[budget] and (space.bounds.of(budget) or space.network_rules.keeps_messages):
                 yield event
 
-    def _idle_monitors(self, space: StateSpace) -> Iterator[str]:
-        """Yield a sentence for each monitor that has seen too little. Those of raftframe say so themselves."""
-        for monitor, seen in zip(space.monitors, self.observations, strict=True):
-            why = None if monitor.why_vacuous is None else monitor.why_vacuous(seen)
-            observe = without_real_types(monitor.observe)
-            is_foreign = origin_of(getattr(getattr(observe, "func", observe), "__module__", None)) == "foreign"
-            if why is None and not seen and is_foreign:
-                why = "its monitor has observed nothing"
-            if why is not None:
-                yield f"{monitor.name} was never at risk: {why}"
+
+def sampled_fields(
+    space: StateSpace,
+    *,
+    events: Iterable[str],
+    delivered: Iterable[str],
+    observations: Sequence[Sequence[Hashable]],
+    searched: Sequence[Report] = (),
+) -> dict[str, Any]:
+    """Return the fields of a report that say what happened in sampled runs, and in the complete searches *searched*.
+
+    *events* are the kinds of local events that an actor took, `disconnected`, and the faults as in `FAULT_EVENTS`.
+    *delivered* are the types of messages. *observations* has distinct ones for each of `space.monitors`.
+    """
+    types = {*delivered, *(name for report in searched for name in report.delivered or ())}
+    happened = {*events, *(f"deliver {name}" for name in types), *(name for one in searched for name in one.happened)}
+    idle = [{gap.subject for gap in report.gaps if gap.kind is GapKind.IDLE_MONITOR} for report in searched]
+    return {
+        "happened": tuple(sorted(happened)),
+        "delivered": tuple(sorted(types)),
+        "never_enabled": tuple(name for name in _allowed_kinds(space) if name not in happened),
+        "gaps": tuple(gap for gap in _idle_monitors(space, observations) if all(gap.subject in one for one in idle)),
+    }
 
 
-def _as_shown(system: System, events: Iterable[Event]) -> frozenset[str]:
-    """Return the names of *events*. If one class has messages of several types, their first words in a trace count."""
-    names: set[str] = set()
+def _idle_monitors(space: StateSpace, observations: Sequence[Sequence[Hashable]]) -> Iterator[Gap]:
+    """Yield a gap for each monitor that has seen too little. Those of raftframe say so themselves."""
+    for monitor, seen in zip(space.monitors, observations, strict=True):
+        why = None if monitor.why_vacuous is None else monitor.why_vacuous(seen)
+        observe = without_real_types(monitor.observe)
+        is_foreign = origin_of(getattr(getattr(observe, "func", observe), "__module__", None)) == "foreign"
+        if why is not None or (not seen and is_foreign):
+            yield Gap(GapKind.IDLE_MONITOR, monitor.name, why or "")
+
+
+def _as_shown(system: System, events: Iterable[Event]) -> frozenset[tuple[str, str | None]]:
+    """Return the name of each of *events*, and the type of its message.
+
+    If one class has messages of several types, their first words in a trace count.
+    """
+    shown: set[tuple[str, str | None]] = set()
     plain: set[str] = set()  # the classes whose messages begin with their name, which need no further description
     for event in events:
-        name = event_name(event)
-        if isinstance(event, Deliver) and name not in plain:
-            word = kind_of(describe_message(system, event.message))
-            if not word or name == f"deliver {word}":
-                plain.add(name)
-            else:
-                name = f"deliver {word}"
-        names.add(name)
-    return frozenset(names)
+        if not isinstance(event, Deliver):
+            shown.add((event_name(event), None))
+        elif (own := type_of_message(event.message)) not in plain:
+            word = kind_of(describe_message(system, event.message)) or own
+            if word == own:
+                plain.add(own)
+            shown.add((f"deliver {word}", word))
+    return frozenset(shown)
 
 
 def _allowed_kinds(space: StateSpace) -> Iterator[str]:

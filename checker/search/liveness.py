@@ -6,7 +6,7 @@ constraint has cut short, violates nothing. The report says if there are such ru
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 
 import numpy as np
@@ -32,6 +32,7 @@ from checker.model.temporal import (
     WhenQuiet,
     describe_violation,
 )
+from checker.search.facts import Gap, GapKind
 from checker.search.problem import LivenessProblem
 from checker.search.report import Counterexample, Report
 from checker.search.strategy import EveryTransition, ExactStates, Full, Reduced, Strategy
@@ -61,7 +62,7 @@ def check_liveness(report: Report, space: StateSpace, problem: LivenessProblem, 
     if misnamed is not None and report.complete:
         raise UsageError(misnamed)
     if misnamed is not None:  # the message may lie beyond the limit
-        report = evolve(report, not_covered=(*report.not_covered, misnamed))
+        report = evolve(report, gaps=(*report.gaps, Gap(GapKind.UNKNOWN_FAIRNESS, detail=misnamed)))
     fair, cut = fair_graph(graph, fairness)
     searched = _LivenessSearch(space, graph, fair, fairness)
     found: list[Counterexample] = []
@@ -74,28 +75,17 @@ def check_liveness(report: Report, space: StateSpace, problem: LivenessProblem, 
             break
     if found:
         return evolve(report, verdict="fail", violations=(*report.violations, *found))
-    return evolve(
-        report,
-        not_covered=(*report.not_covered, *_not_covered(report, fair, len(cut), problem)),
-        vacuous=(*report.vacuous, *filter(None, map(searched.why_vacuous, problem.properties))),
-    )
+    vacuous = filter(None, map(searched.why_vacuous, problem.properties))
+    return evolve(report, gaps=(*report.gaps, *_not_covered(report, fair, len(cut), problem), *vacuous))
 
 
-def _not_covered(report: Report, graph: FairGraph, cut: int, problem: LivenessProblem) -> tuple[str, ...]:
-    """Return the runs about which a verdict without a violation says nothing."""
-    gaps = []
+def _not_covered(report: Report, graph: FairGraph, cut: int, problem: LivenessProblem) -> Iterator[Gap]:
+    """Yield the runs about which a verdict without a violation says nothing."""
     if cut:
-        names, states = ", ".join(one.name for one in problem.properties), f"{cut:,} state{'' if cut == 1 else 's'}"
-        gaps.append(
-            f"the state constraint takes events away in {states}: no run that goes on there was checked for {names}"
-        )
+        yield Gap(GapKind.CONSTRAINED, names=tuple(one.name for one in problem.properties), count=cut)
     about_runs = not all(isinstance(one, WhenQuiet) for one in problem.properties)
     if report.complete and about_runs and not graph.has_loop():
-        gaps.append(
-            "every run ends: no events repeat for ever, so only the ends of runs were checked; "
-            "an event can repeat if it has no budget"
-        )
-    return tuple(gaps)
+        yield Gap(GapKind.EVERY_RUN_ENDS)
 
 
 def violation_masks(
@@ -133,12 +123,12 @@ class _LivenessSearch:
             lasso = find_lasso(self.fair, *violation_masks(given, partial(states_where, self.graph), known))
         return None if lasso is None else self._counterexample(given, lasso)
 
-    def why_vacuous(self, given: TemporalProperty) -> str | None:
+    def why_vacuous(self, given: TemporalProperty) -> Gap | None:
         """Return why *given* was never at risk, or None if it was."""
         if isinstance(given, LeadsTo) and not states_where(self.graph, given.cause).any():
-            return f"{given.name} was never at risk: its cause, {given.cause.name}, never holds"
+            return Gap(GapKind.CAUSE_NEVER_HOLDS, given.name, given.cause.name)
         if isinstance(given, WhenQuiet) and not self._quiet(given.ignore).any():
-            return f"{given.name} was never checked: no state is quiet; name events that always go on in ignore=[...]"
+            return Gap(GapKind.NEVER_QUIET, given.name)
         return None
 
     def _quiet(self, ignore: tuple[str, ...]) -> Mask:

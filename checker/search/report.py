@@ -1,8 +1,7 @@
-"""The report of a search: its verdict, counterexamples and counts."""
+"""The report of a search: its verdict, counterexamples and counts. It holds facts; `wording.py` has the sentences."""
 
 from __future__ import annotations
 
-import textwrap
 from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
@@ -16,6 +15,8 @@ from checker.liveness.endless_run import EndlessRun
 from checker.model.properties import Property, as_given
 from checker.model.state_space import Action, StateSpace
 from checker.model.temporal import Strength, TemporalProperty
+from checker.search import wording
+from checker.search.facts import Gap, Missed
 from checker.traces.files import write_file
 from checker.traces.pytest_file import ImportableName, render_pytest
 from checker.traces.replay import replay_schedule
@@ -25,21 +26,9 @@ from checker.views.text import PRINTED_WIDTH, render_text
 
 if TYPE_CHECKING:
     from checker.engine.interface import WorkerStats
+    from checker.search.phases.report import Sampling
 
 Verdict = Literal["pass", "fail", "unknown"]
-
-MOST_TYPES = 20  # of messages, in the text of a report
-_LESS_MEMORY = "lower a --bound, or keep the states on disk with --spill FOLDER"
-NEXT_STEPS = {
-    "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
-    "interrupted": "lower a --bound, or keep a long search with --checkpoint FOLDER",
-    "max_states": "raise --limit states, or lower a --bound",
-    "max_depth": "raise --limit depth, or leave it out",
-    "max_memory_bytes": f"raise --limit memory, {_LESS_MEMORY}",
-    "memory": _LESS_MEMORY,
-    "disk": "free the disk of --spill, or lower a --bound",
-    "walks": "walks prove nothing: leave --walks out to search every run, or try another --walk-seed",
-}
 
 
 @frozen
@@ -138,16 +127,15 @@ class Report:
     search_reused: bool = False  # the counts are those of an earlier run, and all properties answered as they did then
     steps_compared: int = 0  # distinct steps that a process with another hash seed has taken again
     not_compared: str | None = None  # why none were, if none were
-    not_covered: tuple[str, ...] = ()  # runs that a verdict says nothing about, and events that lack a budget
-    vacuous: tuple[str, ...] = ()  # why a property was never at risk, one sentence each
+    gaps: tuple[Gap, ...] = ()  # properties that were never at risk, and runs that the verdict says nothing about
     not_explored: str | None = None  # what the system left out, such as random numbers, and how to try it
     not_reused: str | None = None  # why no steps were kept or taken from an earlier run, although that was asked for
     properties: tuple[str, ...] = ()  # the names of those that were checked, beside the contract of `step`
     happened: tuple[str, ...] = ()  # the kinds of events and the faults that some run has
+    delivered: tuple[str, ...] | None = None  # the types of messages among these; None if the search does not tell
     unconfirmed: tuple[str, ...] = ()  # the events and marks of a proof's abstraction for which no run was found
     exercised: tuple[str, ...] = ()  # the commands and options that some run has
-    not_exercised: Mapping[str, str] = field(factory=dict)  # events, faults, commands, options: the flag for each
-    unused: tuple[str, ...] = ()  # a sentence for each of these that the user has asked for
+    missed: tuple[Missed, ...] = ()  # the events, faults, commands and options that no run has, and why
     deadlocks: int  # expanded states without a successor
     pruned: int  # states that were not expanded because of `prune`
     violations: tuple[Counterexample, ...]  # shortest first; one for each violated property
@@ -167,6 +155,7 @@ class Report:
     worker_stats: tuple[WorkerStats, ...] = ()  # of a distributed search
     decided_by: str | None = None  # the method, if it was no search; `states` then counts abstract states
     shortest: bool = True  # no shorter run to what was found exists
+    sampling: Sampling | None = None  # of a search without bounds
 
     def __str__(self) -> str:
         """Return the first counterexample step by step, the names of the others, and the verdict."""
@@ -177,76 +166,47 @@ class Report:
         return "\n".join([*lines, *self.notes()])
 
     @property
+    def is_exhaustive(self) -> bool:
+        """True if no run within the bounds was left out, so that what has not happened is impossible there."""
+        return self.complete and not self.pruned and self.not_explored is None
+
+    @property
     def warnings(self) -> tuple[str, ...]:
         """Return the reasons why the verdict says less than it seems to."""
-        found = [*self.not_covered]
-        if self.verdict != "fail":
-            kinds = [name for name in self.unconfirmed if name in self.events or name in self.not_exercised]
-            if self.never_enabled:
-                found.append(f"never possible, although allowed: {', '.join(self.never_enabled)}")
-            if kinds := [name for name in kinds if not name.startswith("deliver ")]:
-                found.append(f"no run was found with {', '.join(kinds)}; --reduce none decides whether there is one")
-            found += [*self.vacuous, *self.unused]
-        found += (self.not_explored or "").splitlines()
-        if self.unmet_sometimes:
-            found.append(f"never true, although it should be sometimes: {', '.join(self.unmet_sometimes)}")
-        return tuple(found)
+        return wording.warnings(self)
+
+    @property
+    def not_covered(self) -> tuple[str, ...]:
+        """Return sentences about the runs that the verdict says nothing about, and about events that lack a budget."""
+        return wording.gaps(self, vacuous=False)
+
+    @property
+    def vacuous(self) -> tuple[str, ...]:
+        """Return a sentence for each property that was never at risk."""
+        return wording.gaps(self, vacuous=True)
+
+    @property
+    def not_exercised(self) -> Mapping[str, str]:
+        """Return the flag for each command, option, fault and event with a budget that no run has."""
+        return {one.name: wording.remedy(one) for one in self.missed if one.budget or one.sort == "feature"}
+
+    @property
+    def unused(self) -> tuple[str, ...]:
+        """Return a sentence for each command and option that the user has asked for, and that no run has."""
+        return tuple(wording.unused(self))
 
     @property
     def next_step(self) -> str | None:
         """Return what to try if the verdict is `unknown`."""
-        known = (NEXT_STEPS[limit] for limit in reversed(self.limits_hit) if limit in NEXT_STEPS)
-        return next(known, "lower a --bound") if self.verdict == "unknown" else None
+        return wording.next_step(self)
 
     def notes(self) -> Iterator[str]:
         """Yield the lines below the verdict: what it covers and relies on, the warnings, and what to try next."""
-        if self.verdict != "fail":
-            for title, names in self._scope().items():
-                glued = ", ".join(name.replace(" ", "\0") for name in names)  # a flag must not be split
-                lines = textwrap.wrap(
-                    f"{title}: {glued}", 116, subsequent_indent="  ", break_on_hyphens=False, break_long_words=False
-                )
-                yield from (line.replace("\0", " ") for line in lines if names)
-            if self.search_reused:
-                yield "this relies on an earlier run of the same code, which made the search; the properties ran again"
-            elif self.steps_reused:
-                yield "this relies on an earlier run of the same code, from which the results of steps were taken"
-        if self.not_reused is not None:
-            yield f"no steps were reused or kept, because {self.not_reused}"
-        yield from (f"warning: {text}" for text in self.warnings)
-        if self.next_step is not None:
-            yield f"next: {self.next_step}"
-
-    def _scope(self) -> dict[str, list[str]]:
-        """Return the lists that say what was covered, by title."""
-        missed = [
-            flag if flag.startswith(f"--{name}=") else f"{name} ({flag})" for name, flag in self.not_exercised.items()
-        ]
-        messages = [name.removeprefix("deliver ") for name in self.happened if name.startswith("deliver ")]
-        return {
-            "checked": [*self.properties],
-            "happened": [*(name for name in self.happened if not name.startswith("deliver ")), *self.exercised],
-            "delivered": messages if len(messages) <= MOST_TYPES else [*messages[:MOST_TYPES], "..."],
-            "possible in the proof, but found in no run": [*self.unconfirmed],
-            "never exercised": missed,
-        }
+        return wording.notes(self)
 
     def summary(self, bounds: str = "its bounds") -> str:
         """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
-        if self.decided_by is not None:
-            how = f"{self.decided_by}, {self.states:,} abstract states"
-            if self.violations:
-                return f"a run within {bounds} breaks a property: found by {how}"
-            return f"no run within {bounds} breaks a property: proven by {how}"
-        cut = f", cut by {', '.join(self.limits_hit)}" if self.limits_hit else ""
-        space = f"the whole space within {bounds or 'its bounds'}" if self.complete else f"part of the space{cut}"
-        counts = ((self.states, "state"), (self.transitions, "transition"))
-        size = ", ".join(f"{count:,} {name}{'' if count == 1 else 's'}" for count, name in counts)
-        searched = ""
-        if self.verdict == "unknown" and self.searched_events:
-            events = "1 event" if self.searched_events == 1 else f"up to {self.searched_events} events"
-            searched = f"; every run of {events} was searched{f' by {self.searched_by}' if self.searched_by else ''}"
-        return f"{space}, {size}, depth {self.depth}{searched}"
+        return wording.summary(self, bounds)
 
     @property
     def states_per_second(self) -> float:

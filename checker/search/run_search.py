@@ -8,7 +8,6 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.interface import Search
 from checker.engine.native.compiled import cold_seconds, warm_clock
 from checker.engine.store.visited import collision_probability
-from checker.model.state_space import StateSpace
 from checker.search.confirm import CounterexampleReplay
 from checker.search.evidence import Evidence
 from checker.search.problem import SearchProblem
@@ -64,7 +63,6 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
             predicate.name: SometimesResult(matches[predicate.name], _depth(search, predicate.name))
             for predicate in predicates.sometimes
         },
-        not_covered=() if counts.transitions or violations or not search.complete else _without_budget(tables.space),
         visited_bytes=search.visited_bytes,
         disk_bytes=search.disk_bytes,
         collision_probability=0.0 if search.exact else collision_probability(search.states),
@@ -93,13 +91,6 @@ def shortened(report: Report, problem: SearchProblem) -> Report:
     replay, watch = CounterexampleReplay(problem.space, problem.properties), problem.watch
     shorter = (replay.shorter(failure, lambda: watch.check_time() is not None) for failure in report.violations)
     return evolve(report, violations=tuple(shorter))
-
-
-def _without_budget(space: StateSpace) -> tuple[str, ...]:
-    """Return a warning that names the local events without a budget, if there are any. One may have been forgotten."""
-    kinds = [kind for kind in space.system.local_kinds if not space.bounds.allow(kind)]
-    names = ", ".join(kind.name for kind in kinds)
-    return (f"nothing has happened: no budget for {names}; give one, as in {kinds[0].budget}=2",) if kinds else ()
 
 
 def _verdict(broken: bool, wanted: bool, reached: bool, complete: bool) -> Verdict:

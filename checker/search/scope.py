@@ -6,7 +6,8 @@ import os
 import sys
 import traceback
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
+from functools import partial
 from typing import cast
 
 from attrs import evolve
@@ -14,17 +15,19 @@ from attrs import evolve
 from checker.errors import EmptyPassWarning
 from checker.model.properties import Property
 from checker.model.reachable_code import origin_of
-from checker.model.state_space import FAULTS, StateSpace
-from checker.model.system import Feature, SupportsFeatures
+from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
+from checker.model.system import EventKind, Feature, SupportsFeatures
 from checker.search.evidence import FAULT_EVENTS
+from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
-NO_PROPERTY = "no property was given, so only exceptions were looked for: add one with properties=[...] or --invariant"
-
 
 def with_scope(report: Report, problem: SearchProblem) -> Report:
-    """Return *report* with the names of the properties, and the events, faults and features that never happened."""
+    """Return *report* with the names of the properties, and the events, faults and features that never happened.
+
+    Every search ends here, so all have the same warnings. A search only has to say what has happened.
+    """
     space, checked = problem.space, problem.properties
     given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
     temporal = () if problem.liveness is None else problem.liveness.properties
@@ -33,32 +36,76 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     has_features = isinstance(system, SupportsFeatures) and callable(system.features)
     features = (*cast(SupportsFeatures, system).features(space.bounds, given),) if has_features else ()
     seen = {*report.happened, *(mark for mark, count in report.marks.items() if count)}
-    missed = [feature for feature in features if seen.isdisjoint(feature.signs)]
-    own_flags = {sign for feature in missed for sign in feature.signs}
+    unused = [feature for feature in features if seen.isdisjoint(feature.signs)]
+    named_by_features = {sign for feature in unused for sign in feature.signs}
+    events = (one for one in _missed_events(report, space) if report.sampling or one.name not in named_by_features)
+    no_property = () if names or problem.predicates.watched else (Gap(GapKind.NO_PROPERTY),)
     return evolve(
         report,
         properties=names,
-        vacuous=report.vacuous if names or problem.predicates.watched else (*report.vacuous, NO_PROPERTY),
-        exercised=tuple(feature.name for feature in features if feature not in missed),
-        not_exercised={
-            **{event: flag for event, flag in _missed_events(space, seen) if event not in own_flags},
-            **{feature.name: feature.flag for feature in missed},
-        },
-        unused=tuple(_warning(feature, report) for feature in missed if feature.is_expected),
+        gaps=(*_nothing_happened(report, space), *report.gaps, *no_property),
+        exercised=tuple(feature.name for feature in features if feature not in unused),
+        missed=(*events, *(_missed_feature(one, report, space) for one in unused), *_places_left_out(space)),
     )
 
 
-def _missed_events(space: StateSpace, seen: set[str]) -> Iterator[tuple[str, str]]:
-    """Yield the local events and faults that have a budget and never happened, each with the flag that allows more."""
-    local = [(kind.name, kind.budget) for kind in space.system.local_kinds if kind.budget is not None]
-    for event, budget in (*local, *((FAULT_EVENTS[budget], budget) for budget in FAULTS[space.network])):
-        if event not in seen:
-            yield event, "a larger --bound of what leads to it" if space.bounds.of(budget) else f"--bound {budget}=1"
+def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
+    """Yield a gap if the space has a single state, and events lack a budget. One may have been forgotten."""
+    kinds = [kind for kind in space.system.local_kinds if not space.bounds.allow(kind)]
+    if kinds and report.complete and not report.transitions and not report.violations:
+        yield Gap(GapKind.NOTHING_HAPPENED, detail=str(kinds[0].budget), names=tuple(kind.name for kind in kinds))
 
 
-def _warning(feature: Feature, report: Report) -> str:
-    is_certain = report.complete and not feature.signs.intersection(report.unconfirmed)
-    return f"{feature.name} was never exercised{'' if is_certain else ' in a run that was found'}; try {feature.flag}"
+def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:
+    """Yield each local event and each fault that never happened."""
+    offered = [
+        (kind, any(space.allow.allows(kind.name, actor) for actor in space.system.actors))
+        for kind in space.system.local_kinds
+    ]
+    may_happen = {DROPS: space.allow.drop, DUPLICATES: space.allow.duplicate}
+    faults = [(EventKind(FAULT_EVENTS[name], name), may_happen.get(name, True)) for name in FAULTS[space.network]]
+    for kind, is_allowed in (*offered, *faults):
+        if kind.name in report.happened:
+            continue
+        event = partial(Missed, name=kind.name, sort="event", budget=kind.budget)
+        if not is_allowed:
+            yield event(why=Why.NOT_ALLOWED)
+        elif not space.bounds.allow(kind):
+            yield event(why=Why.NO_BUDGET, needs={str(kind.budget): 1})
+        elif report.delivered is not None or kind.name in report.never_enabled:
+            yield event(why=_why_not({kind.name}, report), is_expected=kind.name in report.never_enabled)
+
+
+def _missed_feature(feature: Feature, report: Report, space: StateSpace) -> Missed:
+    wanted = feature.budgets
+    return Missed(
+        name=feature.name,
+        sort="feature",
+        why=_why_not(feature.signs, report) if feature.signs else Why.OFF,
+        is_expected=feature.is_expected,
+        needs=wanted and {name: amount for name, amount in wanted.items() if space.bounds.of(name) < amount},
+        option=feature.option,
+        advice=feature.flag,
+    )
+
+
+def _why_not(signs: Set[str], report: Report) -> Why:
+    return Why.IMPOSSIBLE if report.is_exhaustive and signs.isdisjoint(report.unconfirmed) else Why.NOT_FOUND
+
+
+def _places_left_out(space: StateSpace) -> Iterator[Missed]:
+    """Yield the actors that may have no local event although others may, and the links that deliver nothing."""
+    actors, place = space.system.actors, partial(Missed, sort="place", why=Why.NOT_ALLOWED)
+    active = {actor for _kind, actor in space.allow.local or ()}
+    yield from (place(name=f"events of {actor}") for actor in actors if active and actor not in active)
+    if not space.allow.deliver:
+        yield place(name="all deliveries")
+        return
+    for target in actors:
+        sources = [str(source) for source in actors if (source, target) in space.blocked]
+        if sources:
+            whence = "" if len(sources) == len(actors) else f" from {' and '.join(sources)}"
+            yield place(name=f"deliveries{whence} to {target}")
 
 
 def warn_in_tests(report: Report) -> None:

@@ -15,7 +15,13 @@ from attrs import evolve
 
 from checker.model.description import differences
 from checker.model.step_differences import MAX_DIFFERENCES, describe_fields
-from checker.model.step_runner import NO_HANDLER_ERROR, StepObservers, StepViolation, describe_event, run_step
+from checker.model.step_runner import (
+    NO_HANDLER_ERROR,
+    HandlerError,
+    StepObservers,
+    StepViolation,
+    run_step,
+)
 from checker.model.system import ActorId, Event, Reference, State, Step, SupportsDetails, SupportsReference, System
 from checker.traces.recording import describe_message, describe_state
 from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, StepKind, TraceStep
@@ -57,10 +63,10 @@ def without_harmless_departures(system: System, steps: Sequence[TraceStep]) -> t
     return tuple(map(shown, range(len(steps)), steps)) if rules else tuple(steps)
 
 
-def result_of(actor: ActorId, event: Event, step: Step, violations: Iterable[StepViolation]) -> Step | str:
-    """Return the error that *actor* raised on *event*, if *violations* have one, and else *step*."""
+def result_of(step: Step, violations: Iterable[StepViolation]) -> Step | str:
+    """Return the error that the step raised, if *violations* have one, and else *step*."""
     errors = [found.reason for found in violations if found.property == NO_HANDLER_ERROR]
-    return errors[0].removeprefix(f"{actor} raised ").removesuffix(f" on {describe_event(event)}") if errors else step
+    return next((one.error if isinstance(one, HandlerError) else one for one in errors), step)
 
 
 def departure_of(system: System, actor: ActorId, before: State, event: Event, result: Step | str) -> Departure | None:

@@ -193,7 +193,7 @@ def _record_reaction(
     actor, event = handled
     was = before.states[system.actors.index(actor)]
     sent, lost = flight.carry(transition.traffic)
-    recorder.remember_reaction(was, event, result_of(actor, event, step, transition.violations))
+    recorder.remember_reaction(was, event, result_of(step, transition.violations))
     recorder.step(
         kind,
         name + choice_text(step.choice),

@@ -17,7 +17,7 @@ from typing import Final
 
 from attrs import frozen
 
-from checker.model.properties import without_states
+from checker.model.properties import ReturnedFalse
 from checker.traces.lines import contrast, loop_text
 from checker.traces.trace import Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram
@@ -105,8 +105,9 @@ def _header(diagram: Diagram, title: str) -> Iterator[str]:
 
 def headline(violation: Violation) -> str:
     """Return the reason in one line. `it returned False for ...` gets its subject, and loses the long states."""
-    first = without_states(violation.reason).partition("\n")[0]
-    return f"{violation.property} {first[3:]}" if first.startswith("it returned ") else first
+    if isinstance(violation.reason, ReturnedFalse):
+        return f"{violation.property} returned False"
+    return violation.reason.partition("\n")[0]
 
 
 def _link(diagram: Diagram, landmark: Landmark) -> str:

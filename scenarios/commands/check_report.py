@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -18,8 +19,6 @@ if TYPE_CHECKING:
 
 def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
     """Return the report as docs/json.md describes it."""
-    from checker.search.phases.report import SampledReport
-
     return {
         "format": 1,
         "verdict": report.verdict,
@@ -61,6 +60,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
         "unconfirmed": list(report.unconfirmed),
         "exercised": list(report.exercised),
         "not_exercised": dict(report.not_exercised),
+        "missed": [{"name": one.name, "why": one.why.value} for one in report.missed],
         "warnings": list(report.warnings),
         "next_step": report.next_step,
         "violations": [
@@ -73,7 +73,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
             }
             for failure in report.violations
         ],
-        "sampling": asdict(report.sampling) if isinstance(report, SampledReport) else None,
+        "sampling": None if report.sampling is None else asdict(report.sampling),
         "files": dict(files),
     }
 
@@ -144,7 +144,7 @@ def _print_samples(report: Report) -> None:
         click.echo(
             f"  {counted(report.steps_reused, 'result')} came from an earlier run, and a sample was the same again"
         )
-    if report.not_compared is not None and SWITCH not in report.not_compared:
+    if report.not_compared is not None and os.environ.get(SWITCH) != "off":
         click.echo(f"  not compared with a process that has another hash seed: {report.not_compared}")
     elif 0 < report.steps_compared < report.distinct_steps:
         click.echo(f"  {counted(report.steps_compared, 'step')} of these were compared with another process, and equal")

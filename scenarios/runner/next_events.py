@@ -163,7 +163,7 @@ def _message_line(verb: str, cluster: Cluster, envelope: Envelope) -> str:
 def _effect(cluster: Cluster, name: str, event: Event, outcome: StepOutcome) -> Effect:
     """Return the effect of one *outcome* of *event* at *name*."""
     setup, before, step = cluster.setup, cluster.servers[name], outcome.step
-    result = result_of(setup.actors[name], event, step, outcome.violations)
+    result = result_of(step, outcome.violations)
     departure = cluster.recorder.departure_of(name, before, event, result)
     instead = "" if departure is None else f"{departure.reference}: {contrast(departure)[1]}"
     if isinstance(result, str):

@@ -20,6 +20,7 @@ from checker.raft.calm import TIMERS, CalmRaft
 from checker.raft.recovery import check_recovery, cluster_condition
 from checker.raft.synchronous import SynchronousCluster
 from checker.raft.system import RaftServer, RaftSystem
+from checker.search.facts import GapKind
 from checker.search.report import Report
 from scenarios.language import terms
 from scenarios.raft.words import BUDGETS
@@ -90,9 +91,8 @@ def search_recovery(
     checked = tuple(_of_clusters(one, space.names) for one in properties)
     report = check_recovery(space, checked, limits=limits, stop_at_first=False, stop=stop)
     if log is None and report.verdict == "pass" and report.not_covered:
-        return evolve(
-            report, verdict="unknown", complete=False, limits_hit=(f"a log of {most} entries",), not_covered=()
-        )
+        gaps = tuple(gap for gap in report.gaps if gap.kind is not GapKind.LONGER_LOGS)
+        return evolve(report, verdict="unknown", complete=False, limits_hit=(f"a log of {most} entries",), gaps=gaps)
     return report
 
 

@@ -494,7 +494,7 @@ class Cluster:
         step, violations, _ = self.choose(name, event, cause.choice)
         if type(event) is Local and (budget := self.setup.kinds[event.kind].budget) is not None:
             self.used[budget] = self.used.get(budget, 0) + 1
-        self.recorder.remember_reaction(before, event, result_of(self.setup.actors[name], event, step, violations))
+        self.recorder.remember_reaction(before, event, result_of(step, violations))
         if violations:
             self._record_errors(name, violations, cause)
             return ()

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from attrs import define, evolve, field
 
+from checker.model.properties import reason_of
 from checker.traces.trace import (
     Departure,
     ResultDifference,
@@ -161,7 +162,8 @@ def test_at_most_six_steps_are_to_be_looked_at_first() -> None:
     ("reason", "title"),
     [
         ("two leaders", "two leaders"),
-        ("it returned False for ann: Worker(lock=True)", "never returned False"),
+        (reason_of(False, {"ann": "Worker(lock=True)"}), "never returned False"),
+        ("it returned twice for ann", "it returned twice for ann"),
         ("no order explains:\n  a\n  b", "no order explains:"),
     ],
 )

@@ -1,0 +1,244 @@
+"""Puts the facts of a report into words. Every sentence about a verdict stands here, and no code parses one.
+
+A search with bounds and one without have the same warnings. Only the advice differs: flags for bounds are left out
+where there are no bounds.
+"""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final
+
+from checker.search.facts import VACUOUS, Gap, GapKind, Missed, Why
+from checker.search.phases import RECOVERS
+
+if TYPE_CHECKING:
+    from checker.search.phases.report import Sampling
+    from checker.search.report import Report
+
+MOST_TYPES: Final = 20  # of messages, in the text of a report
+WIDTH: Final = 116
+_LESS_MEMORY: Final = "lower a --bound, or keep the states on disk with --spill FOLDER"
+_NEXT_STEPS: Final = {
+    "max_time_s": "raise --limit time, add --workers, or lower a --bound; without --bound, deep runs are sampled",
+    "interrupted": "lower a --bound, or keep a long search with --checkpoint FOLDER",
+    "max_states": "raise --limit states, or lower a --bound",
+    "max_depth": "raise --limit depth, or leave it out",
+    "max_memory_bytes": f"raise --limit memory, {_LESS_MEMORY}",
+    "memory": _LESS_MEMORY,
+    "disk": "free the disk of --spill, or lower a --bound",
+    "walks": "walks prove nothing: leave --walks out to search every run, or try another --walk-seed",
+}
+_GAPS: Final = {
+    GapKind.NO_PROPERTY: (
+        "no property was given, so only exceptions were looked for: add one with properties=[...] or --invariant"
+    ),
+    GapKind.IDLE_MONITOR: "{subject} was never at risk: {detail}",
+    GapKind.CAUSE_NEVER_HOLDS: "{subject} was never at risk: its cause, {detail}, never holds",
+    GapKind.NEVER_QUIET: (
+        "{subject} was never checked: no state is quiet; name events that always go on in ignore=[...]"
+    ),
+    GapKind.NOTHING_HAPPENED: "nothing has happened: no budget for {names}; give one, as in {detail}=2",
+    GapKind.UNKNOWN_FAIRNESS: "{detail}",
+    GapKind.CONSTRAINED: (
+        "the state constraint takes events away in {states}: no run that goes on there was checked for {names}"
+    ),
+    GapKind.EVERY_RUN_ENDS: (
+        "every run ends: no events repeat for ever, so only the ends of runs were checked; "
+        "an event can repeat if it has no budget"
+    ),
+    GapKind.LOOP_DOES_NOT_REPEAT: "a run that seems to violate {subject} does not repeat with its real terms",
+    GapKind.LONGER_LOGS: "no run was checked beyond a log of {count} entries",
+}
+_WHY: Final = {
+    Why.IMPOSSIBLE: "never possible",
+    Why.NOT_FOUND: "found in no run",
+    Why.NO_BUDGET: "no budget",
+    Why.NOT_ALLOWED: "not allowed",
+    Why.OFF: "off",
+}
+
+
+# --- the verdict -----------------------------------------------------------------------------------------------------
+
+
+def summary(report: Report, bounds: str) -> str:
+    """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
+    sampling = report.sampling
+    if sampling is not None and (report.violations or report.reached):
+        return f"found without bounds, after {sampling.runs:,} sampled runs; seed {sampling.seed} repeats it"
+    if sampling is not None and not report.complete:
+        ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
+        return f"nothing was found in {report.seconds:.0f} s without bounds{ending}; this is no proof"
+    bounds = bounds or "its bounds"
+    if report.decided_by is not None:
+        how = f"{report.decided_by}, {report.states:,} abstract states"
+        if report.violations:
+            return f"a run within {bounds} breaks a property: found by {how}"
+        return f"no run within {bounds} breaks a property: proven by {how}"
+    cut = f", cut by {', '.join(report.limits_hit)}" if report.limits_hit else ""
+    space = f"the whole space within {bounds}" if report.complete else f"part of the space{cut}"
+    searched = ""
+    if report.verdict == "unknown" and report.searched_events:
+        events = "1 event" if report.searched_events == 1 else f"up to {report.searched_events} events"
+        searched = f"; every run of {events} was searched{f' by {report.searched_by}' if report.searched_by else ''}"
+    size = f"{_counted(report.states, 'state')}, {_counted(report.transitions, 'transition')}"
+    return f"{space}, {size}, depth {report.depth}{searched}"
+
+
+def notes(report: Report) -> Iterator[str]:
+    """Yield the lines below the verdict: what it covers and relies on, the warnings, and what to try next."""
+    if report.verdict != "fail":
+        checked = [*report.properties, *[RECOVERS] * bool(report.sampling and report.sampling.recoveries)]
+        for title, names in {"checked": checked, **coverage(report)}.items():
+            yield from _wrapped(title, names)
+        if report.sampling is not None:
+            yield from _wrapped("options that are off", [one.option for one in report.missed if one.option])
+        if report.search_reused:
+            yield "this relies on an earlier run of the same code, which made the search; the properties ran again"
+        elif report.steps_reused:
+            yield "this relies on an earlier run of the same code, from which the results of steps were taken"
+    if report.not_reused is not None:
+        yield f"no steps were reused or kept, because {report.not_reused}"
+    yield from (f"warning: {text}" for text in warnings(report))
+    if (step := next_step(report)) is not None:
+        yield f"next: {step}"
+
+
+def next_step(report: Report) -> str | None:
+    """Return what to try if the verdict is `unknown`."""
+    if report.verdict != "unknown":
+        return None
+    if report.sampling is not None:
+        return "give it more time, with --limit time=SECONDS"
+    return next(
+        (_NEXT_STEPS[limit] for limit in reversed(report.limits_hit) if limit in _NEXT_STEPS), "lower a --bound"
+    )
+
+
+def _wrapped(title: str, names: list[str]) -> Iterator[str]:
+    glued = ", ".join(name.replace(" ", "\0") for name in names)  # a flag must not be split
+    lines = textwrap.wrap(
+        f"{title}: {glued}", WIDTH, subsequent_indent="  ", break_on_hyphens=False, break_long_words=False
+    )
+    return (line.replace("\0", " ") for line in lines if names)
+
+
+def _counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+# --- what was covered ------------------------------------------------------------------------------------------------
+
+
+def coverage(report: Report) -> dict[str, list[str]]:
+    """Return the lists that say what the runs had and lacked, by title."""
+    if report.sampling is not None:
+        return _sampled_coverage(report, report.sampling)
+    types = report.delivered or ()
+    deliveries = {f"deliver {name}" for name in types}
+    missed = [one for one in report.missed if one.sort != "place"]
+    return {
+        "happened": [*(name for name in report.happened if name not in deliveries), *report.exercised],
+        "delivered": [*types] if len(types) <= MOST_TYPES else [*types[:MOST_TYPES], "..."],
+        "possible in the proof, but found in no run": [*report.unconfirmed],
+        "never exercised": [f"{one.name} ({remedy(one)})" for one in missed],
+        "left out": [one.name for one in report.missed if one.sort == "place"],
+    }
+
+
+def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]]:
+    within = " ".join(f"{name}={count}" for name, count in (sampling.complete_within or {}).items())
+    whole = "nothing" if sampling.complete_within is None else f"every run within {within or 'bounds of 0'}"
+    where = f" by {sampling.workers} workers" * (sampling.workers > 1)
+    where += f" on {sampling.machines} machines" * (sampling.machines > 1)
+    sizes = f"{sampling.events:,} events in all", f"{sampling.longest:,} in the longest"
+    recovered = [f"{sampling.recoveries:,} times after the faults ended"] * bool(sampling.recoveries)
+    recovered += [f"{sampling.inconclusive:,} tries gave no result"] * bool(sampling.inconclusive)
+    events = [one for one in report.missed if one.sort == "event"]
+    return {
+        "searched completely": [whole],
+        "only sampled": [f"{sampling.runs:,} deeper runs{where}", *sizes, f"seed {sampling.seed}"],
+        "recovered": recovered,
+        "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
+        "left out": [
+            *(f"{one.name} ({_WHY[one.why]})" for one in events if not _was_tried(one)),
+            *(f"{one.name} ({one.advice})" for one in report.missed if one.why is Why.OFF and not one.option),
+            *(one.name for one in report.missed if one.sort == "place"),
+        ],
+        "rules that never occurred": [*sampling.never_marked],
+    }
+
+
+def _was_tried(missed: Missed) -> bool:
+    return missed.why in (Why.IMPOSSIBLE, Why.NOT_FOUND)
+
+
+def remedy(missed: Missed, *, has_bounds: bool = True) -> str:
+    """Return the flags that would exercise *missed*. For an event that no flag helps, return why no run had it."""
+    if missed.option:
+        return f"--option {missed.option}=on"
+    flags = " ".join(f"--bound {name}={amount}" for name, amount in (missed.needs or {}).items())
+    if missed.sort != "feature":
+        is_bounded = missed.why is Why.IMPOSSIBLE and missed.budget is not None
+        return flags or ("a larger --bound of what leads to it" if is_bounded else _WHY[missed.why])
+    if not has_bounds:
+        return missed.advice
+    if missed.needs is None:
+        return "a search without --bound, or a scenario"
+    return " and ".join(filter(None, (flags, missed.advice))) or "larger bounds"
+
+
+# --- warnings --------------------------------------------------------------------------------------------------------
+
+
+def warnings(report: Report) -> tuple[str, ...]:
+    """Return the reasons why the verdict says less than it seems to."""
+    found = [*gaps(report, vacuous=False)]
+    if report.verdict != "fail":
+        found += [*_events_that_never_happened(report), *gaps(report, vacuous=True), *unused(report)]
+    found += (report.not_explored or "").splitlines()
+    if report.unmet_sometimes:
+        found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
+    return tuple(found)
+
+
+def gaps(report: Report, *, vacuous: bool) -> tuple[str, ...]:
+    """Return a sentence for each property that was never at risk, or else for the runs that were not checked."""
+    return tuple(_gap(gap) for gap in report.gaps if (gap.kind in VACUOUS) == vacuous)
+
+
+def _gap(gap: Gap) -> str:
+    return _GAPS[gap.kind].format(
+        subject=gap.subject,
+        detail=gap.detail or "its monitor has observed nothing",
+        names=", ".join(gap.names),
+        count=gap.count,
+        states=_counted(gap.count, "state"),
+    )
+
+
+def _events_that_never_happened(report: Report) -> Iterator[str]:
+    """Yield the warnings about events that were allowed. Only a search of every run can call one impossible."""
+    if report.never_enabled:
+        names = ", ".join(report.never_enabled)
+        if report.is_exhaustive:
+            yield f"never possible, although allowed: {names}"
+        else:
+            yield f"never happened in the runs that were searched, although allowed: {names}"
+    if unconfirmed := _names(one for one in report.missed if one.sort == "event" and one.name in report.unconfirmed):
+        yield f"no run was found with {unconfirmed}; --reduce none decides whether there is one"
+
+
+def _names(missed: Iterable[Missed]) -> str:
+    return ", ".join(one.name for one in missed)
+
+
+def unused(report: Report) -> Iterator[str]:
+    """Yield a sentence for each command and option that the user has asked for, and that no run had."""
+    for one in report.missed:
+        if one.sort == "feature" and one.is_expected:
+            where = " in a run that was found" if one.why is Why.NOT_FOUND else ""
+            advice = remedy(one, has_bounds=report.sampling is None)
+            yield f"{one.name} was never exercised{where}{f'; try {advice}' if advice else ''}"
