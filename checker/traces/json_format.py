@@ -24,7 +24,8 @@ a newer writer, and the reader would drop them silently.
                 "departure": {"reference": TEXT,
                               "differences": [{"name": TEXT, "here": TEXT, "reference": TEXT}, ...]}}, ...]}
     MESSAGE = {"number": N, "source": TEXT, "target": TEXT, "text": TEXT}
-    VIOLATION = {"property": TEXT, "reason": TEXT, "step": N}    and "returned_false": true, if the property gave no reason
+    VIOLATION = {"property": TEXT, "reason": TEXT, "step": N,
+                 "returned_false": true}                           only if the property gave no reason of its own
     LOG = {"kept": N, "appended": [{"term": N, "text": TEXT}, ...],
            "commit": N, "snapshot_index": N, "snapshot_term": N}
 
