@@ -34,10 +34,11 @@ from checker.model.system import (
     State,
     Step,
 )
-from checker.raft.builtin_reader import BuiltinReader
+from checker.raft.builtin_reader import BuiltinReader, read_server
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
-from checker.raft.features import command_features, option_features, request_features
+from checker.raft.features import EVENTS, command_features, features_with, option_features, request_features
 from checker.raft.logs import describe_log, describe_terms
+from checker.raft.view import EventView, ServerView
 from checker.traces.trace import ActorLog
 from raftframe import Command, Configuration, DurableState, Options, Role, ServerState, StandardStateMap
 from raftframe import effects as fx
@@ -88,6 +89,11 @@ class RaftServer:
     stores: tuple[fx.DeferredWrite, ...] = ()
     applies: tuple[fx.DeferredApply, ...] = ()
     receipts: tuple[StorageCompleted, ...] = ()
+
+    @property
+    def view(self) -> ServerView:
+        """The fields that every Raft has."""
+        return read_server(self.state, self.durable)
 
     @property
     def promised(self) -> DurableState:
@@ -202,6 +208,17 @@ def _transfer_to(server: str) -> OperatorEvent:
     return OperatorEvent(kind, ev.TransferLeadership(server), "transfers", leads, f"transfer {{actor}} -> {server}")
 
 
+def _meaning(order: ev.Event) -> EventView | None:
+    match order:
+        case ev.TransferLeadership(successor) if successor is not None:
+            return EventView("transfer", (successor,))
+        case ev.Reconfigure(change=change):
+            parts = {"add": change.voters, "remove": change.removed, "demote": change.learners}
+            single = [EventView(name, (server,)) for name, servers in parts.items() for server in servers]
+            return single[0] if len(single) == 1 else EventView("change_voters")
+    return None
+
+
 def _checked(states: StandardStateMap) -> StandardStateMap:
     """Wrap the application of *states* in a `CheckedApp`."""
     return states if isinstance(states.app, CheckedApp) else states.with_app(checked(states.app))
@@ -288,7 +305,11 @@ class RaftSystem:
     @property
     def reader(self) -> BuiltinReader:
         """A new reader of this cluster's servers, messages and events."""
-        return BuiltinReader(self)
+        events = {kind.name: EventView(kind.name) for kind in self.local_kinds if kind.name in EVENTS}
+        for kind in self.requests:
+            events[kind] = EventView("read" if isinstance(self.client_event(kind, 0), ev.ClientRead) else "command")
+        events |= {kind: view for kind, order in self.orders.items() if (view := _meaning(order.event))}
+        return BuiltinReader(self.actors, features_with(self.states.options), events)
 
     def states_of(self, server: str) -> StandardStateMap:
         """Return the rules of *server*."""

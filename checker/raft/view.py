@@ -10,9 +10,9 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Hashable, Mapping
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.model.system import Message, State
 from raftframe import Configuration, Log
@@ -97,9 +97,9 @@ class RaftReader(ABC):
     def __init__(self, names: tuple[str, ...], features: frozenset[str], events: Mapping[str, EventView]) -> None:
         self.names, self.features, self.events = names, features, events
 
-    @abstractmethod
     def server(self, state: State) -> ServerView:
         """Return the fields of the server in *state*."""
+        return view_of(state)
 
     @abstractmethod
     def message(self, message: Message) -> MessageView:
@@ -114,6 +114,12 @@ def reader_of(system: object) -> RaftReader | None:
     """Return the reader of *system*, or None if it is no Raft."""
     reader = getattr(system, "reader", None)
     return reader if isinstance(reader, RaftReader) else None
+
+
+def view_of(state: Any) -> ServerView:  # Any: a `RaftServer` or an `AdaptedServer`
+    """Return the fields of a server of any Raft. Properties call this, because they are made without a system."""
+    view: ServerView = state.view
+    return view if getattr(state, "is_up", True) else evolve(view, role=DOWN)
 
 
 def configuration_of(view: ServerView, names: tuple[str, ...]) -> Configuration:

@@ -9,7 +9,7 @@ from enum import Enum
 from functools import lru_cache
 from typing import Any, Final, TypeVar
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.description import describe_as_message, show
@@ -116,11 +116,6 @@ class AdapterReader(RaftReader):
     def __init__(self, own: Reader, features: frozenset[str], events: Mapping[str, EventView]) -> None:
         super().__init__(tuple(own.names.values()), features, events)
         self._own = own
-
-    def server(self, state: Any) -> ServerView:  # Any: an AdaptedServer
-        """Return the view that the server has got with its last step."""
-        view: ServerView = state.view
-        return view if state.is_up else evolve(view, role=DOWN)
 
     def message(self, message: Message) -> MessageView:
         """Return the fields of *message*."""
