@@ -17,6 +17,7 @@ from scenarios.commands.output import print_document
 @click.command("lsp")
 @click.option("--grammar", is_flag=True, help="Print the TextMate grammar of scenario files instead, as JSON.")
 @click.option("--stdio", is_flag=True, hidden=True, expose_value=False)  # some editors always add it
+@click.option("--clientProcessId", hidden=True, expose_value=False)  # the end of the input tells the same
 def command(grammar: bool) -> None:
     """Serve an editor through the Language Server Protocol, on standard input and output (raftframe help editors).
 
@@ -29,9 +30,10 @@ def command(grammar: bool) -> None:
         return
     if importlib.util.find_spec("pygls") is None:
         raise UsageError("the language server needs pygls, which is not installed: pip install 'raftframe[lsp]'")
+    from scenarios.editor.connection import serve
     from scenarios.editor.server import ScenarioServer
 
     logging.getLogger("pygls").setLevel(logging.ERROR)  # it warns of each request that is cancelled too late
     messages = sys.stdout.buffer
     with redirect_stdout(sys.stderr):
-        ScenarioServer().start_io(sys.stdin.buffer, messages)
+        raise click.exceptions.Exit(serve(ScenarioServer(), sys.stdin.buffer, messages))

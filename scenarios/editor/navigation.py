@@ -103,7 +103,7 @@ def _in_python(scenario: Path, module: str, name: str) -> Span | None:
     defining = re.compile(rf"(?:(?:async +)?def +|class +)?({name})\s*[=:(]")
     for file in (folder / one for folder in (scenario.parent, project_of(scenario)) for one in names):
         with suppress(OSError, ValueError):
-            lines = file.read_text(encoding="utf-8").split("\n") if file.is_file() else []
+            lines = file.read_text(encoding="utf-8-sig").split("\n") if file.is_file() else []
             for number, line in enumerate(lines, 1):
                 if found := defining.match(line):
                     return Span(str(file), number, found.start(1) + 1, len(name))

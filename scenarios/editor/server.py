@@ -5,24 +5,29 @@ from __future__ import annotations
 import asyncio
 import importlib.metadata
 import json
+import re
 import sys
 import tempfile
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final
+from urllib.parse import unquote
 
 from attrs import define, field
 from lsprotocol import types as lsp
+from pygls.exceptions import JsonRpcException
 from pygls.lsp.server import LanguageServer
-from pygls.uris import from_fs_path, to_fs_path
 
 from scenarios.editor import navigation
 from scenarios.editor.completion import SystemWords, WordKind, completions
 from scenarios.editor.document import EditorProblem, ScenarioDocument, reader_of
+from scenarios.editor.places import Positions, path_of
 from scenarios.editor.syntax import TokenKind, tokens_of_line
+from scenarios.language.files import read_text, reading_problem
 from scenarios.language.formatter import format_text
-from scenarios.language.project import project_of
+from scenarios.language.layout import split_lines
+from scenarios.language.project import project_of, resolved
 from scenarios.language.terms import Span
 
 RUN: Final = "raftframe.run"  # arguments: the URI
@@ -61,8 +66,9 @@ _LEGEND: Final = [*dict.fromkeys(_SEMANTIC.values())]
 
 @define
 class _OpenFile:
-    """An open file. *result* is the worker's answer for its present text; *workers* are by command."""
+    """A file that is open, or was run. *result* is the worker's answer for its text; *workers* are by command."""
 
+    uri: str
     document: ScenarioDocument
     result: dict[str, Any] | None = None  # Any: JSON
     words: SystemWords = field(factory=SystemWords)
@@ -83,6 +89,18 @@ class _OpenFile:
         """Return the verdict of the run and its states: each with a line, a short text and details."""
         return [] if self.result is None else [(1, self.result["summary"], None), *self.result["hints"]]
 
+    def run_or_stop(self) -> lsp.Command:
+        """Return the command that starts a run, or ends the present one."""
+        title, command = ("stop", STOP) if self.is_running else ("run", RUN)
+        return lsp.Command(title, command, arguments=[self.uri])
+
+    def update(self, document: ScenarioDocument, *, is_changed: bool = False) -> None:
+        """Take a new *document*. Forget the run if the text differs, or a file that it uses *is_changed*."""
+        if is_changed or document.text != self.document.text:
+            self.result = None
+            self.stop(RUN)
+        self.document = document
+
     def stop(self, *commands: str) -> None:
         """End the workers of *commands*."""
         for worker in filter(None, (self.workers.pop(command, None) for command in commands)):
@@ -96,7 +114,7 @@ class ScenarioServer(LanguageServer):
 
     def __init__(self) -> None:
         super().__init__("raftframe", importlib.metadata.version("raftframe"), lsp.TextDocumentSyncKind.Full)
-        self._files: dict[str, _OpenFile] = {}
+        self._files: dict[str, _OpenFile] = {}  # by decoded URI, as in pygls: editors encode one file in several ways
         self._has_inlay_hints = True  # Helix asks for new ones only after an edit, so it gets diagnostics instead
         self._checking: asyncio.TimerHandle | None = None
         self._offer(lsp.TEXT_DOCUMENT_DID_OPEN, self._on_change)
@@ -116,6 +134,13 @@ class ScenarioServer(LanguageServer):
             options = params.initialization_options
             self._has_inlay_hints = not (isinstance(options, dict) and options.get("states") == "diagnostics")
 
+        @self.feature(lsp.SHUTDOWN)
+        def shutdown(_params: None) -> None:
+            while self._files:
+                self._files.popitem()[1].stop(RUN, EXPLORE)
+            if self._checking is not None:
+                self._checking.cancel()
+
         @self.command(RUN)
         async def run(uri: str) -> str | None:
             return await self._run(uri)
@@ -133,94 +158,120 @@ class ScenarioServer(LanguageServer):
         """Let *handler* answer *method*. It gets the URI of the document and the parameters."""
         self.feature(method, options)(lambda params: handler(params.text_document.uri, params))
 
+    def _capability(self, path: str) -> Any:  # Any: each capability has its own type
+        """Return what the editor says about itself at *path*, such as `window.show_document.support`, or None."""
+        found: Any = self.client_capabilities
+        for name in path.split("."):
+            found = getattr(found, name, None)
+        return found
+
     # --- documents ----------------------------------------------------------------------------------------------------
 
     def _file(self, uri: str) -> _OpenFile:
-        if uri not in self._files:
-            self._files[uri] = _OpenFile(self._read(uri))
-        return self._files[uri]
+        """Return the file of *uri*. If it is not open, it has the present text on the disk."""
+        file = self._files.get(unquote(uri))
+        if file is not None and unquote(uri) in self.workspace.text_documents:
+            return file
+        try:
+            document = self._read(uri)
+        except (OSError, UnicodeDecodeError) as error:
+            reason = f"{path_of(uri)} is not open, and cannot be read: {reading_problem(error)}"
+            raise JsonRpcException(reason, lsp.LSPErrorCodes.RequestFailed.value) from error
+        if file is None:
+            return _OpenFile(uri, document)
+        file.update(document)
+        return file
+
+    def _kept_file(self, uri: str) -> _OpenFile:
+        """Return the file of *uri*, and show its diagnostics from now on."""
+        return self._files.setdefault(unquote(uri), self._file(uri))
 
     def _texts(self) -> dict[str, str]:
-        return {_path_of(uri).as_posix(): one.source for uri, one in self.workspace.text_documents.items()}
+        return {path_of(one.uri).as_posix(): one.source for one in self.workspace.text_documents.values()}
 
     def _read(self, uri: str) -> ScenarioDocument:
-        return ScenarioDocument(_path_of(uri), self.workspace.get_text_document(uri).source, reader_of(self._texts()))
+        path, read = path_of(uri), reader_of(self._texts())
+        shown = self.workspace.text_documents.get(unquote(uri))
+        return ScenarioDocument(path, read(path) if shown is None else shown.source, read)
 
     def _on_change(self, uri: str, params: object) -> None:
-        """Forget the runs of the file, and of those that may use it: their states would be wrong."""
-        self._file(uri)
-        for other, file in self._files.items():
-            if other == uri or any(line.lstrip().startswith("use") for line in file.document.lines):
-                document = self._read(other)
-                if document.text != file.document.text or (other != uri and _is_edited(params)):
-                    file.result = None
-                    file.stop(RUN)
-                file.document = document
+        self._kept_file(uri).update(self._read(uri))
+        self._check_users(uri, is_edited=isinstance(params, lsp.DidChangeTextDocumentParams))
+
+    def _on_close(self, uri: str, _params: object) -> None:
+        """Forget the file. Its text on the disk counts again."""
+        file = self._files.pop(unquote(uri), None)
+        self.text_document_publish_diagnostics(lsp.PublishDiagnosticsParams(uri, []))
+        if file is not None:
+            file.stop(RUN, EXPLORE)
+            self._check_users(uri, is_edited=not _is_saved(file.document))
+
+    def _check_users(self, uri: str, *, is_edited: bool) -> None:
+        """Read the files again that may use *uri*. If it is edited, forget their runs: the states would be wrong."""
+        for key, file in self._files.items():
+            if key != unquote(uri) and any(line.lstrip().startswith("use") for line in file.document.lines):
+                old = file.document
+                file.update(ScenarioDocument(Path(old.path), old.text, reader_of(self._texts())), is_changed=is_edited)
         if self._checking is not None:
             self._checking.cancel()
         self._checking = asyncio.get_running_loop().call_later(PAUSE_S, self._show_changes)
 
-    def _on_close(self, uri: str, _params: object) -> None:
-        if uri in self._files:
-            self._files.pop(uri).stop(RUN, EXPLORE)
-        self.text_document_publish_diagnostics(lsp.PublishDiagnosticsParams(uri, []))
-
     def _show_changes(self) -> None:
-        for uri, file in self._files.items():
-            found = [self._diagnostic(file.document, problem) for problem in file.problems()]
+        for file in self._files.values():
+            places = self._places(file.document)
+            found = [self._diagnostic(places, problem) for problem in file.problems()]
             for line, text, _ in () if self._has_inlay_hints else file.hints():
-                end = self._range(file.document, Span("", line, len(file.document.line(line)) + 1, 0))
+                end = lsp.Range(places.end_of(line), places.end_of(line))
                 found.append(lsp.Diagnostic(end, text, lsp.DiagnosticSeverity.Hint, source="raftframe"))
-            version = self.workspace.get_text_document(uri).version
-            self.text_document_publish_diagnostics(lsp.PublishDiagnosticsParams(uri, found, version))
-        able = self.client_capabilities.workspace or lsp.WorkspaceClientCapabilities()
-        if able.inlay_hint is not None and able.inlay_hint.refresh_support:
+            version = self.workspace.get_text_document(file.uri).version
+            self.text_document_publish_diagnostics(lsp.PublishDiagnosticsParams(file.uri, found, version))
+        if self._files and self._capability("workspace.inlay_hint.refresh_support"):
             self.workspace_inlay_hint_refresh(None)
-        if able.code_lens is not None and able.code_lens.refresh_support:
+        if self._files and self._capability("workspace.code_lens.refresh_support"):
             self.workspace_code_lens_refresh(None)
 
-    def _diagnostic(self, document: ScenarioDocument, problem: EditorProblem) -> lsp.Diagnostic:
+    def _diagnostic(self, places: Positions, problem: EditorProblem) -> lsp.Diagnostic:
         origin = [lsp.DiagnosticRelatedInformation(self._location(problem.origin), "here")] if problem.origin else None
         severity = lsp.DiagnosticSeverity.Error if problem.is_error else lsp.DiagnosticSeverity.Warning
-        place = self._range(document, problem.span)
+        place = places.range_of(problem.span)
         return lsp.Diagnostic(place, problem.text, severity, source="raftframe", related_information=origin)
 
-    # --- places: the protocol counts from 0, and in the units of an encoding ------------------------------------------
-
-    def _units(self, text: str) -> int:
-        return len(text) if text.isascii() else int(self.workspace.position_codec.client_num_units(text))
-
-    def _range(self, document: ScenarioDocument, span: Span) -> lsp.Range:
-        line, number = document.line(span.line), max(span.line - 1, 0)
-        start, end = (self._units(line[: max(span.column - 1 + length, 0)]) for length in (0, span.length))
-        return lsp.Range(lsp.Position(number, start), lsp.Position(number, end))
+    def _places(self, document: ScenarioDocument) -> Positions:
+        return Positions(document, lsp.PositionEncodingKind(self.workspace.position_encoding).value)
 
     def _location(self, span: Span) -> lsp.Location:
-        for uri, file in self._files.items():
-            if file.document.path == span.path:
-                return lsp.Location(uri, self._range(file.document, span))
-        start, end = (lsp.Position(span.line - 1, span.column - 1 + length) for length in (0, span.length))
-        return lsp.Location(from_fs_path(str(Path(span.path).resolve())) or span.path, lsp.Range(start, end))
-
-    def _cursor(self, uri: str, position: lsp.Position) -> tuple[ScenarioDocument, int, int]:
-        document, column, units = self._file(uri).document, 1, 0
-        for character in document.line(position.line + 1):
-            units += self._units(character)
-            column += units <= position.character
-        return document, position.line + 1, column
+        path, text = resolved(Path(span.path)), ""
+        for file in self._files.values():
+            if resolved(Path(file.document.path)) == path:
+                return lsp.Location(file.uri, self._places(file.document).range_of(span))
+        with suppress(OSError, UnicodeDecodeError):
+            text = read_text(path)
+        return lsp.Location(path.as_uri(), self._places(ScenarioDocument(path, text)).range_of(span))
 
     # --- questions ----------------------------------------------------------------------------------------------------
 
+    def _markup(self, markdown: str, formats: str) -> lsp.MarkupContent:
+        """Return a help text in the first of the editor's *formats*, which is the path of a capability."""
+        if [*(self._capability(formats) or ())][:1] == [lsp.MarkupKind.Markdown]:
+            return lsp.MarkupContent(lsp.MarkupKind.Markdown, markdown)
+        return lsp.MarkupContent(lsp.MarkupKind.PlainText, re.sub(r"(?m)^```.*\n?", "", markdown))
+
     def _complete(self, uri: str, params: lsp.CompletionParams) -> lsp.CompletionList:
-        document, number, column = self._cursor(uri, params.position)
-        start, found = completions(document, number, column, self._file(uri).words)
-        typed = self._range(document, Span(document.path, number, start, column - start))
+        file = self._file(uri)
+        places = self._places(file.document)
+        number, column = places.cursor(params.position)
+        start, found = completions(file.document, number, column, file.words)
+        typed = lsp.Range(places.at(number, start), places.at(number, column))
+        kinds = _COMPLETIONS
+        if not self._capability("text_document.completion.completion_item_kind.value_set"):
+            kinds = {**kinds, "server": lsp.CompletionItemKind.Value, "word": lsp.CompletionItemKind.Value}
+        formats = "text_document.completion.completion_item.documentation_format"
         items = [
             lsp.CompletionItem(
                 one.word,
-                kind=_COMPLETIONS[one.kind],
+                kind=kinds[one.kind],
                 detail=one.detail or None,
-                documentation=lsp.MarkupContent(lsp.MarkupKind.Markdown, one.help) if one.help else None,
+                documentation=self._markup(one.help, formats) if one.help else None,
                 sort_text=f"{place:04}",
                 text_edit=lsp.TextEdit(typed, f"{one.word} " if one.kind == "header" else one.word),
             )
@@ -229,78 +280,74 @@ class ScenarioServer(LanguageServer):
         return lsp.CompletionList(is_incomplete=False, items=items)
 
     def _hover(self, uri: str, params: lsp.HoverParams) -> lsp.Hover | None:
-        document, number, column = self._cursor(uri, params.position)
-        found = navigation.hover(document, number, column)
+        places = self._places(self._file(uri).document)
+        found = navigation.hover(places.document, *places.cursor(params.position))
         if found is None:
             return None
-        return lsp.Hover(lsp.MarkupContent(lsp.MarkupKind.Markdown, found[1]), self._range(document, found[0]))
+        return lsp.Hover(self._markup(found[1], "text_document.hover.content_format"), places.range_of(found[0]))
 
     def _definition(self, uri: str, params: lsp.DefinitionParams) -> lsp.Location | None:
-        span = navigation.definition(*self._cursor(uri, params.position))
+        places = self._places(self._file(uri).document)
+        span = navigation.definition(places.document, *places.cursor(params.position))
         return None if span is None else self._location(span)
 
     def _format(self, uri: str, _params: object) -> list[lsp.TextEdit]:
+        """Return the formatted text. Its lines end as the first one does, because the editor decides that."""
         document = self._file(uri).document
-        text = format_text(document.text, document.path).text
-        end = lsp.Position(len(document.lines) - 1, self._units(document.lines[-1]))
-        return [] if text == document.text else [lsp.TextEdit(lsp.Range(lsp.Position(0, 0), end), text)]
+        formatted, line_end = format_text(document.text, document.path), re.search(r"\r?\n", document.text)
+        text = formatted.text.replace("\n", line_end[0] if line_end else "\n")
+        whole = lsp.Range(lsp.Position(0, 0), self._places(document).end_of(len(document.lines)))
+        return [] if formatted.diagnostics or text == document.text else [lsp.TextEdit(whole, text)]
 
     def _lenses(self, uri: str, _params: object) -> list[lsp.CodeLens]:
         file = self._file(uri)
-        starts = [*file.document.paragraphs()]
-        first = (
-            lsp.Command("stop", STOP, arguments=[uri]) if file.is_running else lsp.Command("run", RUN, arguments=[uri])
-        )
-        commands = [(1, first)] if starts or len(file.document.layout.blocks) > len(file.document.defines) else []
+        starts, places = [*file.document.paragraphs()], self._places(file.document)
+        has_statements = starts or len(file.document.layout.blocks) > len(file.document.defines)
+        commands = [(1, file.run_or_stop())] if has_statements else []
         commands += [(line, lsp.Command("explore from here", EXPLORE, arguments=[uri, line - 1])) for line in starts]
-        return [lsp.CodeLens(self._range(file.document, Span("", line, 1, 0)), command) for line, command in commands]
+        return [lsp.CodeLens(places.range_of(Span("", line, 1, 0)), command) for line, command in commands]
 
     def _actions(self, uri: str, params: lsp.CodeActionParams) -> list[lsp.CodeAction | lsp.Command]:
-        """Return corrections of the line, and the lenses once more: some editors show none."""
-        file, line = self._file(uri), params.range.start.line + 1
+        """Return corrections of the selected lines, and the lenses once more: some editors show none."""
+        file, only = self._file(uri), params.context.only
+        first, last = params.range.start.line + 1, params.range.end.line + (params.range.end.character > 0)
+        is_wanted = not only or not {lsp.CodeActionKind.QuickFix, lsp.CodeActionKind.Empty}.isdisjoint(only)
+        has_edits = self._capability("text_document.code_action.code_action_literal_support")
         actions: list[lsp.CodeAction | lsp.Command] = []
-        for problem in file.problems():
-            if problem.replacement is not None and problem.span.line == line:
-                edit = lsp.WorkspaceEdit(
-                    {uri: [lsp.TextEdit(self._range(file.document, problem.span), problem.replacement)]}
-                )
+        for problem in file.problems() if is_wanted and has_edits else ():
+            if problem.replacement is not None and first <= problem.span.line <= max(first, last):
+                change = lsp.TextEdit(self._places(file.document).range_of(problem.span), problem.replacement)
+                edit = lsp.WorkspaceEdit({uri: [change]})
                 actions.append(lsp.CodeAction(f"write {problem.replacement}", lsp.CodeActionKind.QuickFix, edit=edit))
-        if not params.context.only:
-            actions.append(
-                lsp.Command("stop", STOP, arguments=[uri])
-                if file.is_running
-                else lsp.Command("run", RUN, arguments=[uri])
-            )
-            actions.append(lsp.Command("explore after this line", EXPLORE, arguments=[uri, line]))
+        if not only:
+            actions += file.run_or_stop(), lsp.Command("explore after this line", EXPLORE, arguments=[uri, first])
         return actions
 
     def _hints(self, uri: str, params: lsp.InlayHintParams) -> list[lsp.InlayHint]:
         file = self._file(uri)
-        hints = file.hints() if self._has_inlay_hints else []
+        places = self._places(file.document)
         return [
-            lsp.InlayHint(
-                lsp.Position(line - 1, self._units(file.document.line(line))), text, tooltip=details, padding_left=True
-            )
-            for line, text, details in hints
-            if params.range.start.line <= line - 1 <= params.range.end.line
+            lsp.InlayHint(places.end_of(line), text, tooltip=details, padding_left=True)
+            for line, text, details in (file.hints() if self._has_inlay_hints else ())
+            if params.range.start <= places.end_of(line) <= params.range.end
         ]
 
     def _tokens(self, uri: str, _params: object) -> lsp.SemanticTokens:
-        numbers: list[int] = []
-        last_line = last_start = 0
-        for number, line in enumerate(self._file(uri).document.lines):
-            for begin, end, kind in tokens_of_line(line):
-                start = self._units(line[:begin])
-                shift = start - last_start if number == last_line else start
-                numbers += number - last_line, shift, self._units(line[begin:end]), _LEGEND.index(_SEMANTIC[kind]), 0
-                last_line, last_start = number, start
+        places, numbers, last = self._places(self._file(uri).document), list[int](), lsp.Position(0, 0)
+        for number, line in enumerate(places.document.lines, 1):
+            for begin, stop, kind in tokens_of_line(line):
+                start, end = places.at(number, begin + 1), places.at(number, stop + 1)
+                shift = start.character - (last.character if start.line == last.line else 0)
+                length = end.character - start.character
+                numbers += start.line - last.line, shift, length, _LEGEND.index(_SEMANTIC[kind]), 0
+                last = start
         return lsp.SemanticTokens(numbers)
 
     # --- commands -----------------------------------------------------------------------------------------------------
 
     async def _run(self, uri: str) -> str | None:
         """Run the text in the editor. Return the verdict in words, or None if the run was stopped or has crashed."""
-        file = self._file(uri)
+        file = self._kept_file(uri)
         text = file.document.text
         file.stop(RUN)
         file.result, file.is_running = None, True
@@ -318,18 +365,14 @@ class ScenarioServer(LanguageServer):
 
     async def _explore(self, uri: str, line: int) -> str | None:
         """Open the explorer after *line* in the browser. Return its address."""
-        file = self._file(uri)
-        saved = None
-        with suppress(OSError, UnicodeDecodeError):
-            saved = ScenarioDocument(Path(file.document.path), reader_of({})(Path(file.document.path))).lines
-        if saved != file.document.lines:
+        file = self._kept_file(uri)
+        if not _is_saved(file.document):
             self._say("Save the file first: the explorer reads it from the disk.", is_error=True)
             return None
         answer = await self._ask_worker(file, EXPLORE, {"at": line})
         if answer is None:
             return None
-        window = self.client_capabilities.window
-        if "address" in answer and window is not None and window.show_document and window.show_document.support:
+        if "address" in answer and self._capability("window.show_document.support"):
             self.window_show_document(lsp.ShowDocumentParams(answer["address"], external=True))
         self._say(answer.get("error") or f"The explorer is at {answer['address']}", is_error="error" in answer)
         return answer.get("address")
@@ -370,11 +413,7 @@ class ScenarioServer(LanguageServer):
         )
 
 
-def _is_edited(params: object) -> bool:
-    return isinstance(params, lsp.DidChangeTextDocumentParams)
-
-
-def _path_of(uri: str) -> Path:
-    """Return the file of a document. One that was never saved counts as a file of the current folder."""
-    path = to_fs_path(uri) if uri.startswith("file:") else None
-    return Path(path) if path else Path.cwd() / "".join(one if one.isalnum() else "_" for one in uri)
+def _is_saved(document: ScenarioDocument) -> bool:
+    with suppress(OSError, UnicodeDecodeError):
+        return split_lines(read_text(Path(document.path))) == document.lines
+    return False

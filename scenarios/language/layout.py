@@ -118,7 +118,7 @@ def split_lines(text: str) -> list[str]:
 
     The last one is empty if the file ends with a line break.
     """
-    return re.split(r"\r*\n|\r", text.removeprefix("\ufeff"))
+    return re.split(r"\r\n?|\n", text.removeprefix("\ufeff"))
 
 
 def read_layout(path: str, text: str) -> SourceLayout:

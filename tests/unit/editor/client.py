@@ -32,7 +32,11 @@ class Editor:
         )
         self.wait(self.client.start_io(sys.executable, "-c", "import raftframe_entry as it; it.main()", "lsp"))
         window = lsp.WindowClientCapabilities(show_document=lsp.ShowDocumentClientCapabilities(support=True))
-        able = lsp.ClientCapabilities(window=window)
+        edits = lsp.ClientCodeActionLiteralOptions(lsp.ClientCodeActionKindOptions(["quickfix"]))
+        actions = lsp.CodeActionClientCapabilities(code_action_literal_support=edits)
+        able = lsp.ClientCapabilities(
+            window=window, text_document=lsp.TextDocumentClientCapabilities(code_action=actions)
+        )
         self.wait(self.client.initialize_async(lsp.InitializeParams(able, initialization_options=options)))
         self.client.initialized(lsp.InitializedParams())
 
