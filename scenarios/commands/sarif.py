@@ -33,9 +33,15 @@ def as_sarif(annotations: Collection[Annotation]) -> _Json:
     return {"$schema": SCHEMA, "version": "2.1.0", "runs": [run]}
 
 
+def _message(text: str) -> _Json:
+    """Return *text* as a message. SARIF reads `{0}` as a placeholder (§3.11.5), and `[a](1)` as a link (§3.11.6)."""
+    without_links = re.sub(r"\[([^][]*)\](?=\()", r"\\[\1\\]", text)
+    return {"text": re.sub(r"[{}]", r"\g<0>\g<0>", without_links)}
+
+
 def _rule(name: str) -> _Json:
     """Return the description of a rule. Code scanning shows it above each result."""
-    text = {"text": INVARIANTS.get(name, name)}
+    text = _message(INVARIANTS.get(name, name))
     return {"id": name, "shortDescription": text, "fullDescription": text, "help": text}
 
 
@@ -44,7 +50,7 @@ def _result(annotation: Annotation, rule_index: int) -> _Json:
         "ruleId": annotation.rule,
         "ruleIndex": rule_index,
         "level": "error" if annotation.is_error else "warning",
-        "message": {"text": annotation.message},
+        "message": _message(annotation.message),
         "locations": [_location(annotation.place or _place_of_command())],
     }
 

@@ -11,6 +11,7 @@ import pytest
 
 from scenarios.commands.annotations import Annotation
 from scenarios.commands.github import LARGEST_SUMMARY_BYTES, show_on_github, workflow_command
+from scenarios.commands.sarif import as_sarif
 from scenarios.language.terms import Span
 from tests.unit.views.samples import departing, two_leaders
 
@@ -183,6 +184,16 @@ def test_a_summary_is_never_too_large_for_github(summary: Path) -> None:
 
 REQUIRED = {"run": ["tool", "results"], "driver": ["name"], "rule": ["id"], "result": ["message", "locations"]}
 """What the schema of SARIF 2.1.0 and GitHub's code scanning require."""
+
+
+@pytest.mark.parametrize(
+    ("text", "written"),
+    [("has {0} and {{", "has {{0}} and {{{{"), ("calls[0](1) of [1, 2]", "calls\\[0\\](1) of [1, 2]")],
+)
+def test_sarif_reads_no_placeholder_or_link_in_a_text(text: str, written: str) -> None:
+    (run,) = as_sarif([Annotation(rule=text, subject="", headline=text)])["runs"]
+
+    assert run["results"][0]["message"] == run["tool"]["driver"]["rules"][0]["help"] == {"text": written}
 
 
 def test_sarif_names_the_line_and_the_rule(call: Call) -> None:
