@@ -54,16 +54,22 @@ class CountLimit:
 
 
 @contextmanager
-def open_recording(path: Path, limit: CountLimit | None = None) -> Iterator[TextIO]:
+def open_recording(
+    path: Path, limit: CountLimit | None = None, *, has_other_lines: Callable[[str], bool] | None = None
+) -> Iterator[TextIO]:
     """Yield the text of *path*, with `\\n` for every kind of line end. `-` is the standard input.
 
-    Raise UsageError if the file cannot be read, is no text, or exceeds a limit.
+    Raise UsageError if the file cannot be read, is no text, or exceeds a limit. *has_other_lines* tells from the
+    beginning of a file whether other programs write into it too, in any encoding. Then a byte that is not UTF-8 becomes
+    a lone surrogate, and the reader must refuse it where it counts.
     """
     with ExitStack() as stack:
         try:
             stream = _decompressed(path, _seekable(path, stack))
             encoding = _encoding_of(path, stream)
-            _scan(path, stream, encoding, limit)
+            is_mixed = encoding == "utf-8-sig" and has_other_lines and has_other_lines(_beginning(stream))
+            errors = "surrogateescape" if is_mixed else "strict"
+            _scan(path, stream, codecs.getincrementaldecoder(encoding)(errors), limit)
         except (FileNotFoundError, NotADirectoryError):
             raise UsageError(f"there is no file {path}") from None
         except (EOFError, zlib.error, lzma.LZMAError, gzip.BadGzipFile) as error:
@@ -71,7 +77,7 @@ def open_recording(path: Path, limit: CountLimit | None = None) -> Iterator[Text
         except OSError as error:
             raise UsageError(f"{path} cannot be read: {error.strerror or error}") from error
         try:
-            yield stack.enter_context(io.TextIOWrapper(stream, encoding))
+            yield stack.enter_context(io.TextIOWrapper(stream, encoding, errors))
         except MemoryError:
             raise UsageError(f"{path} does not fit into the memory: allow more, or record a shorter run") from None
 
@@ -97,6 +103,12 @@ def _first_bytes(stream: IO[bytes]) -> bytes:
     return first
 
 
+def _beginning(stream: IO[bytes]) -> str:
+    first = stream.read(_BLOCK)
+    stream.seek(0)
+    return first.decode("utf-8-sig", "replace")
+
+
 def _decompressed(path: Path, stream: IO[bytes]) -> IO[bytes]:
     first = _first_bytes(stream)
     for magic, kind in _ARCHIVES.items():
@@ -115,9 +127,9 @@ def _encoding_of(path: Path, stream: IO[bytes]) -> str:
     return "utf-8-sig"
 
 
-def _scan(path: Path, stream: IO[bytes], encoding: str, limit: CountLimit | None) -> None:
+def _scan(path: Path, stream: IO[bytes], decoder: codecs.IncrementalDecoder, limit: CountLimit | None) -> None:
     """Read all of *stream* to check its encoding and its limits, and go back to its beginning."""
-    decoder, size, line, count = codecs.getincrementaldecoder(encoding)(), 0, 1, 0
+    size, line, count = 0, 1, 0
     while True:
         block = stream.read(_BLOCK)
         size += len(block)
@@ -126,7 +138,7 @@ def _scan(path: Path, stream: IO[bytes], encoding: str, limit: CountLimit | None
             text = decoder.decode(block, final=not block)
         except UnicodeDecodeError as error:
             line += error.object[: error.start].count(b"\n")
-            name = encoding.removesuffix("-sig").upper()
+            name = error.encoding.upper().removesuffix("-LE").removesuffix("-BE")
             raise UsageError(
                 f"{path} is not {name} text: line {line} has the byte {error.object[error.start]:#04x}; "
                 "save the file as UTF-8"

@@ -62,7 +62,7 @@ class InjectedFault:
 @define
 class RecordedHistory:
     """The calls of clients in the order of their beginnings, and faults. `has_times` is False if times only count
-    events. `lines` has the line of the file in which each call begins.
+    events. `lines` has the line of the file in which each call begins. `unread_keys` are the user's own.
     """
 
     calls: list[ClientCall] = field(factory=list)
@@ -70,6 +70,7 @@ class RecordedHistory:
     has_times: bool = False
     lines: array[int] = field(factory=lambda: array("L"))
     is_jepsen: bool = False
+    unread_keys: list[str] = field(factory=list)
 
 
 class CallRecorder:

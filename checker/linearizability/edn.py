@@ -73,6 +73,10 @@ _CONSTANTS: Final = {
 }
 
 
+class _EarlyEndError(ValueError):
+    """The text ends within a value."""
+
+
 class _SyntaxError(Exception):
     """The text is no EDN. The arguments are the place and the problem."""
 
@@ -122,7 +126,7 @@ def _next_in(window: TextWindow) -> tuple[list[object], int]:
         values, end = _read_element(window.text, window.place, window.place + window.longest + 1)
     except _SyntaxError as error:
         place, problem = error.args
-        if not problem.startswith("the EDN ends") or len(window.text) - window.place <= window.longest:
+        if not isinstance(error.__cause__, _EarlyEndError) or len(window.text) - window.place <= window.longest:
             raise window.error(place, problem) from None
         values, end = [], len(window.text)
     if end - window.place > window.longest:
@@ -161,8 +165,8 @@ def _read_element(text: str, begin: int, end: int = 1 << 62) -> tuple[list[objec
                 opened, items = outer.pop()
                 items += values
     except ValueError as error:
-        place = begin if str(error).startswith("the EDN ends") else token.start(token.lastindex or 0)
-        raise _SyntaxError(place, str(error)) from None
+        place = begin if isinstance(error, _EarlyEndError) else token.start(token.lastindex or 0)
+        raise _SyntaxError(place, str(error)) from error
     raise AssertionError("the last token is the end of the text")
 
 
@@ -199,7 +203,7 @@ def _quoted(token: re.Match[str], opened: str) -> object:
             raise ValueError(f"{text:.40} is no character of EDN")
         return _scalar(character)
     if token[_WRONG] in ("", '"'):
-        raise ValueError(f"the EDN ends within {'a string' if token[_WRONG] else opened or 'a value'}")
+        raise _EarlyEndError(f"the EDN ends within {'a string' if token[_WRONG] else opened or 'a value'}")
     raise ValueError(f"this is not EDN: {token[_WRONG]} is in the wrong place")
 
 

@@ -18,7 +18,7 @@ from checker.input_files import CountLimit, TextWindow, json_at, numbered_lines,
 from checker.linearizability import edn, jepsen
 from checker.linearizability.calls import LONGEST_EVENT, MOST_RECORDS, InjectedFault, RecordedHistory
 from checker.linearizability.jepsen_log import read_log
-from checker.linearizability.json_events import history_of_json, read_json_values
+from checker.linearizability.json_events import history_of_json, is_of_jepsen, read_json_values
 from checker.linearizability.models import MODELS, BuiltInModel, ClassModel, as_plain, as_tuple
 
 __all__ = [
@@ -38,8 +38,12 @@ _EDN: Final = re.compile(r"(?:[\s,]++|;[^\n]*+)*+(?:\{|\#_|\#[\w.]++\s*+\{|[\[(]
 
 def load_history(path: Path) -> RecordedHistory:
     """Return the history in a file, for `fit_history`. Raise UsageError if there is none."""
-    with open_recording(path, _LIMIT) as stream:
+    with open_recording(path, _LIMIT, has_other_lines=_is_log) as stream:
         return _read(stream)
+
+
+def _is_log(beginning: str) -> bool:
+    return bool(beginning.strip()) and not _JSON.match(beginning) and not _EDN.match(beginning)
 
 
 def read_history(text: str) -> RecordedHistory:
@@ -59,7 +63,7 @@ def _read(stream: TextIO) -> RecordedHistory:
     if _JSON.match(window.text):
         values = read_json_values(window)
         first = next(values)
-        if "process" in first[1] or "type" in first[1]:
+        if is_of_jepsen(first[1]):
             return jepsen.history_of_events(jepsen.events_of_json(chain([first], values)))
         return history_of_json(chain([first], values))
     if _EDN.match(window.text):

@@ -4,6 +4,8 @@ An event is a line with the columns process, type, function and value. A further
 may go on in the next lines. In a log, an event has a prefix, and the lines of other loggers lie between the events.
 
 A line that looks like a damaged event is an error in both files. In `history.txt`, so is every other unknown line.
+
+Java writes a log in the code page of the system. Bytes that are not UTF-8 are an error only in the columns of a call.
 """
 
 from __future__ import annotations
@@ -26,6 +28,7 @@ _DAMAGED: Final = re.compile(r"[0-9]+(?:[ \t]+:|\t|[ \t]+(?:invoke|ok|fail|info)
 _NEW_RUN: Final = re.compile(r"\bjepsen\.core\b.{0,4}Running test")
 _ANALYSIS: Final = re.compile(r"\bjepsen\.core\b.{0,4}(?:Run complete|Analyzing|Analysis)")
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
+_OTHER_BYTE: Final = re.compile("[\udc80-\udcff]")  # as `open_recording` decodes it
 _EXAMPLE: Final = "such as `0  :invoke  :read  nil`"
 
 
@@ -70,17 +73,19 @@ class _LogReader:
             self.has_prefixes = len(words) > 1
         if self.has_prefixes and self._is_in_analysis and len(words) == 1:
             return None  # the checker prints parts of the history again
+        _refuse_other_bytes(words[-1] + found[2])
         process, kind, rest = _process_of(words[-1]), found[1], line[found.end() :]
         self._processes.add(process)
         self._is_in_free_text = process == NEMESIS or "\t" in rest or "  " in rest
         if process == NEMESIS or kind in ("fail", "info"):
-            return JepsenEvent(number, process, kind, found[2].removeprefix(":"), None if rest == "nil" else rest)
+            text = None if rest == "nil" else _OTHER_BYTE.sub("\ufffd", rest)
+            return JepsenEvent(number, process, kind, found[2].removeprefix(":"), text)
         column = rest.partition("\t")[0]
         return JepsenEvent(number, process, kind, found[2].removeprefix(":"), _value_in(column.rstrip()))
 
     def _is_event(self, words: list[str], found: re.Match[str]) -> bool:
         """Check whether the *words* before a type are a prefix and a process, and not a printed map or a sentence."""
-        if words[-1] in (":type", ":f") or not _PROCESS.fullmatch(words[-1]):
+        if words[-1] in (":type", ":f") or not _PROCESS.fullmatch(_OTHER_BYTE.sub("x", words[-1])):
             return False
         if "\t" in found[0] or found[1] == "invoke" or _LOGGER.search(f"{words[0]} "):
             return True
@@ -119,8 +124,17 @@ def _value_in(column: str) -> object:
     if not column:
         raise UsageError(f"the value is missing: an event has four columns, {_EXAMPLE}")
     try:
-        return read_value(column)
+        return read_value(_refuse_other_bytes(column))
     except UsageError:
         if "  " not in column:
             raise
-        return read_value(column.partition("  ")[0])
+        return read_value(_refuse_other_bytes(column.partition("  ")[0]))
+
+
+def _refuse_other_bytes(text: str) -> str:
+    """Return *text*. Raise UsageError if it has a byte that is not UTF-8."""
+    if not text.isascii() and (found := _OTHER_BYTE.search(text)):
+        raise UsageError(
+            f"the event is not UTF-8 text: it has the byte {ord(found[0]) & 0xFF:#04x}; save the file as UTF-8"
+        )
+    return text

@@ -13,13 +13,14 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 
-from checker.errors import UsageError, did_you_mean
+from checker.errors import UsageError
 from checker.input_files import TextWindow, json_at, too_long
 from checker.linearizability.calls import MOST_RECORDS, CallRecorder, ClientCall, RecordedHistory
 from checker.linearizability.models import as_plain
 
 _KINDS: Final = ("call", "return", "no_effect", "fault")
 _KEYS: Final = (*_KINDS, "client", "time", "server", "object")
+_MOST_KEYS: Final = 30  # that are remembered for the report
 _SIZES: Final = (1 << 9, 1 << 13, 1 << 17, 1 << 21)  # characters
 _BLANK: Final = re.compile(r"\s*+")
 
@@ -82,10 +83,17 @@ class _EventHead(NamedTuple):
     object: Any
 
 
+def is_of_jepsen(event: dict[str, Any]) -> bool:  # Any: JSON
+    """Check whether *event* is Jepsen's. One of raftframe may have the user's own `type` or `process`."""
+    keys = event.keys()
+    return keys >= {"process", "type", "f"} or (keys.isdisjoint(_KINDS) and not keys.isdisjoint(("process", "type")))
+
+
 def history_of_json(values: Iterable[tuple[int, Any]]) -> RecordedHistory:
     """Return the history of raftframe's own events, which come with the numbers of their lines."""
     lines, times, heads, contents = array("L"), list[float](), list[_EventHead](), list[object]()  # columns are small
     shared, has_times = lru_cache(1 << 16, typed=True)(_EventHead), False
+    keys: set[str] = set()
     for line, plain in values:
         is_timed = isinstance(plain, dict) and "time" in plain
         has_times = has_times if lines else is_timed
@@ -96,11 +104,13 @@ def history_of_json(values: Iterable[tuple[int, Any]]) -> RecordedHistory:
         if is_timed != has_times:
             untimed = lines[0] if is_timed else line
             raise UsageError(f"line {untimed} has no time, and others have one: give all lines a time, or none")
+        if len(keys) < _MOST_KEYS:
+            keys.update(plain)
         lines.append(line)
         times.append(time)
         heads.append(shared(*head))
         contents.append(content)
-    recorder = CallRecorder(RecordedHistory(has_times=has_times))
+    recorder = CallRecorder(RecordedHistory(has_times=has_times, unread_keys=sorted(keys - {*_KEYS})))
     for place in np.argsort(np.array(times, object), kind="stable"):  # events at the same time keep their order
         try:
             _record(lines[place], times[place], heads[place], contents[place], recorder)
@@ -111,12 +121,13 @@ def history_of_json(values: Iterable[tuple[int, Any]]) -> RecordedHistory:
 
 def _checked(plain: Any, place: int) -> tuple[float, tuple[str, str, str | None, object], object]:
     """Return the time, the head and the content of the event at *place*."""
-    kinds = [name for name in _KINDS if name in plain] if isinstance(plain, dict) else []
+    keys = plain if isinstance(plain, dict) else {}
+    for name in keys:
+        if name not in _KEYS and (meant := _meant_key(name)) and meant not in keys:
+            raise UsageError(f"there is no key {name!r}; did you mean {meant!r}? If it is your own, rename it")
+    kinds = [name for name in _KINDS if name in keys]
     if len(kinds) != 1:
         raise UsageError(f"an event has one of the keys {', '.join(_KINDS)}; it has {', '.join(kinds) or 'none'}")
-    for name in plain:
-        if name not in _KEYS:
-            raise UsageError(f"there is no key {name!r}; {did_you_mean(name, _KEYS)}")
     if place >= 2 * MOST_RECORDS:
         raise UsageError(f"the history has more than {MOST_RECORDS:,} calls and faults, which is the limit")
     time, (kind,), server = plain.get("time", place), kinds, plain.get("server")
@@ -126,6 +137,27 @@ def _checked(plain: Any, place: int) -> tuple[float, tuple[str, str, str | None,
         raise UsageError(f"a {kind} needs a client")
     head = kind, str(plain.get("client")), None if server is None else str(server), as_plain(plain.get("object"))
     return time, head, _content(kind, plain[kind])
+
+
+@lru_cache(maxsize=1024)
+def _meant_key(name: str) -> str | None:
+    """Return the key that *name* misspells: by its case, by one typing mistake, or as an abbreviation such as `obj`."""
+    word = re.sub(r"[\W_]", "", name.lower())
+    for key in _KEYS:
+        letters = key.replace("_", "")
+        if (len(word) >= 3 and letters.startswith(word)) or _differs_by_one_mistake(word, letters):
+            return key
+    return None
+
+
+def _differs_by_one_mistake(word: str, right: str) -> bool:
+    """Check whether one letter is added, missing, swapped or wrong. A wrong first one makes another word: `wall`."""
+    same = next((place for place, (one, other) in enumerate(zip(word, right, strict=False)) if one != other), None)
+    if same is None:
+        return abs(len(word) - len(right)) <= 1
+    word, right = word[same:], right[same:]
+    is_wrong = same > 0 and word[1:] == right[1:]
+    return is_wrong or word[1:] == right or word == right[1:] or word == right[1::-1] + right[2:]
 
 
 def _content(kind: str, given: Any) -> object:

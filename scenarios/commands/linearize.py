@@ -187,6 +187,8 @@ def _remarks(
     """Yield what the verdict rests on, beyond the calls."""
     from checker.linearizability.texts import describe_value
 
+    if history.unread_keys:
+        yield f"These keys were not read: {', '.join(map(describe_value, history.unread_keys))}."
     if all(call.returned is None for call in history.calls):
         yield "No call has an answer, so nothing was checked."
     elif _is_register(model):
@@ -225,6 +227,7 @@ def _as_json(
         "model": model.name,
         "initial": as_json(model.initial) if _is_register(model) else None,
         "calls": len(history.calls),
+        "unread_keys": history.unread_keys,
         "parts": judgement.parts,
         "contradiction": found,
     }

@@ -138,12 +138,13 @@ def test_files_are_read_however_they_were_saved(tmp_path: Path, form: str, saved
 @pytest.mark.parametrize(
     ("content", "problem"),
     [
-        (f"\n{WRITES['log']}".encode("latin-1"), "not UTF-8 text: line 2 has the byte 0xe9"),
+        (f"\n{WRITES['log']}".encode("latin-1"), "line 2: the event is not UTF-8 text: it has the byte 0xe9"),
+        (f"\n{WRITES['edn']}".encode("latin-1"), "not UTF-8 text: line 2 has the byte 0xe9"),
         (WRITES["log"].encode("utf-16-le"), "UTF-16 without a byte order mark"),
         (gzip.compress(WRITES["log"].encode(), mtime=0)[:-9], "is damaged"),
         (b"PK\x03\x04", "a zip archive"),
     ],
-    ids=["latin-1", "utf-16", "cut", "zip"],
+    ids=["latin-1 in a log", "latin-1", "utf-16", "cut", "zip"],
 )
 def test_a_file_that_is_no_text_is_refused_with_the_cause(tmp_path: Path, content: bytes, problem: str) -> None:
     (tmp_path / "history").write_bytes(content)
@@ -206,3 +207,50 @@ def test_json_is_read_in_any_layout(values: list[object], indent: int | None, is
     texts = [json.dumps(one, indent=indent, ensure_ascii=False) for one in ([events] if is_array else events)]
 
     assert [call.operation for call in read_history("\n".join(texts)).calls] == [("write", one) for one in values]
+
+
+@pytest.mark.parametrize("encoding", ["gbk", "shift-jis", "euc-kr", "cp1251"])
+def test_a_log_may_have_any_encoding_outside_of_its_calls(tmp_path: Path, encoding: str) -> None:
+    lines = [
+        "INFO jepsen.core: Привет",
+        "INFO jepsen.util: 0\t:invoke\t:write\t1",
+        "INFO jepsen.util: :nemesis\t:info\t:start\tЯ",
+        "INFO jepsen.util: 0\t:info\t:write\t1\tЯ",
+        "INFO jepsen.util: 1  :invoke  :read  nil",
+        "INFO jepsen.util: 1  :ok  :read  1  Я",
+    ]
+    (tmp_path / "jepsen.log").write_bytes("\r\n".join(lines).encode(encoding))
+
+    history = load_history(tmp_path / "jepsen.log")
+
+    assert [(call.operation, call.answer) for call in history.calls] == [(("write", 1), None), (("read", None), 1)]
+    assert "\ufffd" in history.faults[0].text
+
+
+@pytest.mark.parametrize("event", ["é :invoke :read nil", "0 :invoke :é nil", '0 :invoke :write "a  é"'])
+def test_a_call_with_bytes_of_another_encoding_is_never_skipped(tmp_path: Path, event: str) -> None:
+    (tmp_path / "jepsen.log").write_bytes(f"INFO jepsen.util: {event}".encode("latin-1"))
+
+    with pytest.raises(UsageError, match="line 1: "):
+        load_history(tmp_path / "jepsen.log")
+
+
+@pytest.mark.parametrize("key", ["id", "request_id", "type", "process", "timeout", "wall", "caller", "service", "é"])
+def test_a_key_of_the_user_is_ignored_and_named(key: str) -> None:
+    events = [{key: 7, "client": "a", "call": ["write", 1]}, {"client": "a", "return": None, key: [7]}]
+
+    history = read_history(json.dumps(events))
+
+    assert (history.calls, history.unread_keys) == ([ClientCall("a", ("write", 1), 0, 1)], [key])
+
+
+@pytest.mark.parametrize(
+    ("key", "meant"),
+    [
+        *((key, "time") for key in ("tiem", "Time", "tme", "timme", "tine", "time ", "itme")),
+        *(("obj", "object"), ("bject", "object"), ("retrun", "return"), ("no-effect", "no_effect")),
+    ],
+)
+def test_a_misspelt_key_is_an_error(key: str, meant: str) -> None:
+    with pytest.raises(UsageError, match=f"line 1: there is no key '{key}'; did you mean '{meant}'"):
+        read_history(json.dumps({"client": "a", "call": ["write", 1], key: 1}))
