@@ -9,21 +9,26 @@ import click
 from checker.errors import UsageError
 from checker.traces.files import write_file
 from scenarios.commands.common import json_option, print_json
+from scenarios.commands.lint import skip_others_option
 
 
 @click.command("fmt")
 @click.argument("paths", nargs=-1, required=True, type=click.Path(path_type=Path))
 @click.option("--check", "only_check", is_flag=True, help="Change nothing; exit 1 if a file needs formatting.")
+@skip_others_option
 @json_option
-def command(paths: tuple[Path, ...], only_check: bool, as_json: bool) -> None:
+def command(paths: tuple[Path, ...], only_check: bool, skip_others: bool, as_json: bool) -> None:
     """Format scenario files. Comments and meaning stay unchanged."""
     from scenarios.language.diagnostics import render
     from scenarios.language.files import read_text, reading_problem
     from scenarios.language.formatter import format_text
+    from scenarios.language.project import is_of_another_tool
 
     changed: list[str] = []
     errors: list[str] = []
     for path in _files(paths):
+        if skip_others and is_of_another_tool(path):
+            continue
         try:
             before = read_text(path)
         except (OSError, UnicodeDecodeError) as error:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
@@ -14,19 +15,26 @@ if TYPE_CHECKING:
     from scenarios.language.diagnostics import Diagnostic
     from scenarios.language.loaded import LoadedFile
 
+skip_others_option = click.option(
+    "--skip-others", is_flag=True, help="Skip files without a line `scenario:`, which belong to other tools."
+)
+
 
 @click.command("lint")
 @click.argument("paths", nargs=-1, required=True)
 @click.option("--mode", type=click.Choice(["sim", "threads", "udp"]), default="sim", show_default=True)
+@skip_others_option
 @json_option
-def command(paths: tuple[str, ...], mode: str, as_json: bool) -> None:
+def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool) -> None:
     """Report errors and warnings of scenario files without running them.
 
     Exits 2 if there are errors, 1 if there are only warnings.
     """
     from scenarios.language.diagnostics import render
+    from scenarios.language.project import is_of_another_tool
 
     loaded = [each.file for each in load_all(paths, mode=mode, imports=False)]
+    loaded = [file for file in loaded if not (skip_others and is_of_another_tool(Path(file.path)))]
     errors = [diagnostic for file in loaded for diagnostic in (*file.errors, *header_errors(file))]
     warnings = [diagnostic for file in loaded for diagnostic in file.warnings]
     if as_json:

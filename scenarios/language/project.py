@@ -12,6 +12,7 @@ from pathlib import Path
 SUFFIX = ".scenario"
 MARKERS = ("pyproject.toml", ".git")
 LIBRARY = Path(__file__).resolve().parents[1] / "library"
+_MOST_HEADER_BYTES = 1 << 20
 _OWN_HEADER = re.compile(r"^\ufeff?[ \t\xa0]*(scenario|servers)[ \t\xa0]*:", re.MULTILINE)
 
 NO_SCENARIO = "this is not a scenario: the header line `scenario: TITLE` is missing"
@@ -20,6 +21,20 @@ NO_SCENARIO = "this is not a scenario: the header line `scenario: TITLE` is miss
 def is_scenario(text: str) -> bool:
     """Check whether *text* has one of the two header lines without which no scenario can run, or is empty."""
     return _OWN_HEADER.search(text.replace("\r", "\n")) is not None or not text.strip()
+
+
+def is_of_another_tool(path: Path) -> bool:
+    """Check whether the file *path* has none of our header lines. An empty or unreadable one counts as ours."""
+    try:
+        if not path.is_file():
+            return False
+        with path.open("rb") as file:
+            start = file.read(_MOST_HEADER_BYTES)
+    except OSError:
+        return False
+    return not is_scenario(
+        start.decode("utf-16" if start[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "replace")
+    )
 
 
 def project_of(path: Path) -> Path:

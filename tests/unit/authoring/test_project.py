@@ -181,6 +181,19 @@ def test_the_hooks_of_pre_commit_are_commands_that_take_files():
     assert Path("a.scenario").read_text() == "scenario: a\n\nelect s1\n"
 
 
+@pytest.mark.parametrize("content", [b"Feature: x\n  Scenario:   y\n", b"\x00\xff\x01", "<a>é</a>".encode("latin-1")])
+def test_the_hooks_of_pre_commit_skip_only_files_of_other_tools(content):
+    Path("other.scenario").write_bytes(content)
+    Path("ours.scenario").write_bytes("scenario: é\n".encode("latin-1"))
+
+    hooks = [hook["entry"].split()[1:] for hook in yaml.safe_load((ROOT / ".pre-commit-hooks.yaml").read_text())]
+
+    assert [invoke(*hook, "other.scenario")[0] for hook in hooks] == [0, 0]
+    assert [invoke(*hook, "other.scenario", "ours.scenario")[0] for hook in hooks] == [2, 2]
+    assert [invoke(hook[0], "other.scenario")[0] for hook in hooks] == [2, 2]
+    assert Path("other.scenario").read_bytes() == content
+
+
 def test_bash_completes_commands_and_flags():
     program = Path(sys.executable).with_name("raftframe")
     script = f"""eval "$({program} completion bash)"
