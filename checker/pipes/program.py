@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import select
 import signal
 import subprocess
@@ -15,19 +16,26 @@ from typing import IO, Final
 from checker.machine import require_unix
 
 START_S: Final = 60.0  # the program may have to be compiled first
+MAX_LINE_BYTES: Final = 64 << 20
 MAX_LOG_BYTES: Final = 1_000_000
 MAX_SHOWN: Final = 200
+SHOWN_LINES: Final = 16  # of each end of a log: Go and Java name the cause first, and Python last
+# These parts of a stack differ between two runs, and the same failure has to read the same.
+_VOLATILE: Final = re.compile(r" \+0x[0-9a-f]+|(?<=0x)[0-9a-f]{6,}\??|(?<=goroutine) \d+|(?<=') \(\d+\)(?= panicked)")
 
 
 class ProgramError(Exception):
     """The program reported an error, ended, or printed something that is no answer."""
 
 
-class Program:
-    """A running program. It ends with this object, or with the process that started it.
+class ProgramTimeoutError(ProgramError):
+    """The program took too long."""
 
-    Every answer may take *timeout_s*. Do not use the program after a ProgramError: a late line would be taken for the
-    next answer.
+
+class Program:
+    """A running program. It ends with `close`, with this object, or with the process that started it.
+
+    Close the program after a ProgramError: a late line would be taken for the next answer.
     """
 
     def __init__(self, command: Sequence[str], timeout_s: float) -> None:
@@ -42,7 +50,7 @@ class Program:
             log.close()
             raise
         assert process.stdin is not None and process.stdout is not None  # they are pipes
-        weakref.finalize(self, _end, process, (process.stdin, process.stdout, log), self.owner)
+        self.close = weakref.finalize(self, _end, process, (process.stdin, process.stdout, log), self.owner)
         self._process, self._log = process, log.fileno()
         self._input, self._output = process.stdin.fileno(), process.stdout.fileno()
         os.set_blocking(self._input, False)
@@ -50,18 +58,22 @@ class Program:
         self._can_read.register(self._output, select.POLLIN)
         self._can_write.register(self._input, select.POLLOUT)
         self._log_size = 0  # before the last request
-        self.first_line = self._read_line(START_S)
+        try:
+            self.first_line = self._read_line(START_S)
+        except BaseException:
+            self.close()
+            raise
 
-    def ask(self, request: str) -> str:
-        """Return the line that answers the line *request*."""
-        if self._can_read.poll(0):
-            raise ProgramError(f"the program printed {shorten(self._read_line(0))} without a request")
+    def ask(self, request: str, timeouts: int = 1) -> bytes:
+        """Return the line that answers the line *request*. It may take *timeouts* times `timeout_s`."""
+        if self._can_read.poll(0) and (unasked := self._read_chunk().strip()):
+            raise ProgramError(f"the program printed {_show(unasked)} without a request; print logs on stderr")
         self._log_size = os.fstat(self._log).st_size
         if self._log_size > MAX_LOG_BYTES:
             os.truncate(self._log, 0)
             self._log_size = 0
-        self._write(request.encode())
-        return self._read_line(self._timeout_s)
+        self._write(request.encode(errors="backslashreplace"))  # half a surrogate pair becomes its escape of JSON
+        return self._read_line(self._timeout_s * timeouts)
 
     def _write(self, data: bytes) -> None:
         unsent = memoryview(data)
@@ -70,44 +82,66 @@ class Program:
                 unsent = unsent[os.write(self._input, unsent) :]
             except BlockingIOError:
                 if not self._can_write.poll(self._timeout_s * 1000):
-                    raise ProgramError(f"the program has not read its input for {self._timeout_s:g} s") from None
+                    raise ProgramTimeoutError(f"the program has not read its input for {self._timeout_s:g} s") from None
             except BrokenPipeError:
                 raise self._ended() from None
 
-    def _read_line(self, timeout_s: float) -> str:
+    def _read_chunk(self) -> bytes:
+        chunk = os.read(self._output, 1 << 16)
+        if not chunk:
+            raise self._ended()
+        return chunk
+
+    def _read_line(self, timeout_s: float) -> bytes:
+        """Return the next line that is not blank, without its end."""
         deadline = time.monotonic() + timeout_s
-        data = bytearray()
-        while not data.endswith(b"\n"):
-            if not self._can_read.poll(max(0.0, deadline - time.monotonic()) * 1000):
-                printed = f"; so far it has printed {shorten(data.decode(errors='replace'))}" if data else ""
-                raise ProgramError(f"the program has not printed a line for {timeout_s:g} s{printed}")
-            chunk = os.read(self._output, 1 << 16)
-            if not chunk:
-                raise self._ended()
+        data, chunk = bytearray(), b""
+        while b"\n" not in chunk:
+            left_s = deadline - time.monotonic()
+            if not self._can_read.poll(max(0.0, left_s) * 1000) or (left_s < -timeout_s and not data):
+                hint = f"; so far it has printed {_show(data)}, without a line's end" if data else ""
+                raise ProgramTimeoutError(f"the program has not printed a line for {timeout_s:g} s{hint}")
+            chunk = self._read_chunk() if data else self._read_chunk().lstrip()
             data += chunk
-        if data.count(b"\n") > 1:
-            lines = data.decode(errors="replace")
-            raise ProgramError(f"the program printed several lines at once: {shorten(lines)}; print logs on stderr")
-        try:
-            return data.decode()
-        except UnicodeDecodeError as error:
-            raise ProgramError(f"the program printed {shorten(repr(bytes(data)))}, which is no UTF-8") from error
+            if len(data) > MAX_LINE_BYTES:
+                limit = f"{MAX_LINE_BYTES >> 20} MiB"
+                raise ProgramError(f"the program printed a line of more than {limit}, the limit: {_show(data)}")
+        line, _, rest = bytes(data).partition(b"\n")
+        if rest.strip(b" \t\r\n\0"):  # UTF-16 has a zero there, and is named when the line is decoded
+            way_out = "print each value on one line, without indentation, and logs on stderr"
+            raise ProgramError(f"the program printed several lines at once: {_show(data)}; {way_out}")
+        return line
 
     def _ended(self) -> ProgramError:
-        """Return an error with the first and last line that the program logged since the last request."""
+        """Return an error with what the program has logged since the last request."""
         try:
             code = self._process.wait(self._timeout_s)
         except subprocess.TimeoutExpired:
             return ProgramError("the program has closed its input or output")
-        lines = os.pread(self._log, MAX_LOG_BYTES, self._log_size).decode(errors="replace").strip().splitlines()
-        log = " ... ".join(shorten(line.strip()) for line in dict.fromkeys([*lines[:1], *lines[-1:]]))
-        return ProgramError(f"the program ended with exit code {code}{log and ': '}{log}")
+        begin = max(self._log_size, os.fstat(self._log).st_size - MAX_LOG_BYTES)
+        text = os.pread(self._log, MAX_LOG_BYTES, begin).decode(errors="replace")
+        lines = [line for line in _VOLATILE.sub("", text).splitlines() if line.strip()]
+        ends = " ... ".join(shorten(line.strip()) for line in dict.fromkeys([*lines[:1], *lines[-1:]]))
+        log = quote_log(lines) if len(lines) > 2 else ""
+        return ProgramError(f"the program ended with exit code {code}{ends and ': '}{ends}{log}")
 
 
 def shorten(text: str) -> str:
     """Return *text* without the line's end, and without its middle if it is long."""
-    text = text.rstrip("\n")
+    text = text.rstrip("\r\n")
     return text if len(text) <= MAX_SHOWN else f"{text[: MAX_SHOWN // 2]} ... {text[-MAX_SHOWN // 2 :]}"
+
+
+def _show(data: bytes | bytearray) -> str:
+    ends = data if len(data) <= 8 * MAX_SHOWN else data[: 4 * MAX_SHOWN] + data[-4 * MAX_SHOWN :]
+    return shorten(ends.decode(errors="replace")).replace("\n", "\\n")
+
+
+def quote_log(lines: Sequence[str]) -> str:
+    """Return both ends of a log or a stack as indented lines, to append to a sentence."""
+    if len(lines) > 2 * SHOWN_LINES:
+        lines = [*lines[:SHOWN_LINES], "...", *lines[-SHOWN_LINES:]]
+    return "".join(f"\n  {shorten(_VOLATILE.sub('', line).expandtabs(4))}" for line in lines if line.strip())
 
 
 def _end(process: subprocess.Popen[bytes], files: Iterable[IO[bytes]], owner: int) -> None:

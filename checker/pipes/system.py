@@ -6,30 +6,36 @@ which it was found. The last one is longer: it goes on with the events that seem
 last histories of earlier states. Each step is run after both, and has to come to the same.
 
 A program that announces `partial` prints only a part of each state. Then only equal histories are the same state.
+
+**What if a node sends when it starts?** An initial state has no messages. So they leave with the node's first step, and
+the event `start`, which the program does not see, is a first step that does nothing else.
 """
 
 from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
 from weakref import WeakValueDictionary
 
+from attrs import evolve
+
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.model.description import describe_as_message
-from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Message, Send, Step
+from checker.model.live import LiveNodes
+from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.objects.ground.values import freeze
-from checker.pipes.program import Program, ProgramError, shorten
+from checker.pipes.connection import Connection
+from checker.pipes.histories import History, history_of, split_events
+from checker.pipes.live import PipeNodes, after_start
+from checker.pipes.program import ProgramError, shorten
+from checker.pipes.protocol import START, WHOLE, FormatError, encode, event_text, read_answer, read_nodes, start_fields
 
 MAX_HISTORY: Final = 2_000  # characters
-START: Final = '{"name":"start"}'
-ANSWER_FIELDS: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error"})
-ANNOUNCEMENT: Final = '{"nodes": ["a", "b"], "events": [{"name": "timeout"}]}'
-
-_encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), sort_keys=True).encode
 
 
 class PipeState:
@@ -38,14 +44,15 @@ class PipeState:
     Two states are equal only if they are the same object: `PipeSystem` makes one for each distinct state.
     """
 
-    __slots__ = ("_contents", "actor", "conflicts", "first", "last", "steps", "system", "text")
+    __slots__ = ("_contents", "actor", "conflicts", "details", "first", "last", "steps", "system", "text", "unsent")
     WRAPS_CONTENTS = True  # scenarios read the fields of `contents`, not these attributes
 
-    def __init__(self, system: PipeSystem, actor: ActorId, text: str, history: str) -> None:
-        self.system, self.actor, self.text = system, actor, text
-        self.first = self.last = history  # events as JSON, with commas between them
-        self.steps: dict[Event, tuple[str, Step | None]] = {}  # the program's line, and what it says
+    def __init__(self, system: PipeSystem, actor: ActorId, text: str, history: History | None, details: str) -> None:
+        self.system, self.actor, self.text, self.details = system, actor, text, details
+        self.first = self.last = history  # None unless the program replays
+        self.steps: dict[Event, Step | None] = {}
         self.conflicts: dict[Event, str] = {}  # events after which a node differs from others in the same state
+        self.unsent: Step | None = None  # the node's start, if its messages have not left yet
         self._contents: Any = None
 
     @property
@@ -65,7 +72,9 @@ class PipeState:
         return self
 
     def __reduce__(self) -> Any:
-        return _restore_state, (self.system, self.actor, self.text, self.first)
+        if self.unsent is not None:
+            return PipeSystem.initial, (self.system, self.actor)
+        return _restore_state, (self.system, self.actor, self.text, ",".join(self.first or ()), self.details)
 
     def __repr__(self) -> str:
         return self.text
@@ -74,54 +83,114 @@ class PipeState:
 class PipeSystem:
     """A system of nodes that run in a program. *command* is the program with its arguments.
 
-    The program announces the nodes and their events. It may take a minute to start, and *timeout_s* for an answer.
-    It is started once, and again if it ends. So make a new PipeSystem after you have changed it.
+    The program announces the nodes and their events. A program of version 2 can be given other *nodes*.
+    It may take a minute to start, and *timeout_s* for an answer. It is started once, and again if it ends. So make a
+    new PipeSystem after you have changed it.
     """
 
     states_per_step = 256
 
-    def __init__(self, command: Sequence[str | Path], *, timeout_s: float = 10.0) -> None:
+    def __init__(
+        self, command: Sequence[str | Path], *, nodes: Sequence[ActorId] | None = None, timeout_s: float = 10.0
+    ) -> None:
         if isinstance(command, str) or not command:
             raise UsageError(f"command is {command!r}; write a list: the program, then its arguments")
-        self._command, self._timeout_s = tuple(map(str, command)), timeout_s
+        self._connection = Connection(tuple(map(str, command)), timeout_s)
+        self._announced = announced = self._connection.announcement
+        try:
+            self.actors = announced.nodes if nodes is None else read_nodes(nodes)
+        except FormatError as error:
+            raise UsageError(str(error)) from None
+        if self.actors != announced.nodes and announced.version == 1:
+            raise UsageError("a program of version 1 has the nodes that it announces; leave nodes= out")
+        self.takes_commands = announced.takes_commands
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
-        self._program: Program | None = None
-        self._states: dict[tuple[ActorId, str], PipeState] = {}  # by contents, or by history if these are partial
-        self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
-        self._replays, self._is_partial, self.actors, self.local_kinds = self._read_announcement()
+        self._original: PipeSystem | None = None  # the system with the default settings, if this is another one
+        self._configure({name: values[0] for name, values in announced.settings.items()})
 
-    def _read_announcement(self) -> tuple[bool, bool, tuple[ActorId, ...], tuple[EventKind, ...]]:
-        command = " ".join(self._command)
-        try:
-            line = self._running_program().first_line
-        except (OSError, ProgramError) as error:
-            raise UsageError(f"{command} does not start: {error}") from error
-        try:
-            announced = json.loads(line)
-            kinds = [EventKind(**{"budget": kind["name"], **kind}) for kind in announced["events"]]
-            self.takes_commands = bool(announced.get("commands"))
-            is_partial = bool(announced.get("partial"))
-            return is_partial or bool(announced.get("replay")), is_partial, tuple(announced["nodes"]), tuple(kinds)
-        except (ValueError, TypeError, KeyError, AttributeError) as error:
-            reason = f"its first line must announce its nodes, as in {ANNOUNCEMENT}"
-            raise UsageError(f"{command} prints {shorten(line)}; {reason}") from error
+    def _configure(self, values: dict[str, Any]) -> None:
+        self._values = values
+        self._states: dict[tuple[ActorId, str, str] | tuple[ActorId, bytes], PipeState] = {}
+        self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
+        self._unsent: dict[ActorId, PipeState] = {}  # initial states with messages
+        self._kinds: tuple[EventKind, ...] | None = None
+        self._texts: dict[Message, str] = {}
+
+    @property
+    def settings(self) -> Mapping[str, Sequence[Any]]:
+        """Return the values of each setting that the program announces. The first value is the default."""
+        return self._announced.settings
+
+    def with_settings(self, values: Mapping[str, Any]) -> PipeSystem:
+        """Return the same system with *values*, and defaults for the rest. Both share one program."""
+        original, chosen = self._original or self, {name: known[0] for name, known in self.settings.items()}
+        for name, value in values.items():
+            if name not in self.settings:
+                raise UsageError(f"the program has no setting {name!r}; {did_you_mean(name, self.settings)}")
+            known = self.settings[name]
+            if (isinstance(known, range) and not isinstance(value, int)) or value not in known:
+                raise UsageError(f"the setting {name} is {value!r}; the program announces {known}")
+            chosen[name] = known[known.index(value)]
+        if chosen == original._values:
+            return original
+        name = f"{original._name} {encode(chosen)}"
+        other = _SYSTEMS.get(name)
+        if other is None:
+            other = _SYSTEMS[name] = object.__new__(type(self))
+            vars(other).update(vars(original), _original=original)
+            other._configure(chosen)
+        return other
+
+    def live(self) -> LiveNodes | None:
+        """Return new live nodes, or None if the program speaks version 1."""
+        if self._announced.version == 1:
+            return None
+        return PipeNodes(self._connection, {one: start_fields(one, self.actors, self._values) for one in self.actors})
+
+    def close(self) -> None:
+        """End the program. The next step starts it again."""
+        self._connection.close()
 
     # --- what the checker calls ---------------------------------------------------------------------------------------
 
+    @property
+    def local_kinds(self) -> tuple[EventKind, ...]:
+        """Return the announced events, and `start` if a node sends when it starts."""
+        if self._kinds is None:
+            with suppress(ProgramError):  # the search calls `initial` too, and reports it
+                for actor in self.actors:
+                    self.initial(actor)
+            self._kinds = (*self._announced.kinds, *([EventKind(START)] if self._unsent else []))
+        return self._kinds
+
     def initial(self, actor: ActorId) -> PipeState:
         """Return the state of *actor* after the event `start`."""
-        nothing = PipeState(self, actor, "null", "")
-        step = self._read_step(nothing, self._ask(nothing, nothing.first, START), START)
-        if step is None or step.sends:
-            raise ProgramError(f"{actor} must begin with a state and no message, not with {step}")
-        return _state(step)
+        is_plain = self._announced.version == 1
+        event = encode({"name": START} if is_plain else start_fields(actor, self.actors, self._values))
+        nothing = PipeState(self, actor, "null", None, "")
+        step = self._new_step(nothing, None, event)
+        if step is None:
+            raise ProgramError(f"{actor} must begin with a state, but its start is impossible")
+        if not step.sends and (is_plain or not step.outputs):
+            return _state(step)
+        if any(kind.name == START for kind in self._announced.kinds):
+            raise ProgramError(f"{actor} sends when it starts, so no announced event may be called {START!r}")
+        if actor not in self._unsent:
+            waiting = self._unsent[actor] = PipeState(self, actor, _state(step).text, None, _state(step).details)
+            waiting.unsent = step
+        return self._unsent[actor]
 
     def step(self, actor: ActorId, state: Any, event: Event) -> Step | None:
         """Return the reaction of *actor*. Raise NondeterminismError if the program has two different ones."""
         owner: PipeSystem = state.system
         if owner is not self:  # the state has come from another process, and brought its system along
             return owner.step(actor, state, event)
+        if state.unsent is not None:
+            step = Step(state.unsent.state) if event == Local(START) else self.step(actor, state.unsent.state, event)
+            return step and after_start(state.unsent, step)
+        if event == Local(START) and EventKind(START) in self.local_kinds and self._unsent:
+            return None
         if event in state.conflicts:
             raise NondeterminismError(state.conflicts[event])
         is_new, is_repeated = event not in state.steps, self._newest == (state, event)
@@ -135,32 +204,60 @@ class PipeSystem:
             raise
         return step
 
-    def read(self, state: PipeState, question: Callable[[Any], Any]) -> Any:
-        """Return question(contents) for the contents of *state*."""
-        return question(state.contents)
+    def read(self, state: Any, question: Callable[[Any], Any]) -> Any:
+        """Return question(contents) for the contents of *state*. The state of a live node is its contents."""
+        return question(state.contents if type(state) is PipeState else state)
 
     def describe_message(self, message: Message) -> str:
-        """Return the field `text` of *message*, if it has one, or all its fields."""
-        return str(message["text"]) if isinstance(message, dict) and "text" in message else describe_as_message(message)
+        """Return the `text` of *message* or of its send, if one has it, or all its fields."""
+        if isinstance(message, dict) and "text" in message:
+            return str(message["text"])
+        return self._texts.get(_frozen(message)) or describe_as_message(message)
 
     # --- steps --------------------------------------------------------------------------------------------------------
 
-    def _react(self, state: PipeState, event: Event, history: str) -> Step | None:
+    def _react(self, state: PipeState, event: Event, history: History | None) -> Step | None:
         """Return the reaction to *event* after *history*. Raise NondeterminismError if another one is known."""
-        text = _event_text(event)
+        text = event_text(event)
         if event in state.steps:
-            known, step = state.steps[event]
-            line = self._ask(state, history, text)
-            if line != known and _encode(self._parse(line)) != _encode(json.loads(known)):  # the order may differ
+            if not self._is_repeated(state, history, text, state.steps[event]):
                 raise NondeterminismError(self._explain(state, text))
-            return step
-        line = self._ask(state, history, text)
-        step = self._read_step(state, line, text)
-        state.steps[event] = line, step
-        if step is not None and self._replays and not self._is_partial:
-            after, before = _state(step), state.last if len(state.last) < MAX_HISTORY else state.first
-            after.last = max(after.last, _join(before, text), key=len)
+            return state.steps[event]
+        step = state.steps[event] = self._new_step(state, history, text)
+        if step is not None and state.last is not None and not self._announced.is_partial:
+            after, longer = (
+                _state(step),
+                History(state.last if state.last.characters < MAX_HISTORY else state.first, text),
+            )
+            if after.last is not None and longer.characters > after.last.characters:
+                after.last = longer
         return step
+
+    def _new_step(self, state: PipeState, history: History | None, event: str) -> Step | None:
+        """Return the reaction to *event* in *state*. Raise ProgramError if the node fails."""
+        answer = self._connection.answer(state.actor, state.text, history, event)
+        step = read_answer(answer, WHOLE, self._announced.version)
+        if step is None:
+            return None
+        reached = History(state.first, event) if self._announced.replays else None
+        sends = tuple([Send(send.target, _frozen(send.message)) for send in step.sends])
+        for send, printed in zip(sends, answer.get("sends") or (), strict=True):
+            if self._announced.version > 1 and printed.get("text"):
+                self._texts[send.message] = printed["text"]
+        after = self._state_of(state.actor, encode(step.state), reached, _details(answer))
+        return Step(after, sends, step.marks, tuple(map(_frozen, step.outputs)), disconnects=step.disconnects)
+
+    def _is_repeated(self, state: PipeState, history: History | None, event: str, known: Step | None) -> bool:
+        """Check whether *event* has the reaction *known* after *history*."""
+        try:
+            answer = self._connection.answer(state.actor, state.text, history, event)
+            step = read_answer(answer, WHOLE, self._announced.version)
+        except ProgramError:
+            return False
+        if step is None or known is None:
+            return step is known
+        is_same_state = (encode(step.state), _details(answer)) == (_state(known).text, _state(known).details)
+        return is_same_state and evolve(step, state=known.state) == known
 
     def _repeat_a_step(self, reached: PipeState) -> None:
         """Repeat a known step from *reached*, another one each time.
@@ -172,17 +269,35 @@ class PipeSystem:
             reached.steps[event] = reached.steps.pop(event)
             self._react(reached, event, reached.last)
 
+    def states(self) -> list[PipeState]:
+        """Return all states that were reached so far."""
+        return list(self._states.values())
+
+    def state(self, actor: ActorId, text: str, history: str, details: str = "") -> PipeState:
+        """Return the state of *actor* with the contents *text*. *history* leads to it, if it is new."""
+        known = self._states.get((actor, text, details))
+        return known or self._state_of(actor, text, history_of(split_events(history)), details)
+
+    def _state_of(self, actor: ActorId, text: str, history: History | None, details: str) -> PipeState:
+        key = (actor, history.digest) if history and self._announced.is_partial else (actor, text, details)
+        state = self._states.get(key)
+        if state is None:
+            state = self._states[key] = PipeState(self, actor, text, history, details)
+        return state
+
     # --- states that lack something -----------------------------------------------------------------------------------
 
     def _explain(self, state: PipeState, event: str) -> str:
         """Return a sentence about *state*, in which *event* has had two different answers."""
-        conflict = self._find_conflict(state, event) if self._replays and not self._is_partial else None
+        conflict = None if state.last is None or self._announced.is_partial else self._find_conflict(state, event)
         if conflict is None:
             causes = "a clock, a random number, an unsorted map, or something that the program keeps between requests"
+            if self._announced.version > 1:
+                causes = "a clock, a random number, an unsorted map, a global, or an impossible event with an effect"
             what = f"{state.actor} answers {self._describe([event])} differently the second time"
             return f"{what}; likely cause: {causes}"
         state, history, event = conflict
-        first, history = _split(state.first), self._shorten_history(state, history, event)
+        first, history = list(state.first or ()), self._shorten_history(state, history, event)
         difference = _difference(*[self._answer(state, events, event) for events in (first, history)])
         ways = f"both after {self._describe(first)}, and after {self._describe(history)}"
         what = f"the state of {state.actor} lacks something: it is {shorten(state.text)} {ways}"
@@ -193,12 +308,14 @@ class PipeSystem:
 
         Return the state before it, the history up to there, and the event.
         """
-        history = [*_split(state.last), event]
+        history = [*(state.last or ()), event]
         for place in range(1, len(history)):
-            text = _encode(self._answer(state, history[: place - 1], history[place - 1]).get("state"))
-            reached = self._states[state.actor, text]
             before, event = history[:place], history[place]
-            if self._answer(state, before, event) != self._answer(state, _split(reached.first), event):
+            reached = self._reached(state, before)
+            if reached is None:
+                return None
+            first = list(reached.first or ())
+            if first != before and self._answer(state, before, event) != self._answer(state, first, event):
                 return reached, before, event
         return None
 
@@ -207,13 +324,22 @@ class PipeSystem:
         answer = self._answer(state, history, event)
         for place in range(len(history) - 1, 0, -1):  # the event start stays
             fewer = history[:place] + history[place + 1 :]
-            reached = self._answer(state, fewer[:-1], fewer[-1]).get("state")
-            if _encode(reached) == state.text and self._answer(state, fewer, event) == answer:
+            if self._reached(state, fewer) is state and self._answer(state, fewer, event) == answer:
                 history = fewer
         return history
 
+    def _reached(self, state: PipeState, history: Sequence[str]) -> PipeState | None:
+        """Return the known state to which *history* leads the actor of *state*."""
+        answer = self._answer(state, history[:-1], history[-1])
+        return self._states.get((state.actor, encode(answer.get("state")), _details(answer)))
+
     def _answer(self, state: PipeState, history: Sequence[str], event: str) -> Any:
-        return self._parse(self._ask(state, ",".join(history), event))
+        try:
+            answer = self._connection.answer(state.actor, state.text, history_of(history), event)
+            read_answer(answer, WHOLE, self._announced.version)
+        except (ProgramError, NondeterminismError) as error:
+            return {"error": str(error)}
+        return answer
 
     def _describe(self, events: Sequence[str]) -> str:
         """Return the events as a short text."""
@@ -222,116 +348,38 @@ class PipeSystem:
             for event in map(json.loads, events)
         )
 
-    # --- answers ------------------------------------------------------------------------------------------------------
-
-    def _read_step(self, state: PipeState, line: str, event: str) -> Step | None:
-        """Return what *line* says about *event* in *state*. Raise ProgramError if the node failed."""
-        answer = self._parse(line)
-        if "error" in answer:
-            raise ProgramError(answer["error"])
-        if answer.get("impossible"):
-            return None
-        try:
-            return Step(
-                self.state(state.actor, _encode(answer["state"]), _join(state.first, event) if self._replays else ""),
-                tuple([Send(one["to"], _frozen(one["message"])) for one in answer.get("sends") or ()]),
-                tuple(answer.get("marks") or ()),
-                tuple(map(_frozen, answer.get("outputs") or ())),
-                disconnects=bool(answer.get("disconnects")),
-            )
-        except (TypeError, KeyError) as error:
-            reason = f"it lacks {error}" if isinstance(error, KeyError) else str(error)
-            raise ProgramError(f"the program printed {shorten(line)}, which is no answer: {reason}") from error
-
-    def _parse(self, line: str) -> dict[str, Any]:
-        """Return the fields of an answer. If *line* is none, they are an error."""
-        try:
-            answer = json.loads(line)
-        except ValueError:
-            answer = None
-        if not isinstance(answer, dict):
-            self._program = None  # the true answer may follow
-            return {"error": f"the program printed {shorten(line)}, which is no JSON object"}
-        for name in sorted(answer.keys() - ANSWER_FIELDS):
-            hint = did_you_mean(name, sorted(ANSWER_FIELDS))
-            return {"error": f"the program printed {shorten(line)}: an answer has no field {name!r}; {hint}"}
-        return answer
-
-    def states(self) -> list[PipeState]:
-        """Return all states that were reached so far."""
-        return list(self._states.values())
-
-    def state(self, actor: ActorId, text: str, history: str) -> PipeState:
-        """Return the state of *actor* with the contents *text*. *history* leads to it, if it is new."""
-        key = actor, history if self._is_partial else text
-        state = self._states.get(key)
-        if state is None:
-            state = self._states[key] = PipeState(self, actor, text, history)
-        return state
-
-    # --- the program --------------------------------------------------------------------------------------------------
-
-    def _ask(self, state: PipeState, history: str, event: str) -> str:
-        """Return the line that answers *event* in *state*, to which *history* leads.
-
-        If the program fails, the line reports an error.
-        """
-        given = f'"events":[{_join(history, event)}]' if self._replays else f'"state":{state.text},"event":{event}'
-        try:
-            return self._running_program().ask(f'{{"node":{_encode(state.actor)},{given}}}\n')
-        except ProgramError as error:
-            self._program = None
-            return _encode({"error": str(error)})
-
-    def _running_program(self) -> Program:
-        """Return the program. Each process starts one of its own."""
-        if self._program is None or self._program.owner != os.getpid():
-            self._program = Program(self._command, self._timeout_s)
-        return self._program
-
     def __reduce__(self) -> Any:
-        return _restore_system, (self._name, self._command, self._timeout_s)
+        if self._original is not None:
+            return PipeSystem.with_settings, (self._original, self._values)
+        return _restore_system, (self._name, self._connection.command, self._connection.timeout_s, self.actors)
 
 
 _NUMBERS = count()
 _SYSTEMS: WeakValueDictionary[str, PipeSystem] = WeakValueDictionary()
 
 
-def _restore_system(name: str, command: tuple[str, ...], timeout_s: float) -> PipeSystem:
+def _restore_system(
+    name: str, command: tuple[str, ...], timeout_s: float, nodes: tuple[ActorId, ...] | None = None
+) -> PipeSystem:
     """Return the system of this name. Another process has one of its own, which all states there share."""
     system = _SYSTEMS.get(name)
     if system is None:
-        system = _SYSTEMS[name] = PipeSystem(command, timeout_s=timeout_s)
+        system = _SYSTEMS[name] = PipeSystem(command, nodes=nodes, timeout_s=timeout_s)
         system._name = name
     return system
 
 
-def _restore_state(system: PipeSystem, actor: ActorId, text: str, history: str) -> PipeState:
-    return system.state(actor, text, history)
+def _restore_state(system: PipeSystem, actor: ActorId, text: str, history: str, details: str = "") -> PipeState:
+    return system.state(actor, text, history, details)
 
 
 def _state(step: Step) -> PipeState:
-    state: PipeState = step.state  # type: ignore[assignment]  # `_read_step` made it
+    state: PipeState = step.state  # type: ignore[assignment]  # `_new_step` made it
     return state
 
 
-def _split(history: str) -> list[str]:
-    return [_encode(event) for event in json.loads(f"[{history}]")]
-
-
-def _join(history: str, event: str) -> str:
-    return f"{history},{event}" if history else event
-
-
-def _event_text(event: Event) -> str:
-    """Return *event* as the program reads it."""
-    if isinstance(event, Deliver):
-        return f'{{"name":"message","from":{_encode(event.source)},"message":{_encode(event.message)}}}'
-    if isinstance(event, Disconnected):
-        return f'{{"name":"disconnected","from":{_encode(event.peer)}}}'
-    if isinstance(event, ClientCommand):
-        return f'{{"name":"client","client":{_encode(event.client)},"text":{_encode(event.text)}}}'
-    return f'{{"name":{_encode(event.kind)},"number":{event.number}}}'
+def _details(answer: Mapping[str, Any]) -> str:
+    return "" if answer.get("details") is None else encode(answer["details"])
 
 
 def _frozen(value: Any) -> Any:
@@ -341,7 +389,7 @@ def _frozen(value: Any) -> Any:
 def _difference(one: Any, other: Any, place: str = "") -> str:
     """Return the first difference between two answers."""
     if isinstance(one, dict) and isinstance(other, dict):
-        for name in sorted(one.keys() | other.keys()):
+        for name in sorted(one.keys() | other.keys(), key=lambda name: (name == "details", name)):
             if one.get(name) != other.get(name):
                 return _difference(one.get(name), other.get(name), f"{place}.{name}")
-    return f"{place[1:]} is {shorten(_encode(one))}, then {shorten(_encode(other))}"
+    return f"{place[1:]} is {shorten(encode(one))}, then {shorten(encode(other))}"

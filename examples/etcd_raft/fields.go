@@ -3,62 +3,58 @@ package main
 import (
 	"fmt"
 	"math"
+	"raftframe"
 	"reflect"
+	"strconv"
 	"strings"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// State has the fields that RaftAdapter reads, and everything else that the reaction to the next event can depend on.
-type State struct {
-	Role     string    `json:"role"`
-	Term     uint64    `json:"term"`
-	Vote     string    `json:"vote"`
-	Commit   uint64    `json:"commit"`
-	Applied  uint64    `json:"applied"`
-	Log      [][2]any  `json:"log"`
-	Snapshot [2]uint64 `json:"snapshot"`
-	Members  []string  `json:"members"`
-	Learners []string  `json:"learners"`
-	Data     []int     `json:"data"`
-
-	Leader   string            `json:"leader"`
-	Disk     [][2]any          `json:"disk"`
-	Progress map[string]string `json:"progress"`
-	Inner    string            `json:"inner"`
+// Show sets the fields that RaftAdapter reads.
+func (s *Server) Show(state *raftframe.State) {
+	status, base := s.node.BasicStatus(), s.disk.snapshot.Metadata
+	state.Set("role", strings.TrimPrefix(status.RaftState.String(), "State"))
+	state.Set("term", status.Term)
+	state.Set("vote", name(status.Vote))
+	state.Set("leader", name(status.Lead))
+	state.Set("commit", status.Commit)
+	state.Set("applied", s.applied)
+	if state.Whole() || s.changed.log {
+		var entries []raftpb.Entry
+		if last, _ := s.cache.LastIndex(); last > base.Index {
+			var err error
+			entries, err = s.cache.Entries(base.Index+1, last+1, math.MaxUint64)
+			must(err)
+		}
+		state.Set("log", pairs(entries))
+		state.Set("snapshot", [2]uint64{base.Index, base.Term})
+	}
+	if state.Whole() || s.changed.members {
+		state.Set("members", names(s.members.Voters))
+		state.Set("learners", names(s.members.Learners))
+	}
+	if state.Whole() || s.changed.values {
+		state.Set("data", s.values)
+	}
+	s.changed = Changed{}
 }
 
-// State returns the state that the server is in.
-func (s *Server) State() *State {
-	status, base := s.node.Status(), s.disk.snapshot.Metadata
-	state := &State{
-		Role: strings.TrimPrefix(status.RaftState.String(), "State"), Term: status.Term, Vote: name(status.Vote),
-		Commit: status.Commit, Applied: s.applied, Log: pairs(nil), Snapshot: [2]uint64{base.Index, base.Term},
-		Data: s.values, Leader: name(status.Lead), Disk: pairs(s.disk.entries), Progress: map[string]string{},
-	}
-	if last, _ := s.cache.LastIndex(); last > base.Index {
-		entries, err := s.cache.Entries(base.Index+1, last+1, math.MaxUint64)
-		must(err)
-		state.Log = pairs(entries)
-	}
-	for _, id := range s.members.Voters {
-		state.Members = append(state.Members, name(id))
-	}
-	for _, id := range s.members.Learners {
-		state.Learners = append(state.Learners, name(id))
-	}
+// Details returns everything else that the reaction to the next event can depend on.
+func (s *Server) Details() any {
+	status, peers := s.node.Status(), map[string]string{}
 	for id, progress := range status.Progress {
-		state.Progress[name(id)] = fmt.Sprint(
+		peers[name(id)] = fmt.Sprint(
 			progress.State, progress.Match, progress.Next, progress.IsPaused(), progress.PendingSnapshot,
 			progress.RecentActive, private(progress, "sentCommit"),
 		)
 	}
-	state.Inner = fmt.Sprint(
-		s.waiting, s.reads, base.ConfState, status.LeadTransferee, private(s.node, "raft", "trk", "Votes"),
+	inner := fmt.Sprint(
+		s.waiting, s.reads, s.disk.snapshot.Metadata.ConfState, status.LeadTransferee, private(s.node, "raft", "trk", "Votes"),
 		private(s.node, "raft", "pendingConfIndex"), private(s.node, "raft", "readOnly", "readIndexQueue"), s.openReads(),
 	)
-	return state
+	return map[string]any{"disk": pairs(s.disk.entries), "progress": peers, "inner": inner}
 }
 
 // openReads returns the reads that the leader has not confirmed yet.
@@ -74,35 +70,51 @@ func (s *Server) openReads() map[string]string {
 	return reads
 }
 
-// Sends returns the messages of the last event, each with the fields that RaftAdapter reads.
-func (s *Server) Sends() []Send {
-	var sends []Send
-	for _, m := range s.sent {
-		data, err := m.Marshal()
-		must(err)
-		_, text, _ := strings.Cut(raft.DescribeMessage(m, nil), " ")
-		fields := Fields{"type": strings.TrimPrefix(m.Type.String(), "Msg"), "term": m.Term, "data": data, "text": text}
-		switch m.Type {
-		case raftpb.MsgVote, raftpb.MsgPreVote:
-			fields["index"], fields["log_term"] = m.Index, m.LogTerm
-		case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
-			fields["grant"] = !m.Reject
-		case raftpb.MsgApp:
-			fields["type"], fields["index"], fields["log_term"] = "AppendEntries", m.Index, m.LogTerm
-			fields["entries"], fields["commit"] = pairs(m.Entries), m.Commit
-		case raftpb.MsgAppResp:
-			fields["type"], fields["index"], fields["grant"] = "AppendEntriesResponse", m.Index, !m.Reject
-		case raftpb.MsgSnap:
-			fields["type"], fields["index"] = "InstallSnapshot", m.Snapshot.Metadata.Index
-		}
-		sends = append(sends, Send{name(m.To), fields})
+// Message has the fields that RaftAdapter reads, and the library's message as Data.
+type Message struct {
+	Type    string    `json:"type"`
+	Term    uint64    `json:"term"`
+	Index   *uint64   `json:"index,omitempty"`
+	LogTerm *uint64   `json:"log_term,omitempty"`
+	Entries *[][2]any `json:"entries,omitempty"`
+	Commit  *uint64   `json:"commit,omitempty"`
+	Grant   *bool     `json:"grant,omitempty"`
+	Data    []byte    `json:"data"`
+}
+
+// NewMessage returns a message of the library as it crosses the pipe.
+func NewMessage(m *raftpb.Message) *Message {
+	data, err := m.Marshal()
+	must(err)
+	message, grant := &Message{Type: strings.TrimPrefix(m.Type.String(), "Msg"), Term: m.Term, Data: data}, !m.Reject
+	switch m.Type {
+	case raftpb.MsgVote, raftpb.MsgPreVote:
+		message.Index, message.LogTerm = &m.Index, &m.LogTerm
+	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
+		message.Grant = &grant
+	case raftpb.MsgApp:
+		entries := pairs(m.Entries)
+		message.Type, message.Index, message.LogTerm = "AppendEntries", &m.Index, &m.LogTerm
+		message.Entries, message.Commit = &entries, &m.Commit
+	case raftpb.MsgAppResp:
+		message.Type, message.Index, message.Grant = "AppendEntriesResponse", &m.Index, &grant
+	case raftpb.MsgSnap:
+		message.Type, message.Index = "InstallSnapshot", &m.Snapshot.Metadata.Index
 	}
-	return sends
+	return message
+}
+
+// String returns the library's own description, for traces.
+func (m *Message) String() string {
+	var message raftpb.Message
+	must(message.Unmarshal(m.Data))
+	_, text, _ := strings.Cut(raft.DescribeMessage(message, nil), " ")
+	return text
 }
 
 // pairs returns the term and the command of each entry.
 func pairs(entries []raftpb.Entry) [][2]any {
-	found := [][2]any{}
+	found := make([][2]any, 0, len(entries))
 	for _, entry := range entries {
 		command := string(entry.Data)
 		if entry.Type == raftpb.EntryConfChange {
@@ -128,5 +140,13 @@ func name(id uint64) string {
 	if id == raft.None {
 		return ""
 	}
-	return fmt.Sprintf("s%d", id)
+	return "s" + strconv.FormatUint(id, 10)
+}
+
+func names(ids []uint64) []string {
+	var found []string
+	for _, id := range ids {
+		found = append(found, name(id))
+	}
+	return found
 }

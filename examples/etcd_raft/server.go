@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"math"
+	"raftframe"
 	"slices"
 	"strconv"
 
@@ -29,9 +30,12 @@ type Server struct {
 	waiting []int // the commands that clients have given to this server
 	reads   []raft.ReadState
 
-	sent    []raftpb.Message
-	outputs []Fields
+	step    *raftframe.Step // of the current event
+	changed Changed
 }
+
+// Changed names the costly fields that Show has to set again.
+type Changed struct{ log, members, values bool }
 
 // Disk is what a restart leaves. Its entries follow the snapshot.
 type Disk struct {
@@ -41,20 +45,18 @@ type Disk struct {
 }
 
 // NewServer returns a server that has not started yet.
-func NewServer(name string, settings Settings) *Server {
+func NewServer(name string, servers int, settings Settings) *Server {
 	server := &Server{Settings: settings}
 	fmt.Sscanf(name, "s%d", &server.id)
-	for id := 1; id <= settings.servers; id++ {
+	for id := 1; id <= servers; id++ {
 		server.disk.snapshot.Metadata.ConfState.Voters = append(server.disk.snapshot.Metadata.ConfState.Voters, uint64(id))
 	}
 	return server
 }
 
 // Handle reacts to an event. It returns false if the event is impossible now.
-func (s *Server) Handle(event Event) bool {
-	if event.Name != "restart" {
-		s.finishWriting()
-	}
+func (s *Server) Handle(event raftframe.Event, step *raftframe.Step) bool {
+	s.step = step
 	isLeader := s.node != nil && s.node.BasicStatus().RaftState == raft.StateLeader
 	number, peer := []byte(strconv.Itoa(event.Number)), uint64(event.Number+1)
 	switch event.Name {
@@ -81,6 +83,7 @@ func (s *Server) Handle(event Event) bool {
 		if s.applied == s.disk.snapshot.Metadata.Index {
 			return false
 		}
+		s.finishWriting()
 		s.compact()
 	case "transfer":
 		s.node.TransferLeader(peer)
@@ -101,10 +104,15 @@ func (s *Server) Handle(event Event) bool {
 		}
 		s.node.ProposeConfChange(change)
 	case "message":
+		var wrapped struct {
+			Data []byte `json:"data"`
+		}
+		event.DecodeMessage(&wrapped)
 		var message raftpb.Message
-		must(message.Unmarshal(event.Message.Data))
+		must(message.Unmarshal(wrapped.Data))
 		s.node.Step(message)
 	}
+	s.finishWriting() // of the event before
 	for s.node.HasReady() {
 		s.work(s.node.Ready())
 	}
@@ -119,7 +127,7 @@ func (s *Server) start() {
 	s.cache.SetHardState(s.disk.state)
 	s.cache.Append(s.disk.entries)
 	node, err := raft.NewRawNode(&raft.Config{
-		ID: s.id, Storage: storage{s.cache, s.members}, Applied: s.applied, PreVote: s.preVote, StepDownOnRemoval: true,
+		ID: s.id, Storage: storage{s.cache, s.members}, Applied: s.applied, PreVote: s.PreVote, StepDownOnRemoval: true,
 		ElectionTick:  math.MaxInt32, // only the event timeout starts an election
 		HeartbeatTick: 1, MaxSizePerMsg: 4096, MaxInflightMsgs: 256,
 		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
@@ -146,9 +154,12 @@ func (s *Server) work(ready raft.Ready) {
 		s.cache.SetHardState(ready.HardState)
 	}
 	s.cache.Append(ready.Entries)
+	s.changed.log = s.changed.log || len(ready.Entries) > 0
 
 	// 2. Send messages. "Messages may be sent while entries from the same batch are being persisted."
-	s.sent = append(s.sent, ready.Messages...)
+	for i := 0; i < len(ready.Messages) && !s.step.Quiet(); i++ {
+		s.step.Send(name(ready.Messages[i].To), NewMessage(&ready.Messages[i]))
+	}
 
 	// 3. Apply committed entries.
 	for _, entry := range ready.CommittedEntries {
@@ -170,12 +181,12 @@ func (s *Server) apply(entry raftpb.Entry) {
 	if entry.Type == raftpb.EntryConfChange {
 		var change raftpb.ConfChange
 		must(change.Unmarshal(entry.Data))
-		s.members = *s.node.ApplyConfChange(change)
+		s.members, s.changed.members = *s.node.ApplyConfChange(change), true
 	} else if number, err := strconv.Atoi(string(entry.Data)); err == nil {
-		s.values = append(s.values, number)
+		s.values, s.changed.values = append(s.values, number), true
 		if place := slices.Index(s.waiting, number); place >= 0 {
 			s.waiting = slices.Delete(s.waiting, place, place+1)
-			s.outputs = append(s.outputs, Fields{"command": number})
+			s.step.Output(map[string]int{"command": number})
 		}
 	}
 }
@@ -186,11 +197,11 @@ func (s *Server) answerRead(read raft.ReadState) bool {
 		return false
 	}
 	number, _ := strconv.Atoi(string(read.RequestCtx))
-	reply := Fields{"read": number}
+	reply := map[string]int{"read": number}
 	if len(s.values) > 0 {
 		reply["value"] = s.values[len(s.values)-1]
 	}
-	s.outputs = append(s.outputs, reply)
+	s.step.Output(reply)
 	return true
 }
 
@@ -202,7 +213,7 @@ func (s *Server) compact() {
 	must(err)
 	must(s.cache.Compact(s.applied))
 	s.disk.entries = s.disk.entries[s.applied-s.disk.snapshot.Metadata.Index:]
-	s.disk.snapshot = snapshot
+	s.disk.snapshot, s.changed.log = snapshot, true
 }
 
 // restore takes the application and the members from a snapshot.
@@ -211,6 +222,7 @@ func (s *Server) restore(snapshot raftpb.Snapshot) {
 		must(s.cache.ApplySnapshot(snapshot))
 	}
 	s.applied, s.members, s.values = snapshot.Metadata.Index, snapshot.Metadata.ConfState, []int{}
+	s.changed = Changed{log: true, members: true, values: true}
 	if len(snapshot.Data) > 0 {
 		must(json.Unmarshal(snapshot.Data, &s.values))
 	}

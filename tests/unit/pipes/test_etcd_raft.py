@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, check
+from checker import Bounds, PipeSystem, check
 from examples.etcd_raft import cluster
+from examples.etcd_raft.adapter import build
+from tests.unit.pipes.walks import compare_runs
 
 pytestmark = pytest.mark.slow  # Go compiles its standard library the first time
 
@@ -41,3 +43,12 @@ def test_a_server_that_sends_while_it_stores_entries_loses_a_committed_one() -> 
     (violation,) = report.violations
     assert violation.reason == "at index 1, s1 applied t1 and s2 applied t2"
     assert len(violation.schedule) == 11
+
+
+@pytest.mark.parametrize("flags", [[], ["-prevote"], ["-send-early"]])
+def test_live_servers_answer_like_stepped_ones(flags: list[str]) -> None:
+    system = PipeSystem([build(), *flags])
+
+    seen = compare_runs(system, runs=16, events=400)
+
+    assert seen.keys() >= {"timeout", "heartbeat", "command", "read", "compact", "restart", "remove", "message"}

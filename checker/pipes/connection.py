@@ -1,0 +1,119 @@
+"""The program of a system. It is started when it is needed, and again after it has failed."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from itertools import count
+from typing import Any, Final
+
+from checker.errors import NondeterminismError, UsageError
+from checker.model.system import ActorId
+from checker.pipes.histories import History
+from checker.pipes.program import Program, ProgramError, shorten
+from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer
+
+REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
+MAX_RESTING_NODES: Final = 128  # several clusters with their look-aheads; each node takes memory in the program
+
+
+class Connection:
+    """The way to one program, which all settings of a system and its live nodes share.
+
+    Raise UsageError if the program does not start, or announces nothing.
+    """
+
+    def __init__(self, command: tuple[str, ...], timeout_s: float) -> None:
+        self.command, self.timeout_s = command, timeout_s
+        self.ids = count()  # of the nodes of version 2
+        self._program: Program | None = None
+        self._resting: dict[bytes, int] = {}  # the ids of nodes by the digests of their histories, the oldest first
+        self._dropped: list[int] = []  # the next line tells the program
+        try:
+            self.announcement = read_announcement(self.program().first_line)
+        except (OSError, ProgramError) as error:
+            self.close()
+            reason = error if isinstance(error, FormatError) else f"does not start: {error}"
+            raise UsageError(f"{shorten(' '.join(command))} {reason}") from error
+
+    def program(self) -> Program:
+        """Return the running program. Each process starts one of its own."""
+        if self._program is None or self._program.owner != os.getpid() or not self._program.close.alive:
+            self.close()
+            self._program = Program(self.command, self.timeout_s)
+        return self._program
+
+    def close(self) -> None:
+        """End the program and its nodes."""
+        if self._program is not None:
+            self._program.close()
+        self._program, self._resting, self._dropped = None, {}, []
+
+    def _exchange(self, line: str, kind: type, timeouts: int = 1, *, is_strict: bool = True) -> Any:
+        try:
+            return decode(self.program().ask(line, timeouts), kind, is_strict=is_strict)
+        except BaseException:  # the true answer may follow, also after Ctrl-C
+            self.close()
+            raise
+
+    def answer(self, actor: ActorId, state: str, history: History | None, event: str) -> Any:
+        """Return the complete answer to *event* in *state*, to which *history* leads. Both are JSON."""
+        if self.announcement.version > 1:
+            return self._answer_of_live_node(history, event)
+        if self.announcement.replays:
+            given = f'"events":[{",".join([*(history or ()), event])}]'
+        else:
+            given = f'"state":{state},"event":{event}'
+        return self._exchange(f'{{"node":{encode(actor)},{given}}}\n', dict)
+
+    # --- version 2 ----------------------------------------------------------------------------------------------------
+
+    def ask(self, requests: str, length: int, *, is_strict: bool = False) -> list[Any]:
+        """Return the answers to *length* requests, which are JSON with commas between them."""
+        self.program()  # a new one has nothing to drop
+        drops, self._dropped = [f'{{"id":{node},"drop":true}}' for node in self._dropped], []
+        line, total = f"[{','.join([requests, *drops] if length else drops)}]\n", length + len(drops)
+        answers: list[Any] = self._exchange(line, list, 1 + total // REQUESTS_PER_TIMEOUT, is_strict=is_strict)
+        if len(answers) != total:
+            self.close()
+            raise FormatError(f"the program printed {len(answers)} answers to {total} requests; print one for each")
+        for _ in drops:
+            read_answer(answers.pop(), {}, 2)
+        return answers
+
+    def drop(self, node: int, program: Program | None) -> None:
+        """Let the next line drop *node*, unless its *program* has ended."""
+        if program is self._program is not None:
+            self._dropped.append(node)
+
+    def repeat(self, node: int, events: Sequence[str], request: str) -> Any:
+        """Let *node* take *events*, which it has taken before in the same order, and return the answer to *request*."""
+        requests = [*[f'{{"id":{node},"event":{event},"quiet":true}}' for event in events], request]
+        *earlier, last = self.ask(",".join(requests), len(requests), is_strict=True)
+        for event, answer in zip(events, earlier, strict=True):
+            try:
+                if answer != {} and read_answer(answer, {}, 2) is None:
+                    raise ProgramError("it is impossible")
+            except ProgramError as error:
+                self.drop(node, self._program)
+                if isinstance(error, FormatError):
+                    raise
+                raise NondeterminismError(f"a node took {shorten(event)} once, but not again: {error}") from None
+        return last
+
+    def _answer_of_live_node(self, history: History | None, event: str) -> Any:
+        """Give *event* to the node that rests after *history*. Without one, a new node repeats the history first."""
+        program = self.program()
+        node, events = self._resting.pop(history.digest, None) if history else None, []
+        if node is None:
+            node, events = next(self.ids), list(history or ())
+        answer = self.repeat(node, events, f'{{"id":{node},"event":{event},"complete":true}}')
+        reached = history if type(answer) is dict and answer.get("impossible") else History(history, event)
+        if reached is None or type(answer) is not dict or answer.get("error") or answer.get("stack"):
+            self.drop(node, program)
+            return answer
+        if reached.digest in self._resting or len(self._resting) == MAX_RESTING_NODES:
+            oldest = reached.digest if reached.digest in self._resting else next(iter(self._resting))
+            self.drop(self._resting.pop(oldest), program)
+        self._resting[reached.digest] = node
+        return answer

@@ -1,0 +1,348 @@
+"""The lines of the pipe protocol, in both versions: the announcement, events and answers. docs/pipes.md defines them.
+
+Encoders of typed languages print every field of a record, so null and an empty value mean the same as no field. Any
+other value that has no meaning is refused.
+"""
+
+from __future__ import annotations
+
+import difflib
+import json
+import re
+import warnings
+import zlib
+from collections import Counter
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
+
+from attrs import frozen
+
+from checker.errors import did_you_mean
+from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Send, Step
+from checker.pipes.program import ProgramError, quote_log, shorten
+
+VERSIONS: Final = (1, 2)
+MAX_DEPTH: Final = 200  # of the arrays and objects in a line; Python reads and copies them recursively
+START: Final = "start"
+SEED: Final = "seed"  # the setting of a program that announces `seeds`
+
+_EXAMPLE: Final = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "timeout"}]}'
+_RESERVED_EVENTS: Final = (START, "message", "disconnected", "client")
+_EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected"})
+_ANNOUNCED: Final = frozenset({"version", "nodes", "events", "commands", "partial"})
+_ANNOUNCEMENT_FIELDS: Final = {1: _ANNOUNCED | {"replay"}, 2: _ANNOUNCED | {"settings", "seeds"}}
+_ANSWERED: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"})
+_ANSWER_FIELDS: Final = {1: _ANSWERED, 2: _ANSWERED | {"changes", "details"}}
+_SEND_FIELDS: Final = {1: frozenset({"to", "message"}), 2: frozenset({"to", "message", "text"})}
+_USUAL_FIELDS: Final = frozenset({"state", "changes", "sends"})
+_SQUARE_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
+_NO_BRACKETS: Final = bytes(set(range(256)) - set(b"[]{}"))
+_TEXT_OR_OTHER: Final = re.compile(rb'"(?:[^"\\]++|\\.)*+"?|[^\[\]{}"]++')
+
+encode: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), sort_keys=True, check_circular=False).encode
+
+
+class FormatError(ProgramError):
+    """A line of the program breaks the protocol."""
+
+
+# --- lines ------------------------------------------------------------------------------------------------------------
+
+
+def _unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    fields = dict(pairs)
+    if len(fields) < len(pairs):
+        raise FormatError(f"an object has the key {_repeated([name for name, _ in pairs])!r} twice")
+    return fields
+
+
+_decode: Final = json.JSONDecoder().decode
+_decode_strictly: Final = json.JSONDecoder(object_pairs_hook=_unique_keys).decode
+
+
+def decode(line: bytes, kind: type, *, is_strict: bool = True) -> Any:
+    """Return the dict or list (*kind*) in *line*. If it *is_strict*, look for repeated keys, which is slow."""
+    expected = f"JSON {'object' if kind is dict else 'array'}"
+    try:
+        text = line.decode().removeprefix("\ufeff")
+        if _is_too_deep(line):
+            raise FormatError(f"it has more than {MAX_DEPTH} levels of arrays and objects; print a flatter value")
+        value = (_decode_strictly if is_strict else _decode)(text)
+    except FormatError as error:
+        raise FormatError(f"the program printed {shorten(text)}: {error}") from None
+    except UnicodeDecodeError as error:
+        hint = "; it looks like UTF-16" if b"\0" in line[:4] else f" at byte {error.start + 1}"
+        raise FormatError(f"the program printed {shorten(repr(line[:1000]))}, which is no UTF-8{hint}") from None
+    except (ValueError, RecursionError) as error:
+        raise FormatError(f"the program printed {shorten(text)}, which is no {expected}{_cause(text, error)}") from None
+    if type(value) is not kind:
+        raise FormatError(f"the program printed {shorten(text)}, which is no {expected}")
+    return value
+
+
+def _is_too_deep(line: bytes) -> bool:
+    """Check whether *line* is nested more than MAX_DEPTH levels, without a loop over its parts if it is flat."""
+    brackets = line.translate(_SQUARE_BRACKETS, _NO_BRACKETS)
+    for _ in range(12):  # each round removes the innermost level
+        if len(brackets) <= MAX_DEPTH - 12:
+            return False
+        brackets = brackets.replace(b"[]", b"")
+    depth = 0
+    for bracket in _TEXT_OR_OTHER.sub(b"", line):
+        depth += 1 if bracket in b"[{" else -1
+        if depth > MAX_DEPTH:
+            return True
+    return False
+
+
+def _cause(text: str, error: Exception) -> str:
+    """Return the likely reason why *text* is no JSON, as the end of a sentence."""
+    if "\0" in text[:4]:
+        return ": it looks like UTF-16; print UTF-8"
+    if not text.lstrip().startswith(("{", "[")):
+        return "; print logs on stderr"
+    if not isinstance(error, json.JSONDecodeError):
+        return f": {str(error).partition(';')[0]}"
+    if error.pos >= len(text.rstrip()):
+        return ": it ends too early; print each value on one line, without indentation"
+    return f": {error.msg.removesuffix(' at').lower()} at character {error.pos + 1}"
+
+
+# --- fields -----------------------------------------------------------------------------------------------------------
+
+
+def _check_names(fields: Mapping[str, Any], known: Collection[str], what: str, *, is_lenient: bool = False) -> None:
+    """Refuse a field that is not *known*. If the check *is_lenient*, only warn of one that is no misspelling."""
+    for name in sorted(fields.keys() - set(known)):
+        reason = f"{what} has no field {shorten(name)!r}; {did_you_mean(name.lower(), sorted(known))}"
+        if not is_lenient or difflib.get_close_matches(name.lower(), known, cutoff=0.7):
+            raise FormatError(reason)
+        warnings.warn(f"a program behind a pipe prints a field without effect: {reason}", stacklevel=1)
+
+
+def _wrong(name: str, value: Any, expected: str) -> FormatError:
+    return FormatError(f"{name} is {shorten(encode(value))}; print {expected}")
+
+
+def _flag(fields: Mapping[str, Any], name: str) -> bool:
+    value = fields.get(name)
+    if value and value != 1:
+        raise _wrong(name, value, "true or false")
+    return bool(value)
+
+
+def _field(fields: Mapping[str, Any], name: str, kind: type, expected: str) -> Any:
+    """Return the field *name*, which must be of *kind*, or an empty value of that kind."""
+    value = fields.get(name) or kind()
+    if type(value) is not kind:
+        raise _wrong(name, value, expected)
+    return value
+
+
+def _repeated(names: Sequence[Any]) -> Any:
+    return next((name for name, count in Counter(names).items() if count > 1), None)
+
+
+# --- the announcement -------------------------------------------------------------------------------------------------
+
+
+@frozen
+class Announcement:
+    """The first line of a program. If it `replays`, a state is reached by its events, and cannot be set."""
+
+    version: int
+    nodes: tuple[ActorId, ...]
+    kinds: tuple[EventKind, ...]
+    settings: Mapping[str, Sequence[Any]]
+    takes_commands: bool
+    replays: bool
+    is_partial: bool
+
+
+def read_announcement(line: bytes) -> Announcement:
+    """Return what *line* announces. Raise FormatError with the cause if it is no announcement."""
+    demand = f"its first line must announce its nodes, as in {_EXAMPLE}"
+    shown = shorten(line[:10_000].decode("utf-8-sig", errors="replace"))
+    if b"{" not in line[:10_000]:
+        raise FormatError(f"prints {shown}; {demand}")
+    try:
+        fields = decode(line, dict)
+    except FormatError as error:
+        raise FormatError(f"does not start: {error}; {demand}") from None
+    try:
+        return _announcement(fields)
+    except FormatError as error:
+        raise FormatError(f"announces {shown}: {error}") from None
+
+
+def _announcement(fields: dict[str, Any]) -> Announcement:
+    version = _field(fields, "version", int, "the number of the protocol's version, 1 or 2") or 1
+    if version not in VERSIONS:
+        raise FormatError(f"this raftframe speaks the versions 1 and 2 of the protocol, not {version}; upgrade it")
+    for name in sorted(set().union(*_ANNOUNCEMENT_FIELDS.values()) - _ANNOUNCEMENT_FIELDS[version]):
+        if fields.pop(name, None):
+            raise FormatError(f'{name} needs "version": {3 - version}')
+    _check_names(fields, _ANNOUNCEMENT_FIELDS[version], "an announcement", is_lenient=version == 1)
+    nodes = read_nodes(fields.get("nodes"))
+    if "events" not in fields and version == 1:
+        raise FormatError(f"it lacks 'events', as in {_EXAMPLE}")
+    kinds = tuple(_event_kind(kind, version) for kind in _field(fields, "events", list, "an array of objects"))
+    if name := _repeated([kind.name for kind in kinds]):
+        raise FormatError(f"the event {name!r} is announced twice")
+    is_partial = _flag(fields, "partial")
+    replays = _flag(fields, "replay") or is_partial or version > 1
+    return Announcement(version, nodes, kinds, _settings(fields), _flag(fields, "commands"), replays, is_partial)
+
+
+def read_nodes(nodes: Any) -> tuple[ActorId, ...]:
+    """Return the names in *nodes*. Raise FormatError unless they are distinct texts or numbers."""
+    if type(nodes) not in (list, tuple) or not nodes or not all(type(node) in (str, int) for node in nodes):
+        raise FormatError(f'nodes is {shorten(json.dumps(nodes, default=repr))}; give their names, as in ["a", "b"]')
+    if _repeated(nodes) is not None:
+        raise FormatError(f"nodes has {_repeated(nodes)!r} twice")
+    return tuple(nodes)
+
+
+def _event_kind(fields: Any, version: int) -> EventKind:
+    if type(fields) is not dict:
+        raise _wrong("an event", fields, 'an object, as in {"name": "timeout"}')
+    _check_names(fields, _EVENT_FIELDS, "an event")
+    name = _field(fields, "name", str, "a text")
+    if not name:
+        raise FormatError(f"the event {shorten(encode(fields))} lacks 'name'")
+    if name in _RESERVED_EVENTS and version > 1:
+        raise FormatError(f"the protocol has an event {name!r} of its own; choose another name")
+    is_free = "budget" in fields and fields["budget"] is None
+    budget = None if is_free else _field(fields, "budget", str, "a name, or null for no budget") or name
+    is_expected = fields.get("is_expected") is None or _flag(fields, "is_expected")
+    return EventKind(name, budget, _flag(fields, "numbered"), is_expected=is_expected)
+
+
+def _settings(fields: dict[str, Any]) -> dict[str, Sequence[Any]]:
+    settings: dict[str, Sequence[Any]] = {}
+    for name, values in _field(fields, "settings", dict, 'an object, as in {"prevote": [true, false]}').items():
+        if type(values) is not list or not values or not all(type(one) in (str, int, float, bool) for one in values):
+            raise _wrong(f"the setting {name}", values, "an array of texts, numbers or bools, the default first")
+        if name == SEED:
+            raise FormatError(f'the setting {SEED} is the protocol\'s own; announce "seeds": {len(values)} instead')
+        settings[name] = tuple(values)
+    seeds = _field(fields, "seeds", int, "the number of seeds to draw from")
+    if not 0 <= seeds <= 1 << 31:
+        raise _wrong("seeds", seeds, f"a number up to {1 << 31}")
+    return settings | ({SEED: range(seeds)} if seeds else {})
+
+
+# --- events -----------------------------------------------------------------------------------------------------------
+
+
+def start_fields(node: ActorId, nodes: Sequence[ActorId], values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the event of version 2 that makes *node*. Each node gets a seed of its own."""
+    settings = {name: value for name, value in values.items() if name != SEED}
+    seed = zlib.crc32(json.dumps([values.get(SEED, 0), node]).encode()) >> 1
+    return {"name": START, "node": node, "nodes": nodes, "settings": settings, "seed": seed}
+
+
+def event_fields(event: Event) -> dict[str, Any]:
+    """Return *event* as the program reads it."""
+    if isinstance(event, Deliver):
+        return {"name": "message", "from": event.source, "message": event.message}
+    if isinstance(event, Disconnected):
+        return {"name": "disconnected", "from": event.peer}
+    if isinstance(event, ClientCommand):
+        return {"name": "client", "client": event.client, "text": event.text}
+    return {"name": event.kind, "number": event.number}
+
+
+def event_text(event: Event) -> str:
+    """Return *event* as JSON. Its name is first, since a program without a parser may rely on that."""
+    return f"{{{','.join([f'{encode(name)}:{encode(value)}' for name, value in event_fields(event).items()])}}}"
+
+
+# --- answers ----------------------------------------------------------------------------------------------------------
+
+WHOLE: Final = object()
+"""Stands for the state before a step if the answer has to have the whole state."""
+
+
+def read_answer(answer: Any, before: Any, version: int) -> Step | None:
+    """Return the step that *answer* describes, or None if the event is impossible. Its values are not frozen.
+
+    The fields of the state *before* that have not changed keep their identity. Raise ProgramError if the node has
+    failed, and FormatError if *answer* is none.
+    """
+    try:
+        if type(answer) is not dict:
+            raise FormatError("an answer is an object")
+        if version > 1 and _USUAL_FIELDS.issuperset(answer):
+            return Step(_state(answer, before, version), _sends(answer, version))
+        if not _is_possible(answer, version):
+            return None
+        marks = _field(answer, "marks", list, "an array of texts")
+        if not all(type(mark) is str for mark in marks):
+            raise _wrong("marks", marks, "an array of texts")
+        outputs = tuple(_field(answer, "outputs", list, "an array"))
+        state, sends = _state(answer, before, version), _sends(answer, version)
+        return Step(state, sends, tuple(marks), outputs, "", _flag(answer, "disconnects"))
+    except FormatError as error:
+        raise FormatError(f"the program printed {shorten(encode(answer))}, which is no answer: {error}") from None
+
+
+def _is_possible(answer: dict[str, Any], version: int) -> bool:
+    """Check whether the event has happened. Raise ProgramError if the node has failed."""
+    if not _ANSWER_FIELDS[version].issuperset(answer):
+        _check_names(answer, _ANSWER_FIELDS[version], "an answer")
+    if answer.get("error") or answer.get("stack"):
+        error = answer.get("error") or "the node failed"
+        stack = _field(answer, "stack", str, "a text")
+        raise ProgramError(f"{error if type(error) is str else encode(error)}{quote_log(stack.splitlines())}")
+    if not _flag(answer, "impossible"):
+        return True
+    for name in ("changes", "sends", "outputs", "marks", "disconnects") if version > 1 else ():
+        if answer.get(name):
+            raise FormatError(f"an impossible event leaves the node as it was, but this one has {name}")
+    return False
+
+
+def _state(answer: dict[str, Any], before: Any, version: int) -> Any:
+    state, changes = answer.get("state"), answer.get("changes")
+    if changes:
+        if type(changes) is not dict:
+            raise _wrong("changes", changes, "an object with the fields that have changed")
+        if state:
+            raise FormatError("it has both 'state' and 'changes'; print one of them")
+        if type(before) is not dict:
+            raise FormatError("it has 'changes', but this request needs the whole 'state'")
+        return {**before, **changes}
+    if state is None and (version > 1 or "state" not in answer):
+        if before is WHOLE:
+            raise FormatError("it lacks 'state'")
+        return before
+    if type(state) is dict and type(before) is dict:
+        for name, value in state.items():
+            if type(value) in (list, dict) and before.get(name) == value:
+                state[name] = before[name]
+    return state
+
+
+def _sends(answer: dict[str, Any], version: int) -> tuple[Send, ...]:
+    sends = answer.get("sends")
+    if not sends:
+        return ()
+    if type(sends) is not list:
+        raise _wrong("sends", sends, 'an array, as in [{"to": "b", "message": "hello"}]')
+    for send in sends:
+        if type(send) is not dict or len(send) != 2 or type(send.get("to")) is not str or "message" not in send:
+            _check_send(send, version)
+    return tuple([Send(send["to"], send["message"]) for send in sends])
+
+
+def _check_send(send: Any, version: int) -> None:
+    if type(send) is not dict:
+        raise _wrong("a send", send, 'an object, as in {"to": "b", "message": "hello"}')
+    _check_names(send, _SEND_FIELDS[version], "a send", is_lenient=version == 1 and send.keys() >= _SEND_FIELDS[1])
+    for name in sorted(_SEND_FIELDS[1] - send.keys()):
+        raise FormatError(f"a send lacks {name!r}")
+    if type(send["to"]) not in (str, int, float):
+        raise _wrong("to", send["to"], "the name of one node")
+    if version > 1:
+        _field(send, "text", str, "a text")

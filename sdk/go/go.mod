@@ -1,0 +1,3 @@
+module raftframe
+
+go 1.23
