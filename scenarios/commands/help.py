@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 from attrs import evolve
@@ -10,11 +11,15 @@ from attrs import evolve
 from checker.errors import UsageError, did_you_mean
 from scenarios.commands.common import json_option, print_json
 
+if TYPE_CHECKING:
+    from scenarios.language.vocabulary import Vocabulary
+
 RAFT_TOPICS = ("rules", "mutants", "options")
+_OF_ADAPTERS = "for your own Raft"
 
 
 @click.command("help")
-@click.argument("word", metavar="[VERB|conditions|patterns|rules|mutants|options|PAGE]", required=False)
+@click.argument("word", metavar="[VERB|verbs|conditions|patterns|rules|mutants|options|PAGE]", required=False)
 @json_option
 def command(word: str | None, as_json: bool) -> None:
     """Explain one VERB of the scenario language, its conditions or its message patterns. List all verbs by default.
@@ -31,20 +36,14 @@ def command(word: str | None, as_json: bool) -> None:
     if word in RAFT_TOPICS:
         _print_table(word, as_json)
         return
-    from scenarios.dialects import standard_vocabulary
     from scenarios.language.help_text import help_text, topics_of
-    from scenarios.language.vocabulary import Vocabulary
 
-    standard = standard_vocabulary()
-    every = {
-        **standard.verbs,
-        **{name: verb for name, verb in Vocabulary().verbs.items() if name not in standard.verbs},
-    }
-    groups = list(dict.fromkeys(verb.group for verb in every.values()))
-    vocabulary = evolve(standard, verbs=dict(sorted(every.items(), key=lambda row: groups.index(row[1].group))))
+    word = None if word == "verbs" else word
+    vocabulary, adapted = _all_words()
     words = (*vocabulary.verbs, *topics_of(vocabulary))
     if word is not None and word not in words:
-        raise UsageError(f"there is no verb {word!r}; {did_you_mean(word, (*words, *RAFT_TOPICS, *pages))}")
+        known = (*words, "verbs", *RAFT_TOPICS, *pages)
+        raise UsageError(f"there is no verb {word!r}; {did_you_mean(word, known, listed_in='`raftframe help verbs`')}")
     if as_json:
         verbs = [
             {
@@ -66,8 +65,34 @@ def command(word: str | None, as_json: bool) -> None:
         print_json({"format": 1, "verbs": verbs, **topics})
     else:
         click.echo(help_text(vocabulary, word), nl=False)
+        if word in vocabulary.verbs and vocabulary.verbs[word].group == _OF_ADAPTERS:
+            click.echo("needs: a RaftAdapter (raftframe help your_raft)")
+        if word in adapted.verbs and adapted.verbs[word].syntax != vocabulary.verbs[word].syntax:
+            click.echo(f"\n{_OF_ADAPTERS}:\n{help_text(adapted, word)}", nl=False)
         if word is None:
             click.echo(f"The built-in Raft: help {', '.join(RAFT_TOPICS)}. The manual: help {', '.join(pages)}.")
+
+
+def _all_words() -> tuple[Vocabulary, Vocabulary]:
+    """Return a vocabulary with the verbs and conditions of all dialects, and that of an adapted Raft."""
+    from scenarios.adapted.vocabulary import ADAPTED_RAFT
+    from scenarios.dialects import standard_vocabulary
+    from scenarios.language.tree import Try
+    from scenarios.language.verbs import Verb
+    from scenarios.language.vocabulary import Vocabulary
+
+    standard = standard_vocabulary()
+    every = {**standard.verbs, **{name: one for name, one in Vocabulary().verbs.items() if name not in standard.verbs}}
+    meaning = "carry out the statement if it has an effect, and go on if it has none"
+    every["try"] = Verb("try STATEMENT", Try, "try deliver any", meaning, group="structure")
+    for name, verb in ADAPTED_RAFT.verbs.items():
+        every.setdefault(name, evolve(verb, group=_OF_ADAPTERS))
+    conditions = {**standard.conditions}
+    for forms, meaning in ADAPTED_RAFT.conditions.items():
+        conditions.setdefault(forms, f"{_OF_ADAPTERS}: {meaning}")
+    groups = list(dict.fromkeys(verb.group for verb in every.values()))
+    verbs = dict(sorted(every.items(), key=lambda row: groups.index(row[1].group)))
+    return evolve(standard, verbs=verbs, conditions=conditions), ADAPTED_RAFT
 
 
 def _pages() -> dict[str, Path]:

@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from itertools import groupby
+from itertools import chain, groupby
+from typing import Final
 
 from scenarios.language.verbs import Verb
 from scenarios.language.vocabulary import Topic, Vocabulary
+
+COMMON_VERBS: Final = (
+    *("elect", "client", "deliver", "drop", "hold", "release", "settle", "crash", "restart"),
+    *("partition", "isolate", "heal", "expect", "eventually", "pause"),
+)
 
 
 def topics_of(vocabulary: Vocabulary) -> Mapping[str, tuple[str, Topic]]:
@@ -20,7 +26,9 @@ def topics_of(vocabulary: Vocabulary) -> Mapping[str, tuple[str, Topic]]:
 def help_text(vocabulary: Vocabulary, word: str | None = None) -> str:
     """Return the help for a verb or a topic, or the list of all verbs. Raise KeyError for any other word."""
     if word is None:
-        groups = groupby(vocabulary.verbs.values(), key=lambda verb: verb.group)
+        common = [vocabulary.verbs[name] for name in COMMON_VERBS if name in vocabulary.verbs]
+        others = (verb for verb in vocabulary.verbs.values() if verb not in common)
+        groups = chain([("most files need only these", iter(common))], groupby(others, key=lambda verb: verb.group))
         verbs = [_section(group, ((verb.syntax, verb.help) for verb in rows)) for group, rows in groups]
         return "\n".join((*verbs, "`raftframe help VERB` adds an example. See also: help conditions, help patterns.\n"))
     if word in topics_of(vocabulary):

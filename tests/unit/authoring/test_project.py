@@ -13,11 +13,15 @@ import yaml
 from click.testing import CliRunner
 
 from checker import UsageError
+from scenarios.adapted.vocabulary import ADAPTED_RAFT
 from scenarios.cli import raftframe
 from scenarios.commands.defaults import with_project_defaults
 from scenarios.explorer.tree import RunTree
+from scenarios.language.help_text import COMMON_VERBS
 from scenarios.language.loader import load
 from scenarios.language.settings import settings_of
+from scenarios.language.vocabulary import Vocabulary
+from scenarios.raft.vocabulary import BUILT_IN_RAFT
 from tests.tidy.repository import ROOT
 
 SUBJECTS = ("app", "class", "raft")
@@ -200,6 +204,23 @@ def test_bash_completes_commands_and_flags():
         COMP_WORDS=(raftframe check --mut); COMP_CWORD=2; _raftframe_completion {program}; echo "${{COMPREPLY[@]}}" """
 
     assert subprocess.run(["bash", "-c", script], capture_output=True, text=True).stdout.split() == ["--mutant"]
+
+
+def test_help_explains_each_verb_of_each_dialect():
+    verbs = {verb for words in (Vocabulary(), BUILT_IN_RAFT, ADAPTED_RAFT) for verb in words.statement_verbs}
+
+    assert [verb for verb in verbs if not invoke("help", verb)[1].startswith(verb)] == []
+    assert "elect [n] [by servers]" in invoke("help", "elect")[1]
+    assert "s1 has committed x" in invoke("help", "conditions")[1]
+
+
+def test_help_lists_the_common_verbs_first_and_then_all_others():
+    text = invoke("help", "verbs")[1]
+
+    listed = re.findall(r"(?m)^  (\w+)", text)
+    assert listed[:15] == [*COMMON_VERBS]
+    assert sorted(listed) == sorted(verb["verb"] for verb in json.loads(invoke("help", "--json")[1])["verbs"])
+    assert text == invoke("help")[1]
 
 
 def test_help_points_only_to_pages_that_it_can_print():
