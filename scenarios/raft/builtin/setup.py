@@ -248,6 +248,13 @@ Application: TypeAlias = tuple[CheckedApp, Callable[[str], Hashable]]
 # --- the application -------------------------------------------------------------------------------------------------
 
 
+_APP_METHODS = (
+    "initial_state(self), which returns the first state",
+    "problem_with(self, command), which returns None if the command may enter the log",
+    "apply(self, state, command), which returns Applied(state, answer)",
+)
+
+
 def find_application(name: str | None, statements: tuple[Statement, ...] = ()) -> Application:
     """Return the application *name* (`bank`, or `package.module:Class`), and the function that parses its commands.
 
@@ -260,7 +267,8 @@ def find_application(name: str | None, statements: tuple[Statement, ...] = ()) -
         check_application(path, ())
     named = load_named(path, "app")
     if isinstance(named, type) and not issubclass(named, AppAPI):
-        raise SetupError(f"app: {path} is {show(named):.100}, which lacks initial_state, problem_with or apply")
+        lacking = "; and ".join(form for form in _APP_METHODS if getattr(named, form.partition("(")[0], None) is None)
+        raise SetupError(f"app: {path} is {show(named):.100}, which lacks {lacking}")
     if not isinstance(named, AppAPI):
         raise SetupError(f"app: {path} is {show(named):.100}; name a class with initial_state, problem_with and apply")
     try:

@@ -316,10 +316,11 @@ def test_a_run_that_is_watched_tells_the_same() -> None:
         (f"{MADE} raise RuntimeError('no bank today')", "own_app:app cannot be made: it raised RuntimeError"),
         (f"{MADE} raise SystemExit(0)", "own_app:app cannot be made: it raised SystemExit: 0"),
         ("from user_code_apps import Raises as app", "own_app:app cannot be made: it raised ValueError: boom"),
-        ("app = str", "own_app:app is <class 'str'>, which lacks initial_state, problem_with or apply"),
+        ("app = str", "own_app:app is <class 'str'>, which lacks initial_state(self), "),
+        ("class app: initial_state = apply = print", "which lacks problem_with(self, command), which returns None"),
         ("app = 1 / 0", "own_app cannot be loaded: ZeroDivisionError: division by zero (own_app.py:1"),
     ],
-    ids=["raises", "exits", "has no state", "is none", "is not there"],
+    ids=["raises", "exits", "has no state", "is none", "lacks one", "is not there"],
 )
 def test_an_application_that_cannot_be_made_is_said(
     call: Call, tmp_path: Path, mode: str, code: str, told: str
