@@ -23,7 +23,8 @@ from attrs import evolve, field, frozen
 from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
 from scenarios.language.diagnostics import Via, suggest
-from scenarios.language.hints import suggest_line
+from scenarios.language.header import KEYS
+from scenarios.language.hints import suggest_line, suggest_verb
 from scenarios.language.layout import Block, CodeLine, SourceLine, variables
 from scenarios.language.reader import LineContext, LineReader, Parts
 from scenarios.language.terms import Node, children
@@ -105,7 +106,29 @@ class Assembler:
         return tuple(statements)
 
     def _statement(self, block: Block, scope: Scope) -> Statement | None:
-        reader = self._reader(block.line, scope)
+        reader, known_errors = self._reader(block.line, scope), self._found.error_count
+        statement = self._read(block, reader, scope)
+        if not reader.clean and self._found.error_count > known_errors:
+            self._suggest_line(reader, scope)
+        return statement
+
+    def _suggest_line(self, reader: LineReader, scope: Scope) -> None:
+        """Name a line that works in the first error of *reader*, if one is known."""
+        source, text = reader.line.source, reader.line.text
+        start, _ = _skip_try(text)
+        known = self._vocabulary.option_verbs if scope.options else self._vocabulary.statement_verbs
+
+        def is_valid(line: str) -> bool:
+            verb = self._vocabulary.verbs.get(line.partition(" ")[0])
+            if verb is None or verb.name not in known or verb.name == "call":
+                return False
+            trial = LineContext(self._vocabulary, Diagnostics()).reader(evolve(source, code=line))
+            return trial.read(verb.rule, len(verb.name), verb.syntax) is not None and trial.clean
+
+        if not is_valid(text[start:]) and (hint := suggest_line(text[start:], self._vocabulary, is_valid)):
+            self._found.relabel(source.span(), hint.replace("write: ", f"write: {text[:start]}", 1))
+
+    def _read(self, block: Block, reader: LineReader, scope: Scope) -> Statement | None:
         self._check_variables(reader, scope)
         start, optional = _skip_try(reader.line.text)
         word = cast(re.Match[str], _FIRST_WORD.match(reader.line.text + " ?", start))[0]
@@ -271,18 +294,18 @@ class Assembler:
     def _unknown_verb(self, reader: LineReader, word: str, start: int, scope: Scope) -> None:
         span = reader.line.span(start, start + len(word))
         if word == "try":
-            reader.error("`try` needs a statement", span, "write: try deliver P")
+            reader.error("`try` needs a statement", span, "write: try deliver any")
         elif word in self._vocabulary.verbs and scope.options:
             reader.error(f"`{word}` is not a search option", span, "indent it like `explore` or `reach`")
         elif word in self._vocabulary.verbs:
             reader.error(f"`{word}` is a search option", span, "indent it below `explore` or `reach`")
         elif word.startswith("|"):
             reader.error("recorded output needs a `show` above it", span, "add a `show`, or remove this line")
-        elif re.fullmatch(r"[\w-]+:.*", word) and not scope.calls:
+        elif ":" in word and not scope.calls and word.partition(":")[0] in (*KEYS, *self._vocabulary.headers):
             reader.error("a header line after the first statement", span, "move it up to the header")
         else:
             words, kind = self._vocabulary, "option" if scope.options else "verb"
-            hint = suggest(word, words.option_verbs) if scope.options else suggest_line(reader.line.text[start:], words)
+            hint = suggest(word, words.option_verbs) if scope.options else suggest_verb(word, words)
             hint = hint or "`raftframe help` lists all verbs"
             reader.error(f"unknown {kind} `{word}`", span, hint)
 

@@ -55,6 +55,18 @@ class Diagnostics:
         self._errors += diagnostic.is_error
         self._kept[key] = diagnostic
 
+    @property
+    def error_count(self) -> int:
+        """The number of different errors so far."""
+        return self._errors
+
+    def relabel(self, line: Span, label: str) -> None:
+        """Give the first error in *line* another hint."""
+        errors = (one for one in self._kept.values() if one.is_error)
+        in_line = [one for one in errors if (one.span.path, one.span.line) == (line.path, line.line)]
+        for first in sorted(in_line, key=lambda one: one.span.column)[:1]:
+            self._kept[first.message, first.span] = evolve(first, label=label)
+
     def count(self, line: CodeLine, chain: tuple[Via, ...] = ()) -> None:
         """Count the characters of *line* as read once more. Raise BoundReached if they are too many."""
         self._characters += max(SHORTEST_LINE, len(line.text))

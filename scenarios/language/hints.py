@@ -2,14 +2,18 @@
 
 Spelling shows that `delivr` means `deliver`, but not that `kill` means `crash`. Capitals, `-` and `_` do not count:
 `inFlight`, `in-flight` and `in_flight` are one word. A dialect has more such words in its vocabulary.
+
+A hint names a whole line only if that line was read without an error.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+import re
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
 from scenarios.language.diagnostics import did_you_mean, suggest
+from scenarios.language.text import STRING
 from scenarios.language.vocabulary import Vocabulary
 
 ONE_ON_A_LINE: Final = "write each statement on a line of its own"
@@ -48,6 +52,42 @@ WORDS: Final[Mapping[str, Mapping[str, str]]] = {
 }
 """The words of each closed list, and those that other tools have for them."""
 
+REWRITES: Final = (
+    (r":$", ""),
+    (r"^(?:(?:a?wait|sleep|run)[ _-]?(?:until|for)|a?wait|until) (?=\D)", "run until "),
+    (r"^(?:wait|sleep|run) for (?=\d)", "advance "),
+    (r"^(advance \d+)(?: ?(?:sec|second)s?)?$", r"\1s"),
+    (r"^run (\d+)(?: steps?)?$", r"step \1"),
+    (r"^run$", "settle"),
+    (r"^heal(?: [^|>]+)?$", "heal"),
+    (r"^deliver(?: all| \*| messages| everything)*( (?:to|from) \S+)?$", r"deliver any\1 all"),
+    (r"^(drop|hold|duplicate) (?:all|\*|messages)(?= |$)", r"\1 any"),
+    (r"^(deliver|drop|hold|duplicate) (\w+) (?:to )?(\w+)$", r"\1 any \2 -> \3"),
+    (r"^partition \[?([\w ]+?)\]?(?:,| from|(?<=\])) \[?([\w ]+)\]?$", r"partition \1 | \2"),
+    (r"^isolate (\w+) from ", r"cut \1 | "),
+    (r"^((?:crash|restart|resume|pause|isolate) .*?),", r"\1"),
+    (r"^(repeat \d+) times", r"\1"),
+    (r"^expect (?=.* within )", "eventually "),
+    (r"\b(within \d+)$", r"\1 steps"),
+    (r"^(\w+) = ", r"let \1 = "),
+    (r"\b(?:len|size)\(([^()]+)\)", r"\1.length"),
+    (r"&&", "and"),
+    (r"\|\|", "or"),
+    (r"!(?!=) ?", "not "),
+    (r"(\.\w+) is not ", r"\1 != "),
+    (r"(\.\w+) is (?!not )", r"\1 == "),
+)
+"""Ways to say something that people bring from elsewhere, as patterns, each with our way."""
+ADVICE: Final = (
+    (r"^(parallel|concurrently|async)\b", "remove it: a `client` line without `=>` does not wait, so commands overlap"),
+    (r"^(else|elif)\b", "write another block: when not C"),
+    (r"^(end|done|\})$", "remove it: a block ends with its indentation"),
+    (r"^(//|--|/\*)", "a comment begins with `#`"),
+)
+"""Lines for which no single line of ours stands, each with its hint."""
+_LONGEST_REWRITTEN: Final = 200  # characters
+_MOST_REWRITES: Final = 3  # of one line
+
 
 def _our_word(word: str, *tables: Mapping[str, str]) -> str | None:
     """Return the key of the row that has *word* among its words."""
@@ -65,25 +105,48 @@ def suggest_word(kind: str, word: str, choices: Collection[str], vocabulary: Voc
     return f"did you mean `{ours}`?" if ours in choices else suggest(word, choices)
 
 
-def suggest_line(line: str, vocabulary: Vocabulary) -> str:
-    """Return what to write instead of the statement *line*, which begins with no verb."""
+def suggest_verb(word: str, vocabulary: Vocabulary) -> str:
+    """Return what to write instead of *word*, with which a statement begins."""
     verbs = (*vocabulary.statement_verbs, *vocabulary.events)
-    first, _, rest = line.partition(" ")
-    rest = rest.strip()
-    second, _, further = rest.partition(" ")
-    if first[-1:] in ",;" and first[:-1] in verbs:
+    if word[-1:] in ",;" and word[:-1] in verbs:
         return ONE_ON_A_LINE
-    same = _our_word(first, WORDS["verb"], vocabulary.synonyms.get("verb", {}))
-    if same in verbs:
-        return f"write: {same} {rest}".rstrip()
-    if (other := _our_word(first, vocabulary.other_lines)) is not None:
-        return f"write: {other}"
-    if _plain(first) == "addnodes":
+    if _plain(word) == "addnodes":
         return "write in the header: servers: 3"
-    if second in verbs and vocabulary.selector_kind(first):
-        return f"the verb comes first: {second} {first} {further}".rstrip()
+    is_known = _our_word(word, WORDS["verb"], vocabulary.synonyms.get("verb", {})) in verbs
+    if vocabulary.events and not is_known and not did_you_mean(word, vocabulary.events):
+        return f"{did_you_mean(word, verbs)} the events of this system are {', '.join(vocabulary.events)}".strip()
+    return suggest_word("verb", word, verbs, vocabulary)
+
+
+def suggest_line(line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bool]) -> str | None:
+    """Return what to write instead of the wrong statement *line*, or None if its own error says more."""
+    if len(line) > _LONGEST_REWRITTEN:
+        return None
+    for pattern, advice in (*vocabulary.advice, *ADVICE):
+        if re.search(pattern, re.sub(STRING, '""', line)):
+            return advice
+    seen, latest = {line}, [line]
+    for _ in range(_MOST_REWRITES):
+        latest = [*dict.fromkeys(new for old in latest for new in _rewritten(old, vocabulary) if new not in seen)]
+        seen.update(latest)
+        if (right := next(filter(is_valid, latest), None)) is not None:
+            return f"write: {right}"
+    other = _our_word(line.partition(" ")[0], vocabulary.other_lines)
+    return f"write: {other}" if other is not None and is_valid(other) else None
+
+
+def _rewritten(line: str, vocabulary: Vocabulary) -> Iterator[str]:
+    """Yield each line that one correction makes of *line*. Strings stay as they are."""
+    first, _, rest = line.partition(" ")
+    second, _, further = rest.strip().partition(" ")
+    if (same := _our_word(first, WORDS["verb"], vocabulary.synonyms.get("verb", {}))) is not None:
+        yield f"{same} {rest.strip()}".rstrip()
+    if vocabulary.selector_kind(first) and second:
+        yield f"{second} {first} {further}".rstrip()
     if first in (vocabulary.message_types or ()):
-        return f"write: deliver {line}"
-    if vocabulary.events and not did_you_mean(first, vocabulary.events):
-        return f"{did_you_mean(first, verbs)} the events of this system are {', '.join(vocabulary.events)}".strip()
-    return suggest(first, verbs)
+        yield f"deliver {line}"
+    strings = [range(found.start() + 1, found.end()) for found in re.finditer(STRING, line)]
+    for pattern, ours in (*vocabulary.rewrites, *REWRITES):
+        found = next((one for one in re.finditer(pattern, line) if not any(one.start() in s for s in strings)), None)
+        if found is not None:
+            yield line[: found.start()] + found.expand(ours) + line[found.end() :]

@@ -87,6 +87,8 @@ class Vocabulary:
 
     synonyms: Mapping[str, Mapping[str, str]] = field(factory=dict)  # by list, then by our word: those of other tools
     other_lines: Mapping[str, str] = field(factory=dict)  # by a line of ours: the verbs that other tools have for it
+    rewrites: tuple[tuple[str, str], ...] = ()  # like `hints.REWRITES`
+    advice: tuple[tuple[str, str], ...] = ()  # like `hints.ADVICE`
     conditions: Topic = field(factory=dict)
     patterns: Topic = field(factory=dict)
 

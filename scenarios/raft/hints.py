@@ -37,6 +37,26 @@ OTHER_LINES: Final = {
 }
 """Lines of ours, and the verbs that other tools have for them."""
 
+REWRITES: Final = (
+    (r"^wait (?:for )?(op\w*)", r"await \1"),
+    (r"^(c\d+) ", r"client \1 "),
+    (r"^(elect \w+) as leader$", r"\1"),
+    (r"\b(?:a )?leader (?:exists|is elected|elected)\b|\bhas[ _]leader\b", "some leader"),
+    (r"^(expect|eventually|run until) (?:a )?leader$", r"\1 some leader"),
+    (r"\b(no|one|some)_leader\b", r"\1 leader"),
+    (r"(?<![\w.])leader ==? (s\d+)\b", r"\1 is leader"),
+    (r"\b(s\d+)(?: ==? |\.is_| )(leader|follower|candidate)\b", r"\1 is \2"),
+    (r"\b(?:all )?logs (?:are )?(?:equal|agree|the same)\b", "logs match"),
+    (r"^expect (op\w*)(?:\.(?:result|reply|answer|response|value))? ==? (?!ok\b)", r"await \1 => ok "),
+)
+ADVICE: Final = (
+    (r"^(retry|resubmit)\b", "end the client's line with `as op1`; then `client c1 again op1` sends it again"),
+    (
+        r"^(?!client ).*\bc\d+(\.(result|reply|answer|response|outcome|value|status)\b| is (ok|failed|refused)\b)",
+        "end the client's line with `as op1`; then `await op1 => ok 10` checks the answer",
+    ),
+)
+
 SYNONYMS: Final = {
     "field": {
         "applied": "appliedindex lastapplied",

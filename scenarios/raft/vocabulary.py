@@ -10,7 +10,7 @@ from attrs import evolve
 from raftframe.marks import Mark
 from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
 from scenarios.raft import catalogue, checks, words
-from scenarios.raft.hints import OTHER_LINES, SYNONYMS
+from scenarios.raft.hints import ADVICE, OTHER_LINES, REWRITES, SYNONYMS
 from scenarios.raft.reader import RaftLineReader
 from scenarios.raft.verb_table import BUILT_IN_VERBS, RAFT_VERBS
 
@@ -32,6 +32,8 @@ ANY_RAFT: Final = Vocabulary(
     catalogue=catalogue.entries,
     synonyms=SYNONYMS,
     other_lines=OTHER_LINES,
+    rewrites=REWRITES,
+    advice=ADVICE,
     conditions=words.CONDITIONS,
     patterns=words.PATTERNS,
 )

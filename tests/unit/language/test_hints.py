@@ -6,7 +6,7 @@ import pytest
 
 from scenarios.language import tree
 from scenarios.language.header import KEYS
-from scenarios.language.hints import WORDS, suggest_line
+from scenarios.language.hints import WORDS
 from scenarios.language.terms import Compare, FieldRef, Items, Number, Selector
 from scenarios.language.vocabulary import STAGES
 from scenarios.raft import words as features
@@ -51,7 +51,7 @@ def test_words_that_are_suggested_exist() -> None:
         ("assert s1 is leader", "write: expect s1 is leader"),
         ("deliver-msgs 1 2 3", "write: deliver any to s1 all"),
         ("AppendEntries s1 -> s2", "write: deliver AppendEntries s1 -> s2"),
-        ("s1 crash", "the verb comes first: crash s1"),
+        ("s1 crash", "write: crash s1"),
         ("add-nodes 3 voters=(1,2,3)", "write in the header: servers: 3"),
         ("sleep 2s", "write: advance 2s"),
         ("delivr any", "did you mean `deliver`?"),
@@ -59,7 +59,6 @@ def test_words_that_are_suggested_exist() -> None:
 )
 def test_statements_of_other_tools(line: str, hint: str) -> None:
     """The hint is what to write instead."""
-    assert suggest_line(line, BUILT_IN_RAFT) == hint
     assert [found.label for found in loaded(line).errors] == [hint]
 
 
@@ -77,6 +76,71 @@ def test_statements_of_other_tools(line: str, hint: str) -> None:
 def test_words_of_other_tools(line: str, hint: str) -> None:
     """Fields, messages and roles go by the names of the paper, of etcd and of databases, too."""
     assert [found.label for found in loaded(line).errors] == [hint]
+
+
+FROM_MEMORY = {
+    "wait until s1 is leader": "run until s1 is leader",
+    "wait for leader": "run until some leader",
+    "wait op1": "await op1",
+    "wait 5": "advance 5s",
+    "run 5": "step 5",
+    "reconnect s3": "heal",
+    "try deliver all": "try deliver any all",
+    "deliver all to s1": "deliver any to s1 all",
+    "drop all": "drop any",
+    "drop s1 s2": "drop any s1 -> s2",
+    "assert len(s1.log) == 2 && leader exists": None,  # four corrections
+    "assert len(s1.log) == 2": "expect s1.log.length == 2",
+    'expect !quiet because "a && !b"': 'expect not quiet because "a && !b"',
+    "eventually leader exists": "eventually some leader",
+    "expect leader == s1": "expect s1 is leader",
+    "expect s1.term is 1": "expect s1.term == 1",
+    "expect op1.result == 5": "await op1 => ok 5",
+    "expect s1.commit > 0 within 5": "eventually s1.commit > 0 within 5 steps",
+    "split s1, s2 s3": "partition s1 | s2 s3",
+    "partition [s1] [s2 s3]": "partition s1 | s2 s3",
+    "kill s1, s2": "crash s1 s2",
+    "s1 kill": "crash s1",
+    "c1 credit 1": "client c1 credit 1",
+    "kill node1": None,
+}
+BEGINNING = "elect s1\nclient c1 credit 10 as op1\n"
+
+
+def suggested_lines(body: str, header: str = "servers: 3") -> list[str]:
+    labels = (found.label for found in loaded(body, header).errors)
+    return [label.removeprefix("write: ") for label in labels if label.startswith("write: ")]
+
+
+@pytest.mark.parametrize(("line", "right"), FROM_MEMORY.items())
+def test_a_line_from_memory_leads_to_one_that_works(line: str, right: str | None) -> None:
+    assert suggested_lines(BEGINNING + line) == ([right] if right else [])
+    assert right is None or loaded(BEGINNING + right).ok
+
+
+@pytest.mark.parametrize("header", ["servers: 3", "system: raft\nservers: 4"])
+def test_each_line_that_is_suggested_for_a_verb_of_another_tool_is_read(header: str) -> None:
+    verbs = [words.split()[-1] for table in (WORDS["verb"], SYNONYMS["verb"], OTHER_LINES) for words in table.values()]
+    rests = ("", " s1", " s1 s2", " 5", " until s1 is leader", " s1 -> s2", " x y z")
+
+    lines = {line for verb in verbs for rest in rests for line in suggested_lines(verb + rest, header)}
+
+    messages = {line: [found.message for found in loaded(line, header).errors] for line in lines}
+    assert "crash s1 s2" in lines
+    assert {line: said for line, said in messages.items() if said and "needs a block" not in said[0]} == {}
+
+
+@pytest.mark.parametrize("line", ["retry c1", "expect c1.result == 10", 'expect c1.reply == "x"', "expect c1 is ok"])
+def test_advice_about_a_command_has_a_line_that_works(line: str) -> None:
+    label = loaded(BEGINNING + line).errors[0].label
+
+    assert "`as op1`" in label
+    assert loaded(BEGINNING + label.split("`")[3], "requires: sessions").ok
+
+
+@pytest.mark.parametrize(("line", "hint"), [("parallel:", "commands overlap"), ("servers: 5", "up to the header")])
+def test_only_a_header_is_sent_to_the_header(line: str, hint: str) -> None:
+    assert hint in loaded(BEGINNING + line).errors[0].label
 
 
 def test_lists_may_have_commas() -> None:
