@@ -6,8 +6,10 @@ import inspect
 import itertools
 import os
 import pickle
+import re
 import traceback
 import warnings
+from pathlib import Path
 
 import pytest
 
@@ -112,8 +114,12 @@ def compare(idiom, folder, monkeypatch):
     assert not list((folder / "search").iterdir())
 
 
-def test_there_are_many_idioms():
-    assert len(IDIOMS) >= 100
+def test_each_function_of_the_folder_is_an_idiom_with_a_name_of_its_own():
+    """A second function of the same name, or one in a module that is not listed, would never be compared."""
+    files = set(Path(in_objects.__file__).parent.glob("*.py"))
+    texts = [file.read_text(encoding="utf-8") for file in files if file.stem not in ("elsewhere", "imported_late")]
+
+    assert sorted(re.findall(r"(?m)^def ([a-z]\w*)", "\n".join(texts))) == sorted(IDIOMS)
 
 
 @pytest.mark.parametrize("name", QUICK)

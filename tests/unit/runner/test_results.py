@@ -48,10 +48,18 @@ def test_invariants_are_watched_after_every_step() -> None:
     assert ignoring.verdict is Verdict.PASS and ignoring.ignored == ("one_vote_per_term", "election_safety")
 
 
-def test_missing_features_skip() -> None:
-    """A feature that is not built skips the instance, and is named; a wrong state map fails."""
-    skipped = run("expect no leader", header="servers: 3\nrequires: prevote\n")
-    assert skipped.verdict in (Verdict.SKIP, Verdict.PASS)
+def test_missing_features_skip(tmp_path: Path) -> None:
+    """The same file runs on a system that has the feature."""
+    file = tmp_path / "a.scenario"
+    file.write_text("scenario: a\nsystem: raft\nrequires: prevote\n\nexpect no leader\n")
+
+    (lacking,), (having,) = (run_file(file, system=one).instances for one in ("examples.small_raft:raft", None))
+
+    assert (lacking.verdict, lacking.reason) == (Verdict.SKIP, "requires prevote, which this system lacks")
+    assert having.verdict is Verdict.PASS
+
+
+def test_a_misspelt_state_map_fails() -> None:
     wrong = run("expect no leader", state_map="forgets_vote_on_restrat")
     assert wrong.verdict is Verdict.FAIL and "did you mean" in str(wrong.failures[0])
 
