@@ -87,13 +87,15 @@ def pytest_configure(config: pytest.Config) -> None:
     """Find the portable suite, draw the runs that break a property, and show the warnings of checks that pass."""
     import pytest  # not needed by the command
 
-    if config.getoption("--scenario-system") and any(Path(arg).parts[:1] == ("portable",) for arg in config.args):
+    in_suite = [arg for arg in config.args if Path(arg).parts[:1] == ("portable",)]
+    if in_suite and not Path("portable").exists() and find_hiding_package([]) is None:
         from checker.errors import UsageError
-        from scenarios.adapted.portable import place_in_suite
+        from scenarios.commands.loading import place_of
+        from scenarios.language.settings import project_system
 
         try:
-            system = config.getoption("--scenario-system")
-            config.args[:] = [str(place_in_suite(arg, system) or arg) for arg in config.args]
+            if system := config.getoption("--scenario-system") or project_system():
+                config.args[:] = [str(place_of(arg, system)) if arg in in_suite else arg for arg in config.args]
         except UsageError as error:
             raise pytest.UsageError(str(error)) from error
 

@@ -9,16 +9,18 @@ fails gets a page with the run of each cluster, as a scenario does.
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator, Sequence
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
-from attrs import evolve, frozen
+from attrs import frozen
 
 from checker.traces.trace import Trace
 
 if TYPE_CHECKING:
     from checker.raft.watched_cluster import WatchedCluster
     from raftframe import StandardStateMap
+    from scenarios.runner import InstanceResult
     from scenarios.session import ScenarioSession
 
 
@@ -57,6 +59,18 @@ def _failures_of(runs: Sequence[_WatchedRun]) -> list[str]:
     return [failure for run in runs for failure in run.failures()]
 
 
+def _problems_in(result: InstanceResult) -> list[str]:
+    """Return why a scenario with *result* would fail under pytest."""
+    from scenarios.pytest_plugin import ScenarioFailure, conclude
+
+    try:
+        if result.verdict != "known-bug":
+            conclude(result)
+    except ScenarioFailure as failure:
+        return [str(failure)]
+    return []
+
+
 def _attach_traces(error: BaseException, runs: Sequence[_WatchedRun]) -> BaseException:
     """Put the traces where `checker.views.pages` looks for them."""
     vars(error).update({f"raftframe_trace_{number}": run.trace() for number, run in enumerate(runs)})
@@ -90,11 +104,8 @@ def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioS
             raise LineError(render_all(loaded.errors), loaded.errors[0])
         session = ScenarioSession(loaded.instances[0], text)
 
-        def trace() -> Trace:
-            found = [failure.violation for failure in session.failures]
-            return evolve(session.trace(), violation=found[0] if found else None, others=tuple(found[1:]))
-
-        runs.append(_WatchedRun(lambda: [str(failure) for failure in session.failures], trace))
+        result = cache(session.result)  # it is first called when the test has ended
+        runs.append(_WatchedRun(lambda: _problems_in(result()), lambda: result().trace or session.trace()))
         return session
 
     return make

@@ -86,7 +86,7 @@ class ScenarioItem(pytest.Item):
             else None,
             text=self.loaded.text,
         )
-        _conclude(result)
+        conclude(result)
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """Return the diagnostics of a failed scenario. Any other exception is a bug of raftframe and keeps its
@@ -101,7 +101,7 @@ class ScenarioItem(pytest.Item):
         return self.path, 0, f"{self.name}: {self.instance.header.title}"
 
 
-def _conclude(result: InstanceResult) -> None:
+def conclude(result: InstanceResult) -> None:
     """Raise the exception that stands for the verdict in pytest."""
     if result.verdict == "skip":
         pytest.skip(result.reason)

@@ -33,12 +33,12 @@ from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.copying import copy_run
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import ActionError, SetupError, explanation_of
-from scenarios.runner.execution import begin_run
+from scenarios.runner.execution import begin_run, end_run
 from scenarios.runner.files import load_to_run
-from scenarios.runner.importing import importing_from
+from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.next_events import NextEvent, next_events
 from scenarios.runner.reporting import Sources
-from scenarios.runner.results import Failure
+from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, Verdict
 from scenarios.runner.run import AnyRun, StopRun
 from scenarios.runner.setting_up import code_folders, dialect_of, parts_from_statements
 from scenarios.runner.user_code import reference_for
@@ -178,17 +178,27 @@ class ScenarioSession:
         with self.importing():
             return tuple(next_events(self.cluster))
 
+    def result(self) -> InstanceResult:
+        """Return the result that `raftframe run` gives for `text`. The session does not change."""
+        run = copy_run(self._run)
+        run.instance = evolve(self._instance, statements=self._instance.statements[: self._position])
+        with self.importing():
+            return end_run(run, self._folders)
+
     def finish(self) -> tuple[Failure, ...]:
         """Return what would fail if the scenario ended here, such as `linearizable`. The session does not change.
 
         Raise LineError if a check reaches its limit without an answer.
         """
-        run = copy_run(self._run)
-        with self.importing():
-            run.finish()
-        if run.undecided and len(run.failures) == len(self.failures):
-            raise LineError(run.undecided)
-        return tuple(run.failures[len(self.failures) :])
+        result = self.result()
+        if result.verdict is Verdict.UNKNOWN:
+            raise LineError(result.reason)
+        return tuple(each for each in result.failures if each not in self._run.failures and each.check != "known-bug")
+
+    def violations(self) -> tuple[Failure, ...]:
+        """Return `failures`, and the properties of the whole run that no further line can mend."""
+        late = self.result().failures if self.cluster.late_properties or not self._position else ()
+        return (*self.failures, *(one for one in late if one not in self.failures and one.check not in EXPECTATIONS))
 
     # Going on
 
@@ -257,19 +267,28 @@ class ScenarioSession:
     def _begin(self, instance: Instance) -> AnyRun:
         with self.importing():
             setup = dialect_of(instance, self._overrides)
+            if (problem := setup.problem_in(instance.mode)) is not None:
+                raise SetupError(f"{self.path} cannot run: {problem}")
             sources = Sources({self.path: split_lines(self._text)})
             return begin_run(instance, setup, sources, HANDLERS, self._overrides)
 
     def importing(self) -> AbstractContextManager[None]:
         """Return the context in which the user's modules can be imported."""
-        return importing_from(code_folders(self._instance, self._overrides.state_map))
+        return importing_from(self._folders)
+
+    @property
+    def _folders(self) -> Folders:
+        return code_folders(self._instance, self._overrides.state_map)
 
     def _execute(self, run: AnyRun, statements: Iterable[tree.Statement]) -> None:
         """Execute *statements* in *run*. Raise LineError if one cannot be carried out; then *run* is of no more use."""
+        known = len(run.failures)
         with self.importing():
             try:
                 run.execute_all(statements)
             except StopRun:
+                if len(run.failures) == known:
+                    raise LineError(f"the search was cut by {run.explorations[-1].cut_by}; raise the limit") from None
                 last = run.failures[-1].diagnostic
                 raise LineError(last.label or last.message, last) from None
             except (Exception, SystemExit) as error:  # the application may raise wherever its data is used

@@ -23,7 +23,7 @@ from checker.engine.store.visited import Fingerprints
 from checker.engine.tables.tables import Tables, ViewRaised
 from checker.engine.workers import ONE_WORKER, Workers
 from checker.errors import StaleCheckpointError, UsageError
-from checker.model.properties import Invariant, Monitor, Predicate, as_reason, failed_assertion
+from checker.model.properties import Invariant, Monitor, Predicate, PropertyMistake, as_reason, failed_assertion
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, State
 
@@ -276,9 +276,9 @@ def violation_reason(invariant: Invariant, views: Mapping[ActorId, Any], history
     """
     raised = _raised(views)
     if raised is not None:
-        return f"the property raised {raised}"
+        return PropertyMistake(f"the property raised {raised}")
     try:
         reason = invariant.check(views, history)
     except (Exception, SystemExit) as error:
-        return failed_assertion(error) or f"the property raised {describe_error(error)}"
+        return failed_assertion(error) or PropertyMistake(f"the property raised {describe_error(error)}")
     return None if reason is None else as_reason(reason)

@@ -35,6 +35,12 @@ T = TypeVar("T")
 Reason: TypeAlias = str | None
 
 
+class PropertyMistake(str):
+    """The reason of a property that is wrong itself: it has raised, or returned something that is no answer."""
+
+    __slots__ = ()
+
+
 def as_reason(said: object) -> Reason:
     """Return what a property returned, if that is None or a sentence.
 
@@ -42,7 +48,7 @@ def as_reason(said: object) -> Reason:
     """
     if said is None or (isinstance(said, str) and said):
         return said
-    return f"returned {show(said)}; return None or a sentence"
+    return PropertyMistake(f"returned {show(said)}; return None or a sentence")
 
 
 def failed_assertion(error: BaseException) -> Reason:

@@ -23,7 +23,15 @@ from attrs import evolve, frozen
 from checker.errors import CannotCheckError, NondeterminismError
 from checker.model.copies import Copies, CopyKeys, StepInput, copy_of, rebuild
 from checker.model.description import describe, shorten, show
-from checker.model.properties import MAX_SHOWN, Monitor, MonitorMove, StepRule, as_reason, failed_assertion
+from checker.model.properties import (
+    MAX_SHOWN,
+    Monitor,
+    MonitorMove,
+    PropertyMistake,
+    StepRule,
+    as_reason,
+    failed_assertion,
+)
 from checker.model.set_order import reverse_sets
 from checker.model.step_differences import describe_result, explain_differences
 from checker.model.system import (
@@ -217,7 +225,7 @@ def advance_monitor(monitor: Monitor, state: Hashable, observation: Hashable) ->
             return MonitorMove(state, f"the monitor returned {show(went)}, not a MonitorMove")
         hash(went.state)
     except (Exception, SystemExit) as error:
-        return MonitorMove(state, f"the monitor raised {describe_error(error)} on {show(observation)}")
+        return MonitorMove(state, PropertyMistake(f"the monitor raised {describe_error(error)} on {show(observation)}"))
     return evolve(went, broken=as_reason(went.broken))
 
 
@@ -405,7 +413,7 @@ def _observe(actor: ActorId, state: State, event: Event, step: Step, observers: 
 
 
 def _raised(error: BaseException) -> str:
-    return failed_assertion(error) or f"the property raised {describe_error(error)}"
+    return failed_assertion(error) or PropertyMistake(f"the property raised {describe_error(error)}")
 
 
 def _same(one: object, other: object) -> bool:

@@ -9,7 +9,16 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping
 
-from checker.model.properties import Invariant, Monitor, Property, StepRule, as_reason, failed_assertion
+from checker.errors import UsageError
+from checker.model.properties import (
+    Invariant,
+    Monitor,
+    Property,
+    PropertyMistake,
+    StepRule,
+    as_reason,
+    failed_assertion,
+)
 from checker.model.step_runner import StepViolation, advance_monitor, describe_error
 from checker.model.system import ActorId, Event, State, Step
 
@@ -18,11 +27,14 @@ class PropertyMonitor:
     """The properties of one execution. Pass it every step, in order; each call returns the violations of that step."""
 
     def __init__(self, properties: Iterable[Property]) -> None:
+        """Raise UsageError if two different *properties*, or monitors that they read, have the same name."""
         given = tuple(properties)
         self._rules = {rule.name: rule for rule in given if isinstance(rule, StepRule)}
         self._invariants = {rule.name: rule for rule in given if isinstance(rule, Invariant)}
         needed = [rule.monitor for rule in self._invariants.values() if rule.monitor is not None]
         named = [rule for rule in given if isinstance(rule, Monitor)]
+        _validate_names(given)
+        _validate_names((*named, *needed))
         self._monitors = {monitor.name: monitor for monitor in (*named, *needed)}
         self._silent = set(self._monitors) - {monitor.name for monitor in named}
         self._memory: dict[str, Hashable] = {name: monitor.initial for name, monitor in self._monitors.items()}
@@ -57,7 +69,7 @@ class PropertyMonitor:
         try:
             seen = monitor.observe(actor, before, event, step)
         except (Exception, SystemExit) as error:
-            return f"the monitor raised {describe_error(error)}"
+            return PropertyMistake(f"the monitor raised {describe_error(error)}")
         if seen is None:
             return None
         move = advance_monitor(monitor, self._memory[monitor.name], seen)
@@ -94,11 +106,18 @@ class PropertyMonitor:
         return {actor: known[actor][1] for actor in states}
 
 
+def _validate_names(properties: Iterable[Property]) -> None:
+    by_name: dict[str, Property] = {}
+    for one in properties:
+        if by_name.setdefault(one.name, one) != one:
+            raise UsageError(f"two properties or monitors are named {one.name!r}; give each a name of its own")
+
+
 def _guarded(check: object) -> str | None:
     """Call a property and return its reason. An exception is a violation too."""
     assert callable(check)
     try:
         answer = check()
     except (Exception, SystemExit) as error:
-        return failed_assertion(error) or f"the property raised {describe_error(error)}"
+        return failed_assertion(error) or PropertyMistake(f"the property raised {describe_error(error)}")
     return as_reason(answer)

@@ -35,15 +35,14 @@ def with_project_defaults(context: click.Context, command: click.Command, words:
             flags = {"--app"}  # its run is a scenario, which takes the rest from the table itself
         return [*(f"{flag}={value}" for flag, value in _subject(settings, values) if flag in flags), *words]
     if "" not in values:
-        return [*words, *(settings.seen_from(Path.cwd(), path) for path in settings.paths)]
-    if (
-        all(Path(path).parts[:1] == ("portable",) for path in values[""])
-        and command.name == "run"
-        and settings.system
-        and "--system" not in values
-    ):
-        return [f"--system={settings.seen_from(Path.cwd(), settings.system)}", *words]
+        return [*words, *(_path(settings, path) for path in settings.paths)]
     return words
+
+
+def _path(settings: Settings, path: str) -> str:
+    """Return a *path* of the table for a command. The portable suite is in no folder of the project."""
+    is_suite = Path(path).parts[:1] == ("portable",) and not (settings.source.parent / "portable").exists()
+    return path if is_suite else settings.seen_from(Path.cwd(), path)
 
 
 def _subject(settings: Settings, given: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
@@ -51,8 +50,9 @@ def _subject(settings: Settings, given: Mapping[str, Any]) -> Iterator[tuple[str
     builtin = {"--mutant", "--state-map", "--option", "--command"} if settings.system else set()
     if {"", "--app", "--system", *builtin} & {*given}:
         return
-    own = {text.rpartition(":")[2] for text in given.get("--invariant", ())}
-    invariants = [("--invariant", one) for one in settings.invariants if one.rpartition(":")[2] not in own]
+    own = given.get("--invariant", ())
+    added = (one for one in settings.invariants if not any(settings.names(one, each, Path.cwd()) for each in own))
+    invariants = [("--invariant", one) for one in added]
     for flag, reference in (("--app", settings.app), ("--system", settings.system), *invariants):
         if reference is not None:
             yield flag, settings.seen_from(Path.cwd(), reference)

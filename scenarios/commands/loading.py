@@ -38,7 +38,6 @@ def load_all(
 
     *system* replaces that of the headers. Without *imports*, no system is imported, and only its syntax is checked.
     """
-    from scenarios.adapted.portable import place_in_suite
     from scenarios.language.loader import load, load_if_fit, vocabulary_without_import
     from scenarios.runner.setting_up import vocabulary_by_import
 
@@ -46,7 +45,7 @@ def load_all(
     selections: list[FileSelection] = []
     for text in paths:
         name, bracket, binding = text.partition("[")
-        place = place_in_suite(name, system if imports else None) or Path(name)
+        place = place_of(name, system, imports=imports)
         if not place.exists():
             raise UsageError(f"there is no file or folder {name}")
         files = sorted(place.rglob("*.scenario")) if place.is_dir() else [place]
@@ -63,12 +62,22 @@ def load_all(
     return selections
 
 
+def place_of(name: str, system: str | None = None, *, imports: bool = True) -> Path:
+    """Return the file or folder *name*, which may be a part of the portable suite.
+
+    With *imports*, raise UsageError if *system*, or else that of the project, cannot run the suite.
+    """
+    from scenarios.adapted.portable import place_in_suite
+    from scenarios.dialects import NAMED_SYSTEMS
+    from scenarios.language.settings import project_system
+
+    chosen = system or project_system()
+    return place_in_suite(name, chosen if imports and chosen not in NAMED_SYSTEMS else None) or Path(name)
+
+
 def is_scenario_name(source: str) -> bool:
     """Check whether *source* names a scenario, one of its instances, or a file of the portable suite."""
-    from scenarios.adapted.portable import place_in_suite
-
-    name = source.partition("[")[0]
-    return (place_in_suite(name, None) or Path(name)).suffix == ".scenario"
+    return place_of(source.partition("[")[0], imports=False).suffix == ".scenario"
 
 
 def one_instance(source: str, state_map: str | None, system: str | None = None) -> Instance:

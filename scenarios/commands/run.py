@@ -124,7 +124,7 @@ def command(
         results.append(result)
         for ran in result.instances:
             written = files.write(ran, instances[ran.id])
-            if form.is_text and (verbose or not ran.ok):
+            if form.is_text and (verbose or not ran.ok or ran.warnings):
                 _print_result(ran)
             for line in written:
                 click.echo(f"  = {line}", err=not form.is_text)

@@ -78,7 +78,9 @@ class ScenarioPosition:
         Raise LineError if one cannot be carried out.
         """
         session = self.session.copy()
-        failures = session.step(count)
+        failures = list(session.step(count))
+        if session.next_statement is None:
+            failures[-1] += tuple(one for one in session.result().failures if one not in session.failures)
         return ScenarioPosition(session, self.title), [tuple(map(_broken_by, each)) for each in failures]
 
     def actors(self) -> tuple[ActorView, ...]:
@@ -115,7 +117,7 @@ class ScenarioPosition:
         )
 
     def broken(self) -> tuple[BrokenProperty, ...]:
-        return tuple(map(_broken_by, self.session.failures))
+        return tuple(map(_broken_by, self.session.violations()))
 
     def clients(self) -> tuple[str, ...]:
         return tuple(self.session.setup.client_lines(self.session.cluster) or ())

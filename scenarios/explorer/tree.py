@@ -6,6 +6,7 @@ before them, when they are looked at.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 from typing import Final, Literal, TypeAlias
 
@@ -55,7 +56,11 @@ class RunTree:
                 return node
         before = self.position(number)
         after = before.after(text)
-        return self._add(number, text, None, origin, after, after.broken()[len(before.broken()) :])
+        fresh, known = [], Counter(each.name for each in before.broken())
+        for each in after.broken():
+            known[each.name] -= 1
+            fresh += [each] if known[each.name] < 0 else []
+        return self._add(number, text, None, origin, after, tuple(fresh))
 
     def position(self, number: int) -> Position:
         """Return the position after the node *number*."""

@@ -24,6 +24,11 @@ class KnownBug:
     text: str
     span: Span = field(eq=False, repr=False)
 
+    @property
+    def name(self) -> str:
+        """The check, as the header names it."""
+        return self.invariant or f"line {self.line}"
+
 
 @frozen
 class Header:
@@ -55,6 +60,11 @@ class Header:
     minimised: str = ""
     texts: Mapping[str, str] = field(factory=dict, eq=False, repr=False)  # by key, also of a dialect's own headers
     lines: Mapping[str, SourceLine] = field(factory=dict, eq=False, repr=False)  # by key, for errors about them
+
+    @property
+    def has_open_searches(self) -> bool:
+        """Whether every event may happen in an `explore` without `vary`. With the line `format: 1`, none may."""
+        return self.format > 1 or "format" not in self.texts
 
     def option(self, name: str, default: str | None = None) -> str | None:
         return dict(self.options).get(name, default)

@@ -125,10 +125,12 @@ def load_if_fit(
     reason.
     """
     own = load(path, vocabulary_of=vocabulary_of)
-    system = system if own.header.system in (None, *NAMED_SYSTEMS) else None
-    if mode == "sim" and system is None:
-        return own
-    loaded = load(path, mode=mode, vocabulary_of=vocabulary_of, system=system)
+    written = own.header.texts.get("system")  # the header also has what the project adds
+    system = system if written in (None, *NAMED_SYSTEMS) else None
+    is_plain = mode == "sim" and system is None
+    loaded = own if is_plain else load(path, mode=mode, vocabulary_of=vocabulary_of, system=system)
+    if not loaded.ok and own.header.is_system_replaced:
+        own = load(path, vocabulary_of=vocabulary_of, system=written)
     if loaded.ok or not own.ok:
         return loaded
     reason = f"line {loaded.errors[0].span.line}: {loaded.errors[0].message}"
@@ -312,7 +314,15 @@ class _Loader:
         """Return *header* with the system of the command line, and with the settings of the project."""
         if self._system is not None:
             header = evolve(header, system=self._system, is_system_replaced=True)
-        return header if self._path == _NO_PATH else with_settings(header, Path(self._path))
+        return header if self._path == _NO_PATH else with_settings(header, Path(self._path), self._has_named_words)
+
+    def _has_named_words(self, header: Header) -> bool:
+        """Check whether the system of *header* has the dialect of one of the `NAMED_SYSTEMS`, or may have it."""
+        try:
+            words = self._vocabulary_of(self._path, header)
+        except UsageError:
+            return True  # a broken system must be reported, and not be replaced by ours
+        return words.is_open or any(words.grammar == imported(named).grammar for named, _ in NAMED_SYSTEMS.values())
 
     def _shared_invariants(self, headers: Sequence[HeaderText]) -> tuple[str, ...]:
         """Return the invariants that the settings of the project add to *headers*."""

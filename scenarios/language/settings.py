@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import tomllib
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final
@@ -13,7 +13,8 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
-from scenarios.language.header import NETWORKS, property_name
+from scenarios.dialects import NAMED_SYSTEMS
+from scenarios.language.header import NETWORKS
 from scenarios.language.loaded import Header
 
 KEYS: Final[Mapping[str, tuple[type, str]]] = {
@@ -49,6 +50,23 @@ class Settings:
         if colon and not place.endswith(".py"):
             return reference
         return f"{Path(os.path.relpath(self.source.parent / place, folder.resolve())).as_posix()}{colon}{name}"
+
+    def is_about(self, header: Header, folder: Path) -> bool:
+        """Check whether the *header* of a scenario in *folder* names no other application or system than the table."""
+        pairs = (
+            (self.app, header.app, folder),
+            (self.system, header.system, Path.cwd() if header.is_system_replaced else folder),
+        )
+        return all(own is None or self.names(shared or "", own, place) for shared, own, place in pairs)
+
+    def names(self, shared: str, reference: str, folder: Path) -> bool:
+        """Check whether *shared*, of the table, and *reference*, written in *folder*, name the same object.
+
+        `src/shop/app.py:Shop` and `shop.app:Shop` do. `old/app.py:Shop` and `new/app.py:Shop` do not.
+        """
+        root = self.source.parent
+        short, long = sorted((_place_of(shared, root), _place_of(reference, folder, Path.cwd(), root)), key=len)
+        return long[-len(short) :] == short
 
 
 def settings_of(folder: Path) -> Settings | None:
@@ -101,33 +119,50 @@ def _problem_with(table: object) -> str | None:
     return None
 
 
-def with_settings(header: Header, path: Path) -> Header:
-    """Return the *header* of the scenario *path*, with what the table of its project adds. Raise UsageError.
+def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] = lambda _header: True) -> Header:
+    """Return *header* with the system and the properties of its project. Raise UsageError.
 
-    The table adds nothing to a scenario about another application or system, or to a generated one, which is complete.
+    Every way to run something decides them here. *path* is the scenario, or for a command any file of the current
+    folder. The table adds nothing to a header about another application or system, or to a generated one, which is
+    complete. A bare name such as `system: raft` stands for the project's system, if that *is_fit* for it.
     """
     folder = path.resolve().parent
-    settings = None if header.generated or folder.is_relative_to(_PACKAGE) else settings_of(folder)
+    is_shipped = folder.is_relative_to(_PACKAGE)  # such a file belongs to the project that runs it
+    if header.generated or (is_shipped and header.system is None):
+        return header
+    settings = settings_of(Path.cwd() if is_shipped else folder)
     if settings is None:
         return header
-    app, system = (one and settings.seen_from(folder, one) for one in (settings.app, settings.system))
-    pairs = ((header.app, app), (header.system, system))
-    if any(own is not None and _identity(own) != _identity(shared or "") for own, shared in pairs):
+    is_named = header.system in NAMED_SYSTEMS and not header.is_system_replaced
+    if is_named and settings.system is not None:
+        own = evolve(header, system=settings.seen_from(Path.cwd(), settings.system), is_system_replaced=True)
+        header = own if is_fit(own) else header
+    if not settings.is_about(header, folder):
         return header
-    own_names = {*map(property_name, header.invariants)}
-    added = [settings.seen_from(folder, one) for one in settings.invariants if property_name(one) not in own_names]
+    app, system = (one and settings.seen_from(folder, one) for one in (settings.app, settings.system))
+    added = [
+        one for one in settings.invariants if not any(settings.names(one, own, folder) for own in header.invariants)
+    ]
     options = dict(option.split("=", 1) for option in settings.options) | dict(header.options)
     return evolve(
         header,
         app=header.app or app,
         system=header.system or system,
-        invariants=(*added, *header.invariants),
+        invariants=(*(settings.seen_from(folder, one) for one in added), *header.invariants),
         options=tuple(options.items()),
-        network=header.network or (settings.network if system else None),
+        network=header.network or (settings.network if system and not is_shipped else None),
     )
 
 
-def _identity(reference: str) -> tuple[str, str]:
-    """Return the name of the module and of the object. `shop:Shop` and `../shop.py:Shop` are the same."""
+def project_system() -> str | None:
+    """Return the system of the project in the current folder, as a command line names it. Raise UsageError."""
+    settings = settings_of(Path.cwd())
+    return settings.seen_from(Path.cwd(), settings.system) if settings and settings.system else None
+
+
+def _place_of(reference: str, *folders: Path) -> tuple[str, ...]:
+    """Return the parts of the path of *reference*, and then its name. The path is whole if one of *folders* has it."""
     place, _, name = reference.rpartition(":")
-    return Path(place).stem if place.endswith(".py") else place.rpartition(".")[2], name
+    file = Path(place if place.endswith(".py") else f"{place.replace('.', '/')}.py")
+    found = next(((folder / file).resolve() for folder in folders if (folder / file).is_file()), file)
+    return (*(part for part in found.parts if part != ".."), name)

@@ -17,7 +17,7 @@ from scenarios.raft.reader import written_command
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.clock import TICK_MS
 from scenarios.runner.dialect import Handlers
-from scenarios.runner.errors import ActionError, NothingToActOn, Unresolved
+from scenarios.runner.errors import ActionError, NothingToActOn, NotReached, Unresolved
 from scenarios.runner.run import Run
 from scenarios.runner.verbs.acting import acting, not_running
 
@@ -133,7 +133,7 @@ def wait(run: RaftRun, statement: tree.Statement, operation: Operation, expected
     if expected is None or expected.word != "pending":
         run.cluster.run_until(lambda: operation.outcome != "pending", milliseconds=scheduler.FOREVER_MS)
     if operation.outcome == "pending" and (expected is None or expected.word != "pending"):
-        raise ActionError(f"{operation.name} is still pending after {scheduler.FOREVER_MS / 1000:g} s")
+        raise NotReached(f"{operation.name} is still pending after {scheduler.FOREVER_MS / 1000:g} s")
     if expected is None:
         return
     problem = _problem(run, operation, expected)

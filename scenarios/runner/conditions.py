@@ -16,8 +16,9 @@ from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import LIVE
 from scenarios.runner.cluster.values import Plain, compares, contains, is_same, shown, starts
 from scenarios.runner.cluster_state import ClusterState
-from scenarios.runner.errors import ActionError, Unresolved
+from scenarios.runner.errors import ActionError, NeedsRun, Unresolved
 from scenarios.runner.resolving import Resolver, pattern_text
+from scenarios.runner.typos import Misfits, misfit
 
 
 @frozen
@@ -31,8 +32,11 @@ class FailedCondition:
 class ConditionContext:
     """The parts of a run that conditions read, apart from the servers. A search has only servers, and uses this one."""
 
+    def __init__(self, misfits: Misfits) -> None:
+        self.misfits = misfits
+
     def _error(self, what: str) -> ActionError:
-        return ActionError(f"{what} cannot be read inside explore and reach; only the servers can")
+        return NeedsRun(f"{what} cannot be read inside explore and reach; only the servers can")
 
     def cluster(self, what: str) -> Cluster:
         """Return the running cluster, of which a condition needs *what*."""
@@ -122,11 +126,27 @@ class Conditions:
     def _on_Compare(self, atom: terms.Compare) -> str | None:
         expected, sign = self._expected(atom), atom.operator
         ending = "and should not be" if sign == "!=" else f"not {'' if sign == '==' else f'{sign} '}{{}}"
-        return self._first_unlike(atom.left, lambda actual: self._compares(actual, sign, expected), ending, expected)
+
+        def fits(actual: Plain) -> bool:
+            self._note_kind(atom.right, actual, expected)
+            return self._compares(actual, sign, expected)
+
+        return self._first_unlike(atom.left, fits, ending, expected)
 
     def _on_Contains(self, atom: terms.Contains) -> str | None:
         value = self.resolver.value(atom.value)
-        return self._first_unlike(atom.left, lambda actual: self._contains(atom, actual, value), "without {}", value)
+
+        def fits(actual: Plain) -> bool:
+            for item in actual if isinstance(actual, tuple | list | set | frozenset | dict) else ():
+                self._note_kind(atom.value, item, value)
+            return self._contains(atom, actual, value)
+
+        return self._first_unlike(atom.left, fits, "without {}", value)
+
+    def _note_kind(self, node: terms.Value, actual: Plain, expected: Plain) -> None:
+        """Record whether a value like *actual* can equal *expected*, which the line has written as *node*."""
+        if actual is not None and not isinstance(node, terms.FieldRef):
+            self.context.misfits.setdefault(node.span, set()).add(misfit(actual, expected))
 
     def _on_Starts(self, atom: terms.Starts) -> str | None:
         value, ending = self.resolver.value(atom.value), "and does not start with {}"

@@ -90,7 +90,9 @@ def check_loop(run: AnyRun, loop: EndlessLoop, statement: tree.Eventually) -> No
     """Check that the condition holds at some moment of the loop, or if it must last, at all of them."""
     if statement.within is not None:
         raise ActionError("after `repeat forever`, time does not matter: leave `within` out")
-    holds = [run.conditions_on(state, _LoopContext()).holds_surely(statement.condition) for state in loop.states]
+    holds = [
+        run.conditions_on(state, _LoopContext(run.misfits)).holds_surely(statement.condition) for state in loop.states
+    ]
     if all(holds) if statement.lasting else any(holds):
         run.record_pass()
         return

@@ -24,17 +24,30 @@ class SetupError(RunnerError, UsageError):
         """The key of the header line that is wrong."""
         return str(self).partition(":")[0]
 
+    @property
+    def problem(self) -> str:
+        """The text without the key."""
+        return str(self).partition(": ")[2]
+
 
 class ActionError(RunnerError):
     """A statement cannot be executed. The run ends, because its state is no longer the one that the author expects."""
 
 
-class NothingToActOn(ActionError):
+class NotReached(ActionError):
+    """The system has not come to the state that a line needs. `known-bug:` accepts only this kind of error."""
+
+
+class NothingToActOn(NotReached):
     """A verb found nothing to act on. `try` accepts only this error."""
 
 
 class Unresolved(NothingToActOn):
     """A selector or field has no meaning now, such as a role that no server has."""
+
+
+class NeedsRun(ActionError):
+    """A condition reads more than the servers, which are all that a search has."""
 
 
 class Undecided(ActionError):

@@ -9,20 +9,23 @@ from __future__ import annotations
 import time
 from collections.abc import Collection, Mapping
 from contextlib import closing
+from functools import partial
 
 from attrs import evolve
 
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance, KnownBug
+from scenarios.language.tree import walk_all
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from scenarios.runner.dialect import Dialect, Handlers, Overrides
 from scenarios.runner.errors import SetupError, explanation_of
 from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, Verdict
-from scenarios.runner.run import AnyRun, Run, StopRun
+from scenarios.runner.run import AnyRun, Run
 from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, diagnostic_of, dialect_of, title_of
+from scenarios.runner.typos import typos_in
 
 
 def execute_instance(
@@ -93,20 +96,24 @@ def _execute(
         failure = Failure("setup", diagnostic.span.line, 0, diagnostic)
         return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=(failure,)), None
     with closing(run.cluster):
-        try:
-            run.execute_all(instance.statements)
-            if to_line is None:
-                run.finish()
-        except StopRun:
-            pass
-        except (Exception, SystemExit) as error:  # the application may raise wherever its data is used
-            run.end_by(error)
-    seconds, folders = time.perf_counter() - begun, code_folders(instance, overrides.state_map)
-    return _result(run, seconds, folders, partial=to_line is not None), run
+        run.attempt(partial(run.execute_all, instance.statements))
+        result = end_run(run, code_folders(instance, overrides.state_map))
+    return evolve(result, seconds=time.perf_counter() - begun), run
 
 
-def _result(run: AnyRun, seconds: float, folders: Folders, *, partial: bool) -> InstanceResult:
-    verdict, reason, failures = _verdict(run, partial)
+def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
+    """Make the checks at the end of *run*, and return its result. Every way to run lines ends here.
+
+    The caller does this inside `importing_from(folders)`.
+    """
+    run.attempt(run.finish)
+    for typo in typos_in(run.instance, run.cluster, run.misfits, folders) if run.to_line is None else ():
+        run.report_typo(typo)
+    if run.has_stopped and run.instance.header.known_bug and run.current and run.to_line is None:
+        last = max(one.span.line for one in walk_all(run.instance.statements) if one.span.path == run.instance.path)
+        if run.failures and run.failures[-1].line < last:
+            run.warn("the run ends here, so the lines behind this one check nothing", run.current)
+    verdict, reason, failures = _verdict(run)
     cluster = run.cluster
     about = {"scenario": run.instance.id, "mode": cluster.mode, "seed": str(run.setup.seed)}
     return InstanceResult(
@@ -119,7 +126,6 @@ def _result(run: AnyRun, seconds: float, folders: Folders, *, partial: bool) -> 
         log_steps=tuple(cluster.recorder.steps),
         replayable_events=tuple(cluster.recorder.replayable_events),
         marks={name: tuple(sorted(marks)) for name, marks in cluster.marks.items()},
-        seconds=seconds,
         steps=cluster.step_count,
         ignored=tuple(cluster.ignored),
         injected=run.injected,
@@ -158,45 +164,47 @@ def _trace_of_first_violation(run: Trace, failures: Collection[Failure]) -> Trac
     return evolve(trace, violation=first.violation, others=tuple(others.values()))
 
 
-def _verdict(run: AnyRun, partial: bool) -> tuple[Verdict, str, tuple[Failure, ...]]:
+def _verdict(run: AnyRun) -> tuple[Verdict, str, tuple[Failure, ...]]:
     known_bug = run.instance.header.known_bug
-    failures = tuple(run.failures)
-    if known_bug is not None and not partial:
-        return _known_bug(run, known_bug, failures)
+    failures, undecided = tuple(run.failures), _why_undecided(run)
+    if known_bug is not None and run.to_line is None and (failures or not undecided):
+        problem = _problem_with(known_bug, run)
+        if problem is not None:
+            source = run.reporter.sources.line(known_bug.span)
+            diagnostic = Diagnostic(Severity.FAILED, problem, known_bug.span, source, binding=run.instance.binding)
+            own = Failure("known-bug", known_bug.span.line, run.cluster.step_count, diagnostic)
+            return Verdict.FAIL, problem, (own, *failures)
+        if undecided:
+            return Verdict.UNKNOWN, undecided, failures
+        return Verdict.KNOWN_BUG, f"{known_bug.name}: {known_bug.text}", failures
     if failures:
         return Verdict.FAIL, "", failures
-    cut_searches = [search for search in run.explorations if not search.complete and search.sampled_runs is None]
-    if cut_searches:
-        reasons = ", ".join(
-            f"`{search.name}` (line {search.line}) was cut by {search.cut_by}" for search in cut_searches
-        )
-        return Verdict.UNKNOWN, reasons, ()
-    if run.undecided:
-        return Verdict.UNKNOWN, run.undecided, ()
-    return Verdict.PASS, "", ()
+    return Verdict.UNKNOWN if undecided else Verdict.PASS, undecided, ()
 
 
-def _known_bug(
-    run: AnyRun, known_bug: KnownBug, failures: tuple[Failure, ...]
-) -> tuple[Verdict, str, tuple[Failure, ...]]:
-    """Return the verdict on a scenario with a known bug.
+def _why_undecided(run: AnyRun) -> str:
+    """Return which checks have reached a limit without an answer, or an empty text."""
+    cut = [one for one in run.explorations if not one.complete and one.sampled_runs is None and not one.has_failed]
+    return ", ".join(f"`{one.name}` (line {one.line}) was cut by {one.cut_by}" for one in cut) or run.undecided
+
+
+def _problem_with(known_bug: KnownBug, run: AnyRun) -> str | None:
+    """Return why the failures of *run* are not its *known_bug*, or None.
 
     The named check must fail, and no other. Other invariants may fail too, because one bug often violates several.
     """
-    name = known_bug.invariant if known_bug.invariant is not None else f"line {known_bug.line}"
+    failures, beginning = run.failures, f"known-bug: {known_bug.name} was to fail"
+    if not failures:
+        return f"{beginning}, but everything passes: remove the mark"
+    mistake = next((each for each in failures if each.is_mistake), None)
+    if mistake is not None:
+        return f"{beginning}, but {mistake.check} (line {mistake.line}) has a mistake, and checks nothing: mend it"
     named = [each for each in failures if each.check == known_bug.invariant or each.line == known_bug.line]
     promised = {own.name for own in run.setup.own_properties} | {*run.instance.vocabulary.invariants}
     others = [each for each in failures if each not in named and each.check not in promised]
     if named and not others:
-        return Verdict.KNOWN_BUG, f"{name}: {known_bug.text}", failures
-    if failures:
-        other = (others or failures)[0]
-        also = ", and it did" if named else ""
-        message = f"known-bug: {name} was to fail{also}, but {other.check} (line {other.line}) failed as well"
-    else:
-        message = f"known-bug: {name} was to fail, but everything passes: remove the mark"
-    span = known_bug.span
-    diagnostic = Diagnostic(
-        Severity.FAILED, message, span, run.reporter.sources.line(span), binding=run.instance.binding
-    )
-    return Verdict.FAIL, message, (Failure("known-bug", span.line, run.cluster.step_count, diagnostic), *failures)
+        return None
+    other = (others or failures)[0]
+    if named:
+        return f"{beginning}, and it did, but {other.check} (line {other.line}) failed as well"
+    return f"{beginning}, but {other.check} (line {other.line}) failed instead"

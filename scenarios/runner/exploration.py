@@ -8,7 +8,9 @@ events.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from functools import lru_cache
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -33,15 +35,16 @@ from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.cluster.values import shown
 from scenarios.runner.cluster_state import ClusterState, capture_state
-from scenarios.runner.conditions import ConditionContext, Conditions
+from scenarios.runner.conditions import Conditions
 from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replayable_events_of
 from scenarios.runner.endless_file import endless_counterexample
-from scenarios.runner.errors import ActionError, Unresolved
+from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
 from scenarios.runner.results import Exploration, ExploredRun, report_name
 from scenarios.runner.run import AnyRun, StopRun
 
 DEFAULT_STATES = 2_000_000
 DEFAULT_TIME_MS = 60_000
+_ONLY_ENDINGS = "with timers that fire again and again, only `eventually` is checked"
 
 
 @define
@@ -66,6 +69,9 @@ class Plan:
     prune: list[Predicate] = field(factory=list)
     on_violation: tree.OnViolation | None = None
     notes: list[str] = field(factory=list)
+    lines: dict[str, tuple[tree.Always | tree.Never, int]] = field(factory=dict)  # by property, with its place
+    meaningful: set[str] = field(factory=set)  # those of them that had a meaning in some state
+    left_out: list[tuple[tree.Statement, str]] = field(factory=list)  # earlier `always` and `never`, with the reason
 
     def kinds_of(self, item: tree.VaryItem) -> list[str]:
         """Return the names of the local events that *item* allows."""
@@ -118,7 +124,7 @@ class Plan:
     def used(self) -> Mapping[str, int]:
         """Return how often the budgets of numbered events were spent."""
         numbered = {kind.budget for kind in self.run.setup.kinds.values() if kind.numbered}
-        return {budget: count for budget, count in self.run.cluster.used.items() if budget in numbered}
+        return {budget: spent for budget, spent in self.run.cluster.used.items() if budget in numbered}
 
     def start(self) -> GlobalState:
         """Return the cluster as a global state. All messages are on the wire, except those that cannot move."""
@@ -179,36 +185,50 @@ class Plan:
 
     def invariant(self, condition: terms.Condition, never: bool, name: str) -> Invariant:
         """Return the invariant that *condition* holds always, or *never*, where it has a meaning."""
-        evaluator = self._evaluator(condition)
+        evaluator, meaningful = self._evaluator(condition), self.meaningful
 
         def problem(views: Mapping[ActorId, State], _history: object) -> str | None:
             try:
                 failed = evaluator(views).failed_part(condition)
-            except Unresolved:
+            except (Unresolved, NeedsRun):  # the latter only if a role has had no server so far
                 return None
+            meaningful.add(name)
             if never:
                 return "it holds" if failed is None else None
             return None if failed is None else failed.label
 
-        return Invariant(f"{'never' if never else 'always'} ({name})", problem, self.view())
+        return Invariant(name, problem, self.view())
 
     def _evaluator(self, condition: terms.Condition) -> Callable[[Mapping[ActorId, State]], Conditions]:
         """Return a function that makes an evaluator for a state of the search. Paused servers are those of the run.
 
-        Raise ActionError if *condition* cannot be evaluated in a search.
+        Raise NeedsRun if *condition* cannot be evaluated in a search.
         """
-        run, setup, context = self.run, self.run.setup, ConditionContext()
-        paused = tuple(run.cluster.pauses.paused)
+        run, setup = self.run, self.run.setup
+        paused, own_fields = tuple(run.cluster.pauses.paused), run.cluster.own_fields
         stay_down = {} if "crash" in setup.kinds else dict(run.cluster.down)
         is_down = lru_cache(maxsize=None)(setup.is_down)
-        run.conditions_on(capture_state(run.cluster), context).holds_surely(condition)
+        _expect_only_servers(run, condition)
 
         def on(views: Mapping[ActorId, State]) -> Conditions:
             servers = {str(actor): view for actor, view in views.items()}
             down = {name: "crashed" for name, view in servers.items() if is_down(name, view)}
-            return run.conditions_on(ClusterState(setup, servers, down | stay_down, paused), context)
+            return run.conditions_on(ClusterState(setup, servers, down | stay_down, paused, own_fields))
 
         return on
+
+
+def _expect_only_servers(run: AnyRun, condition: terms.Condition) -> None:
+    """Raise NeedsRun if a part of *condition* reads more than the servers, also one that `and` or `or` skips now."""
+    now = run.conditions_on(capture_state(run.cluster))
+    now.holds_surely(condition)
+    for part in terms.walk(condition):
+        try:
+            if isinstance(part, terms.Condition):
+                now.holds_surely(part)
+        except ActionError as error:
+            if isinstance(error, NeedsRun):  # any other one may be what the parts before it guard against
+                raise
 
 
 # --- the statements --------------------------------------------------------------------------------------------------
@@ -220,9 +240,13 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     with run.setup.progress() as progress:
         report = plan.search(None, progress)
     name = statement.name or "explore"
+    run.has_checked_temporal |= bool(plan.temporal)
     note_search(run, statement, name, plan, report, complete=report.complete)
     for violated in report.violations:
         fail_with(run, statement, plan, violated)
+    if plan.free_timers and run.setup.own_properties:
+        names = ", ".join(each.name for each in run.setup.own_properties)
+        run.warn(f"this search does not check {names}: {_ONLY_ENDINGS}", statement)
     if plan.prune and not report.pruned:
         run.warn("`prune` cut nothing: no state was like that", statement)
     for gap in report.vacuous:
@@ -251,8 +275,8 @@ def reach(run: AnyRun, statement: tree.Reach) -> None:
         fail_with(run, statement, plan, violated)
     if report.reached is None:
         note_search(run, statement, name, plan, report, complete=report.complete)
-        if report.complete or report.violations:
-            raise ActionError(f"not reachable: all {report.states:,} states within the bounds were searched")
+        if report.complete and not report.violations:
+            raise NotReached(f"not reachable: all {report.states:,} states within the bounds were searched")
         raise StopRun
     note_search(run, statement, name, plan, report, complete=True)
     run.setup.replayer_class(run.cluster).perform_all(report.reached.schedule)
@@ -274,11 +298,22 @@ def note_search(
             cut_by=None if complete else cut,
             sometimes={condition: result.count > 0 for condition, result in report.sometimes.items()},
             notes=tuple(plan.notes),
+            has_failed=bool(report.violations),
         )
     )
+    for line, reason in plan.left_out:
+        run.warn(f"the search in line {statement.span.line} does not check this: {reason}", line)
+    for checked, (line, place) in plan.lines.items():
+        watchers = [each for each in run.watchers if each.statement is line]
+        for watcher in watchers:
+            watcher.meaningful |= {place} if checked in plan.meaningful else set()
+            watcher.over |= any(violated.property == checked for violated in report.violations)
+        if not watchers and checked not in plan.meaningful and not report.violations:
+            text = run.reporter.sources.text(line.conditions[place].span)
+            run.warn(f"`{text}` was never checked: no state of the search gave it a meaning", line)
 
 
-def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated) -> None:
+def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated, *advice: str) -> None:
     """Fail with the name of the property and the steps that violate it.
 
     Write a scenario file if the block asks for one.
@@ -286,12 +321,15 @@ def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Viol
     messages = {each.number: each for step in violated.trace.steps for each in step.sent}
     messages |= {each.number: each for each in violated.trace.in_flight}
     lines = [f"  {number}: {event_line(step, messages)}" for number, step in enumerate(violated.trace.steps, 1)]
-    extra = ["after these steps from here:", *lines, *(f"  {text}" for text in loop_text(violated.trace))]
+    extra = ["after these steps from here:", *lines, *(f"  {text}" for text in loop_text(violated.trace)), *advice]
     if plan.on_violation is not None and plan.on_violation.write is not None:
         extra.append(f"written: {_written(run, plan, plan.on_violation.write, violated, statement)}")
     explored = _discovery(run, plan, violated)
     step = explored.begins_at + len(violated.schedule)
     because = plan.endings[violated.property].because if violated.property in plan.endings else None
+    line, _ = plan.lines.get(violated.property, (None, 0))
+    if line is not None and any(each.statement is line for each in run.watchers):
+        extra[0], statement = f"after these steps of the search in line {statement.span.line}:", line
     run.fail(violated.property, violated.reason, statement, because=because, extra=extra, step=step, explored=explored)
 
 
@@ -401,7 +439,8 @@ def search_from(
 def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[terms.Condition]) -> Plan:
     """Return the plan of a block with *options*, whose conditions include *goals*."""
     cluster = run.cluster
-    plan: Plan = (run.setup.plan_class() or Plan)(run, [*goals, *_conditions_in(options)])
+    watched = list({id(each.statement): each.statement for each in run.watchers if not each.over}.values())
+    plan: Plan = (run.setup.plan_class() or Plan)(run, [*goals, *_conditions_in((*options, *watched))])
     is_cut = goals or any(isinstance(option, tree.Prune) for option in options)
     if is_temporal(options) and is_cut:
         raise ActionError(
@@ -413,6 +452,8 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
     for option in options:
         _read_option(run, plan, option)
     plan.complete(options)
+    for line in watched:
+        _watch(run, plan, line)
     stopped = {*cluster.pauses.paused, *(() if "crash" in run.setup.kinds else cluster.down)}
     plan.local = {(kind, name) for kind, name in plan.local if name not in stopped}
     plan.blocked |= {(source, name) for name in stopped for source in cluster.names}
@@ -434,7 +475,8 @@ def _read_option(run: AnyRun, plan: Plan, option: tree.SearchOption) -> None:
         case tree.Limit():
             _limit(run, plan, option)
         case tree.Always() | tree.Never():
-            _always(run, plan, option)
+            for place in range(len(option.conditions)):
+                _always(run, plan, option, place)
         case tree.Eventually() | tree.Whenever():
             plan.temporal.append(_temporal(run, plan, option))
             plan.endings[plan.temporal[-1].name] = option
@@ -495,17 +537,39 @@ def _limit(run: AnyRun, plan: Plan, option: tree.Limit) -> None:
         plan.limits[item.kind] = value
 
 
-def _always(run: AnyRun, plan: Plan, option: tree.Always | tree.Never) -> None:
-    never = isinstance(option, tree.Never)
-    for number, condition in enumerate(option.conditions):
-        rest = [part for part in _parts(condition) if not isinstance(part, terms.InvariantHolds)] if not never else None
-        if rest == []:
-            continue  # only invariants, which the search checks anyway
-        whole = condition if rest is None else terms.And(tuple(rest))
-        plan.properties.append(plan.invariant(whole, never, f"line {option.span.line}.{number + 1}"))
-        text = run.reporter.sources.text(condition.span)
-        if "$" not in text:
-            plan.watches[plan.properties[-1].name] = f"{'never' if never else 'always'} {text}"
+def _watch(run: AnyRun, plan: Plan, line: tree.Always | tree.Never) -> None:
+    """Add an `always` or `never` that is in force before the search, or else the reason against it."""
+    if plan.free_timers or line.until is not None:
+        reason = "a search cannot remember whether `until` has held; write a condition without it into the block"
+        plan.left_out.append((line, _ONLY_ENDINGS if plan.free_timers else reason))
+        return
+    for place, condition in enumerate(line.conditions):
+        try:
+            _expect_only_servers(run, condition)
+            with suppress(Unresolved):
+                if run.conditions().holds(condition) == isinstance(line, tree.Never):
+                    plan.left_out.append((line, "the state in which the search begins breaks it already"))
+                    continue
+            _always(run, plan, line, place)
+        except NeedsRun as error:
+            plan.left_out.append((line, str(error)))
+
+
+def _always(run: AnyRun, plan: Plan, line: tree.Always | tree.Never, place: int) -> None:
+    """Add the condition at *place* in *line* as an invariant."""
+    condition, verb = line.conditions[place], "never" if isinstance(line, tree.Never) else "always"
+    rest = [part for part in _parts(condition) if not isinstance(part, terms.InvariantHolds)]
+    if verb == "always" and not rest:
+        return  # only invariants, which the search checks anyway
+    names = (f"{verb} (line {line.span.line}.{number})" for number in count(place + 1))
+    name = next(each for each in names if each not in plan.lines)  # a line of another file may have this number
+    plan.properties.append(
+        plan.invariant(condition if verb == "never" else terms.And(tuple(rest)), verb == "never", name)
+    )
+    plan.lines[name] = line, place
+    text = run.reporter.sources.text(condition.span)
+    if "$" not in text:
+        plan.watches[name] = f"{verb} {text}"
 
 
 def _parts(condition: terms.Condition) -> tuple[terms.Condition, ...]:

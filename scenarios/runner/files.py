@@ -31,6 +31,12 @@ def load_to_run(path: str | Path | None, **options: Any) -> LoadedFile:
     return load(path, vocabulary_of=vocabulary_by_import, **options)
 
 
+def _with_its_system(instance: Instance, text: str | None) -> LoadedFile:
+    """Load the file of *instance* again, which was loaded without an import of its system."""
+    system = instance.header.system if instance.header.is_system_replaced else None
+    return load_to_run(instance.path, text=text, mode=instance.mode, system=system)
+
+
 def run_file(
     path: str | Path,
     mode: str = "sim",
@@ -85,7 +91,7 @@ def run_loaded(
     arguments are those of `run_file`.
     """
     if any(instance.vocabulary.is_open for instance in loaded.instances):
-        loaded = load_to_run(loaded.path, text=loaded.text, mode=loaded.instances[0].mode)
+        loaded = _with_its_system(loaded.instances[0], loaded.text)
     chosen = [instance for instance in loaded.instances if select is None or select(instance)]
     sources = Sources({loaded.path: split_lines(loaded.text)})
     results, recordings = [], []
@@ -111,8 +117,8 @@ def run_instance(
     text: str | None = None,
 ) -> InstanceResult:
     """Run one instance. *text* is the content of its file, for messages (None: read it)."""
-    if instance.vocabulary.is_open:  # it was loaded without its system
-        loaded = load_to_run(instance.path, text=text, mode=instance.mode)
+    if instance.vocabulary.is_open:
+        loaded = _with_its_system(instance, text)
         failures = tuple(Failure("setup", error.span.line, 0, error) for error in loaded.errors)
         if failures:
             return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=failures)

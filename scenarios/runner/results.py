@@ -64,6 +64,7 @@ class Failure:
 
     `check` is the name of a property, or one of `EXPECTATIONS`. `step` is the step that caused the failure, from 1.
     `render` turns the diagnostic into text. `explored` has the run, if a search found the failure.
+    `is_mistake` says that the line or the property is wrong, and not the system: it has a typo, or it has raised.
     """
 
     check: str
@@ -72,6 +73,7 @@ class Failure:
     diagnostic: Diagnostic
     because: str | None = None
     explored: ExploredRun | None = field(default=None, repr=False)
+    is_mistake: bool = False
 
     @property
     def violation(self) -> Violation:
@@ -101,10 +103,11 @@ class Exploration:
     sometimes: Mapping[str, bool]
     notes: tuple[str, ...] = ()
     sampled_runs: int | None = None  # of a search without bounds, which passes without being complete
+    has_failed: bool = False  # it has found a violation, which may have ended it
 
     def as_json(self) -> _Json:
         """Return plain values for JSON."""
-        return asdict(self)
+        return asdict(self, filter=lambda attribute, _value: attribute.name != "has_failed")
 
 
 @frozen(kw_only=True)

@@ -12,19 +12,21 @@ from typing import Generic, TypeAlias, TypeVar
 
 from attrs import define, evolve, field, frozen
 
+from checker.model.properties import PropertyMistake
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
 from scenarios.language.loaded import Instance
-from scenarios.language.terms import Condition, InvariantHolds, Selector, walk
+from scenarios.language.terms import Condition, InvariantHolds, Selector, Span, walk
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.values import Plain
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition
 from scenarios.runner.dialect import Dialect, Handlers
-from scenarios.runner.errors import ActionError, Undecided, Unresolved, explanation_of
+from scenarios.runner.errors import ActionError, NotReached, Undecided, Unresolved, explanation_of
 from scenarios.runner.reporting import Reporter
 from scenarios.runner.resolving import Resolver
 from scenarios.runner.results import Exploration, ExploredRun, Failure
+from scenarios.runner.typos import Misfits, Typo
 
 ClusterT = TypeVar("ClusterT", bound=Cluster, covariant=True)
 
@@ -41,12 +43,12 @@ class StopRun(Exception):
 class Watcher:
     """An `always` or `never` that is checked after every step.
 
-    `evaluations` counts the checks in which it had a meaning.
+    `meaningful` has the places of those of its conditions that had a meaning in some check.
     """
 
     statement: tree.Always | tree.Never
     baseline: ClusterState
-    evaluations: int = 0
+    meaningful: set[int] = field(factory=set)
     over: bool = False
 
 
@@ -87,7 +89,11 @@ class Run(Generic[ClusterT]):
     transcript: list[str] = field(factory=list)
     chain: list[Via] = field(factory=list)
     injected: bool = False
+    misfits: Misfits = field(factory=dict)
     undecided: str = ""
+    has_stopped: bool = False  # before its last statement
+    has_left_its_counterexample: bool = False  # a `try` of a minimised file had no effect
+    has_checked_temporal: bool = False  # the properties of the header `eventually:`
     loop: EndlessLoop | None = None  # if the run has come to one
     current: tree.Statement | None = None
     baseline: ClusterState = field(init=False)
@@ -100,6 +106,19 @@ class Run(Generic[ClusterT]):
         self.cluster.observers.append(self._watch)
 
     # Statements
+
+    def attempt(self, work: Callable[[], None]) -> None:
+        """Do *work*, such as `execute_all`. Record an exception as a failure; no statement may follow it."""
+        try:
+            work()
+        except StopRun:
+            self.has_stopped = True
+        except (Exception, SystemExit) as error:  # the application may raise wherever its data is used
+            if self.current is None:
+                raise
+            self.has_stopped = True
+            self._report_violations()
+            self.fail("action", explanation_of(error), self.current, is_mistake=True)
 
     def execute_all(self, statements: Iterable[tree.Statement]) -> None:
         """Execute *statements* in order. Raise StopRun if one of them cannot be executed."""
@@ -118,7 +137,7 @@ class Run(Generic[ClusterT]):
             self.handlers[type(statement)](self, statement)
         except ActionError as error:
             self._report_violations()
-            self.fail("action", str(error), statement)
+            self.fail("action", str(error), statement, is_mistake=not isinstance(error, NotReached))
             raise StopRun from error
         self.current = statement
         self._report_violations()
@@ -172,9 +191,10 @@ class Run(Generic[ClusterT]):
         """
         return self.setup.conditions_class(self.resolver(), _RunContext(self, since or self.baseline))
 
-    def conditions_on(self, state: ClusterState, context: ConditionContext) -> Conditions:
-        """Return an evaluator for another *state* than the current one."""
-        return self.setup.conditions_class(self.setup.resolver_class(state, self.variables, {}), context)
+    def conditions_on(self, state: ClusterState, context: ConditionContext | None = None) -> Conditions:
+        """Return an evaluator for another *state* than the current one. Without *context*, it reads only servers."""
+        resolver = self.setup.resolver_class(state, self.variables, self.cluster.named_values)
+        return self.setup.conditions_class(resolver, context or ConditionContext(self.misfits))
 
     def test(self, condition: Condition) -> Callable[[], bool]:
         """Return a function that checks whether *condition* holds at the moment of the call."""
@@ -208,6 +228,7 @@ class Run(Generic[ClusterT]):
         extra: Iterable[str] = (),
         step: int | None = None,
         explored: ExploredRun | None = None,
+        is_mistake: bool = False,
     ) -> None:
         """Record that *statement* failed. *part* is the false part of its condition.
 
@@ -226,18 +247,13 @@ class Run(Generic[ClusterT]):
             extra=extra,
         )
         outermost = self.chain[0].span.line if self.chain else statement.span.line
-        self.failures.append(Failure(check, outermost, broken, diagnostic, because, explored))
-
-    def end_by(self, error: BaseException) -> None:
-        """Record that *error* ended the run, as a failure of the current statement. Without a statement, raise it."""
-        if self.current is None:
-            raise error
-        self._report_violations()
-        self.fail("action", explanation_of(error), self.current)
+        is_mistake = is_mistake or isinstance(label, PropertyMistake)
+        self.failures.append(Failure(check, outermost, broken, diagnostic, because, explored, is_mistake))
 
     def warn(self, message: str, statement: tree.Statement) -> None:
         """Add a warning about *statement*."""
-        self.warnings.append(self.reporter.warning(message, statement.span))
+        warning = self.reporter.warning(message, statement.span)
+        self.warnings += [warning] if warning not in self.warnings else []
 
     def _clipped(self, statement: tree.Statement) -> str:
         text = self.reporter.sources.text(statement.span) or type(statement).__name__.lower()
@@ -272,12 +288,12 @@ class Run(Generic[ClusterT]):
         if statement.until is not None and conditions.holds_surely(statement.until):
             watcher.over = True
             return
-        for condition in statement.conditions:
+        for place, condition in enumerate(statement.conditions):
             try:
                 failed = conditions.failed_part(condition)
             except Unresolved:
                 continue
-            watcher.evaluations += 1
+            watcher.meaningful.add(place)
             if isinstance(statement, tree.Always) and failed is not None:
                 watcher.over = True
                 if not isinstance(failed.part, InvariantHolds):  # invariants are reported under their own names
@@ -289,7 +305,37 @@ class Run(Generic[ClusterT]):
     # The end
 
     def finish(self) -> None:
-        """Report unused pauses, holds and checks, and the properties of the whole run."""
+        """Report the properties of the whole run. If it has come to its end, report lines without an effect too."""
+        last = self.current = self.current or tree.Note("", span=Span(self.instance.path, 1, 1, 0))
+        self._report_violations()  # without a statement, those of the initial state are left
+        is_whole = not self.has_stopped and self.to_line is None
+        if is_whole:
+            self._report_unused()
+            last = self.instance.statements[-1] if self.instance.statements else last
+        try:
+            for name in () if any(each.is_mistake for each in self.failures) else self.cluster.late_properties:
+                self._check_late(name, last)
+        except Undecided as error:
+            self.undecided = str(error)
+        if not is_whole:
+            return
+        unchecked = [one for one in self.setup.temporal_properties if one.name not in self.cluster.ignored]
+        if unchecked and not self.has_checked_temporal:
+            self.fail("vacuous", "only a search checks the header `eventually:`; add an `explore` with `vary`", last)
+        self.setup.finish(self)
+
+    def report_typo(self, typo: Typo) -> None:
+        """Report a word that can never match. If its line has failed, the word is the likely cause."""
+        own = [each for each in self.failures if each.diagnostic.span == typo.statement.span]
+        self.failures = [
+            evolve(each, is_mistake=True) if typo.is_likely and each in own else each for each in self.failures
+        ]
+        if typo.is_certain and not own:
+            self.fail("vacuous", typo.message, typo.statement, is_mistake=True)
+        else:
+            self.warn(typo.message, typo.statement)
+
+    def _report_unused(self) -> None:
         for point in self.cluster.pauses.points:
             self._fail_at("pause", f"never reached: {point.server} {point.text}", point.line)
         for point in self.cluster.pauses.forgotten:
@@ -298,28 +344,23 @@ class Run(Generic[ClusterT]):
             if not hold.caught:
                 self._fail_at("hold", f"held nothing: no message was {hold.matcher.text}", hold.line)
         for watcher in self.watchers:
-            if not watcher.evaluations:
+            if not watcher.meaningful:
                 why = "its `until` held at once" if watcher.over else "no step after this line gave it a meaning"
                 self.warn(f"this was never checked: {why}", watcher.statement)
+            for place, condition in enumerate(watcher.statement.conditions if watcher.meaningful else ()):
+                if place not in watcher.meaningful:
+                    text = self.reporter.sources.text(condition.span)
+                    self.warn(f"`{text}` was never checked: no step gave it a meaning", watcher.statement)
         for name, line in self.cluster.ignored.items():
             ignored = name in self.cluster.ignored_found or name in self.cluster.late_properties or self.explorations
             if not ignored:
                 self._warn_at(f"there was nothing to ignore: {name} held throughout", line)
-        try:
-            for name in self.cluster.late_properties:
-                self._check_late(name)
-        except Undecided as error:
-            self.undecided = str(error)
-        if self.setup.temporal_properties and not self.explorations and self.current is not None:
-            self.fail("vacuous", "only a search checks the header `eventually:`; add an `explore`", self.current)
-        self.setup.finish(self)
 
-    def _check_late(self, name: str) -> None:
-        """Report a property of the whole run. Raise Undecided if its check reaches a limit."""
+    def _check_late(self, name: str, last: tree.Statement) -> None:
+        """Report a property of the whole run at the statement *last*. Raise Undecided if its check reaches a limit."""
         late = self.cluster.late_violation(name)
-        last = self.instance.statements[-1] if self.instance.statements else None
         reported = any(failure.check == name for failure in self.failures)
-        if late is not None and last is not None and not reported and name not in self.cluster.ignored:
+        if late is not None and not reported and name not in self.cluster.ignored:
             self.fail(name, late.reason, last, headline=f"{name}, at the end of the run", step=late.step)
 
     def _fail_at(self, check: str, label: str, line: int) -> None:
@@ -341,12 +382,12 @@ class Run(Generic[ClusterT]):
         return statements[0] if statements else None
 
 
-@define
 class _RunContext(ConditionContext):
     """Lets conditions read the messages, operations, marks and violations of a run."""
 
-    run: Run[Cluster]
-    since: ClusterState
+    def __init__(self, run: Run[Cluster], since: ClusterState) -> None:
+        super().__init__(run.misfits)
+        self.run, self.since = run, since
 
     def cluster(self, what: str) -> Cluster:
         return self.run.cluster

@@ -9,7 +9,7 @@ import re
 import time
 from collections.abc import Collection, Sequence
 from contextlib import AbstractContextManager, ExitStack, closing
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -21,12 +21,11 @@ from checker.traces.minimise import minimise
 from scenarios.language import tree
 from scenarios.language.diagnostics import render
 from scenarios.language.loaded import LoadedFile
-from scenarios.runner.execution import begin_run
+from scenarios.runner.execution import begin_run, end_run
 from scenarios.runner.files import load_to_run, run_file
 from scenarios.runner.importing import importing_from
 from scenarios.runner.reporting import Sources
-from scenarios.runner.results import Failure, InstanceResult
-from scenarios.runner.run import StopRun
+from scenarios.runner.results import Failure, InstanceResult, Verdict
 from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, dialect_of
 from scenarios.runner.verbs import HANDLERS
 
@@ -40,7 +39,7 @@ class Script:
         self.path, self.header = path, f"{header}\n"
         self.instance = self._load("").instances[0]
         self.statements = lru_cache(maxsize=4096)(self._read)
-        self._folders = code_folders(self.instance)
+        self.folders = code_folders(self.instance)
         with self.importing():
             self.dialect = dialect_of(self.instance)
 
@@ -51,7 +50,7 @@ class Script:
 
     def importing(self) -> AbstractContextManager[None]:
         """Return the context in which the user's modules can be imported."""
-        return importing_from(self._folders)
+        return importing_from(self.folders)
 
     def write_counterexample(self, lines: Sequence[str], check: str) -> tuple[Path, InstanceResult]:
         """Write a scenario with the fewest *lines* that still fail *check*. Return its path and its result.
@@ -110,22 +109,17 @@ class ScriptedRun:
         statements = self._script.statements(line)
         self._sources.texts[self._script.instance.path] = (self._script.header + line).splitlines()
         self.lines.append(line)
-        try:
-            self._run.execute_all(statements)
-        except StopRun:
-            pass
-        except (Exception, SystemExit) as error:  # the application may raise wherever its data is used
-            self._run.end_by(error)
+        self._run.attempt(partial(self._run.execute_all, statements))
         return tuple(self._run.failures)
 
     def finish(self) -> tuple[Failure, ...]:
         """Check the properties of the whole run, and return what has failed. Raise UsageError if one is undecided."""
         statements = tuple(statement for line in self.lines for statement in self._script.statements(line))
         self._run.instance = evolve(self._run.instance, statements=statements)  # a failure is reported at the last one
-        self._run.finish()
-        if self._run.undecided and not self._run.failures:
-            raise UsageError(f"this run cannot be judged: {self._run.undecided}; lower stateful_step_count")
-        return tuple(self._run.failures)
+        result = end_run(self._run, self._script.folders)
+        if result.verdict is Verdict.UNKNOWN:
+            raise UsageError(f"this run cannot be judged: {result.reason}; lower stateful_step_count")
+        return result.failures
 
     def close(self) -> None:
         """End the cluster, and leave the context of the user's modules."""

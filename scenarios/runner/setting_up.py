@@ -111,7 +111,7 @@ def _load_system(header: Header, path: str) -> System:
         try:
             check_reference("system", reference, _folders(header, path))
         except SetupError as error:
-            raise UsageError(str(error).removeprefix("system: ")) from error
+            raise UsageError(error.problem) from error
     named = load_name(reference, "a system")
     is_maker = callable(named) and not all(hasattr(named, member) for member in ("initial", "step"))
     file = str(getattr(inspect.getmodule(named), "__file__", "<"))
@@ -140,9 +140,25 @@ def dialect_of(instance: Instance, overrides: Overrides = NO_OVERRIDES) -> Diale
         raise error
     header = instance.header if overrides.seed is None else evolve(instance.header, seed=overrides.seed)
     with importing_from(code_folders(instance, overrides.state_map)):
-        if header.system is None:
-            return cast(Dialect, imported(STANDARD_DIALECT).of(instance, overrides))
-        return own_dialect(header, instance.path, instance.needs)
+        header = evolve(header, invariants=distinct_invariants(header, instance.path))
+        if header.system is not None:
+            return own_dialect(header, instance.path, instance.needs)
+        return cast(Dialect, imported(STANDARD_DIALECT).of(evolve(instance, header=header), overrides))
+
+
+def distinct_invariants(header: Header, path: str) -> tuple[str, ...]:
+    """Return the invariants of *header*, each once. Raise SetupError if two different ones have the same name."""
+    by_name: dict[str, str] = {}
+    for reference in header.invariants:
+        name = property_name(reference)
+        first = by_name.setdefault(name, reference)
+        with _about("invariant"):
+            if (
+                first != reference
+                and len({id(load_name(located(one, path), "a property")) for one in (first, reference)}) > 1
+            ):
+                raise UsageError(f"two properties are called `{name}`, {first} and {reference}; rename one of them")
+    return tuple(by_name.values())
 
 
 def own_dialect(header: Header, path: str, needs: Collection[str] = ()) -> Dialect:

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Mapping
+from typing import Any, Final
 
 from attrs import evolve
 
 from checker.errors import UsageError
-from checker.explore import Unbounded, check
-from checker.model.state_space import EventFilter
+from checker.explore import Counterexample, Unbounded, check
+from checker.model.state_space import Disconnect, Drop, Duplication, EventFilter, LocalEvent
 from checker.model.system import Bounds
 from checker.search.phases.report import SampledReport
 from scenarios.language import tree
+from scenarios.language.text import name_in_line
 from scenarios.runner import exploration
 from scenarios.runner.errors import ActionError
 from scenarios.runner.run import AnyRun
+
+_FAULTS: Final[Mapping[type, str]] = {Drop: "drops", Duplication: "duplicates", Disconnect: "disconnects"}
 
 
 def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
@@ -31,6 +35,24 @@ def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     budgets = {kind.budget for kind in system.local_kinds}
     bounds = {name: count for name, count in plan.limits.items() if name in budgets or name not in others}
     return arguments | {"allow": EventFilter(local), "bounds": Bounds(bounds)}
+
+
+def budgets_spent(violated: Counterexample) -> list[str]:
+    """Return the budgets of the events in the run *violated*, each once."""
+    budgets = {kind.name: kind.budget for kind in violated.space.system.local_kinds}
+    spent = (
+        budgets[action.kind] if isinstance(action, LocalEvent) else _FAULTS.get(type(action))
+        for action in violated.schedule
+    )
+    return list(dict.fromkeys(filter(None, spent)))
+
+
+def _ways_to_leave_out(plan: exploration.Plan, violated: Counterexample) -> list[str]:
+    """Return how to rule out the events of *violated*, since the block has not asked for them."""
+    known = plan.run.instance.vocabulary.budgets.values()
+    limits = " or ".join(f"`limit {name_in_line(name)} 0`" for name in budgets_spent(violated) if name in known)
+    ways = f"leave some out with {limits}, or choose them" if limits else "choose them"
+    return [f"without `vary`, every event may happen; {ways} with `vary`"] if violated.schedule else []
 
 
 def explore(run: AnyRun, statement: tree.Explore) -> None:
@@ -52,6 +74,8 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     if report.verdict != "unknown":
         run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)
     for violated in report.violations:
-        exploration.fail_with(run, statement, plan, violated)
+        exploration.fail_with(run, statement, plan, violated, *_ways_to_leave_out(plan, violated))
+    for gap in () if report.violations else (*report.vacuous, *(report.not_explored or "").splitlines()):
+        run.warn(gap, statement)
     for condition in report.unmet_sometimes if not report.violations else ():
         run.fail("vacuous", f"this never held in {report.sampling.runs:,} sampled runs: {condition}", statement)

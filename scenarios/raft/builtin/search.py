@@ -110,7 +110,9 @@ class BuiltInPlan(Plan):
 
     def arguments(self) -> dict[str, Any]:
         arguments, system = super().arguments(), self._system(self.requests)
-        if self.requests and system.states.options.linearizable_reads:
+        has_clients = self.requests or any(self.cluster.clients.pending())
+        may_differ = system.states.options.linearizable_reads or any(one.serial for one in self.requests)
+        if has_clients and may_differ and "linearizable" not in self.cluster.ignored:  # else the log implies it
             arguments |= self._with_clients(system, arguments["initial"])
         constraint = no_larger_than(terms=self.limits.get("terms"), log=self.limits.get("log"))
         return arguments | {"system": system, "state_constraint": constraint}
@@ -129,8 +131,8 @@ class BuiltInPlan(Plan):
         if system.states.options.lease_reads:
             sent = [envelope.message for envelope in cluster.messages.everything]
             memory = with_current_leases(memory, cluster.servers.values(), sent)
-        self.properties.append(clients)
-        initial = evolve(start, monitors=(*start.monitors, (clients.name, memory)))
+        self.properties = [*(one for one in self.properties if one.name != clients.name), clients]
+        initial = evolve(start, monitors=tuple((dict(start.monitors) | {clients.name: memory}).items()))
         return {"properties": [*self.properties, *self.temporal], "initial": initial}
 
     def with_every_event(self, arguments: Mapping[str, Any]) -> dict[str, Any]:
@@ -264,6 +266,8 @@ def _fields_in(condition: terms.Condition) -> Iterator[str]:
                 yield name
             case raft.LeaderCount() | terms.Selector(kind="role" | "group"):
                 yield from _ROLE_FIELDS
+            case raft.ProgressIs():
+                yield "match_index"
             case raft.LogsMatch():
                 yield "log"
             case raft.CommittedMatch():

@@ -11,7 +11,7 @@ from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
 from scenarios.runner.dialect import Handlers
-from scenarios.runner.errors import ActionError, NothingToActOn, Unresolved
+from scenarios.runner.errors import ActionError, NothingToActOn, NotReached, Unresolved
 from scenarios.runner.resolving import pattern_text
 from scenarios.runner.run import AnyRun
 from scenarios.runner.verbs.acting import acting, chosen_outcome, limits_of, not_running
@@ -69,7 +69,7 @@ def run_until(run: AnyRun, statement: tree.RunUntil) -> None:
     limits = limits_of(run, statement.within, scheduler.FOREVER_MS)
     if not run.cluster.run_until(run.test(statement.condition), **limits):
         failed = run.failed_part(statement.condition)
-        raise ActionError(f"the condition was not reached: {failed.label if failed is not None else ''}")
+        raise NotReached(f"the condition was not reached: {failed.label if failed is not None else ''}")
 
 
 def pause(run: AnyRun, statement: tree.Pause) -> None:
@@ -94,7 +94,7 @@ def _run_until_sent(run: AnyRun, statement: tree.Pause, pattern: Pattern) -> Non
             return False
 
     if not run.cluster.run_until(is_waiting, milliseconds=scheduler.FOREVER_MS):
-        raise ActionError(f"no message `{pattern_text(pattern)}` was sent in {scheduler.FOREVER_MS / 1000:g} s")
+        raise NotReached(f"no message `{pattern_text(pattern)}` was sent in {scheduler.FOREVER_MS / 1000:g} s")
 
 
 def _point(run: AnyRun, statement: tree.Pause, name: str) -> ScenarioPausePoint:

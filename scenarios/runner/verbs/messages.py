@@ -26,7 +26,7 @@ def matches(run: AnyRun, statement: tree.Statement, pattern: Pattern, *, to_deli
     held = next((envelope for envelope in messages.matching(matcher) if envelope.held_by), None)
     if held is not None:
         hold = min(held.held_by)
-        name = "all" if hold.startswith("line ") else hold
+        name = "all" if hold == _unnamed(messages.holds[hold].line) else hold
         raise NothingToActOn(f"{describe_envelope(held)} is held by `{hold}`: write `release {name}` first")
     counts = {stage: messages.count(matcher, stage) for stage in (*LIVE, "handled", "dropped")}
     stages = ", ".join(f"{count} {stage}" for stage, count in counts.items() if count)
@@ -91,10 +91,15 @@ def reorder(run: AnyRun, statement: tree.Reorder) -> None:
         live[place].due = due
 
 
+def _unnamed(line: int) -> str:
+    """Return the key of a hold without a name."""
+    return f"line {line}"
+
+
 def hold(run: AnyRun, statement: tree.Hold) -> None:
     """Hold matches until the release."""
     messages = run.cluster.messages
-    name = statement.name or f"line {statement.span.line}"
+    name = statement.name or _unnamed(statement.span.line)
     if name in messages.holds:
         raise ActionError(f"there is a hold `{name}` already")
     messages.hold(Hold(name, run.resolver(statement).matcher(statement.pattern), statement.span.line))

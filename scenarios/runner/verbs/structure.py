@@ -76,7 +76,8 @@ def try_(run: AnyRun, statement: tree.Try) -> None:
     except NothingToActOn as error:
         run.cluster.note(f"had no effect: {error}")
         is_counterexample = run.instance.header.minimised and run.instance.header.system
-        if is_counterexample and not any(warning.message.startswith(_OTHER_RUN) for warning in run.warnings):
+        if is_counterexample and not run.has_left_its_counterexample:
+            run.has_left_its_counterexample = True
             run.warn(f"{_OTHER_RUN} ({error}); only a new search can show that no other run fails", statement)
 
 

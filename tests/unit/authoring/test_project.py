@@ -131,13 +131,13 @@ def test_the_table_adds_to_scenarios_about_its_application(own, app, invariants,
     ("typed", "added"),
     [
         ("check", ["--system=a.py:b", "--invariant=a.py:c", "--network=fifo"]),
-        ("check --invariant other.py:c", ["--system=a.py:b", "--network=fifo"]),
+        ("check --invariant other.py:c", ["--system=a.py:b", "--invariant=a.py:c", "--network=fifo"]),
         ("check --app shop.py:Shop", []),
         ("check --mutant votes_for_everybody", []),
         ("run -v", ["tests"]),
         ("run -m quick", ["tests"]),
         ("run a.scenario", []),
-        ("run portable", ["--system=a.py:b"]),
+        ("run portable", []),
     ],
 )
 def test_the_table_fills_in_what_the_command_line_leaves_out(typed, added):

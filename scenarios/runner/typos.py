@@ -1,0 +1,202 @@
+"""Finds the words of a scenario that can never match, such as `leadr` in `never a.role == leadr`.
+
+The values, messages and marks of a user's system are in no list, so the reader accepts any word. Such a `never` would
+pass for ever. Two signs give it away at the end of a run:
+
+* **The kind of the field.** Each value that was compared was an enumeration without this member, or a number.
+* **The code.** The word is neither in the user's Python code, nor in a step of the run, nor in a command.
+
+A field may change its kind, and code may compute a word. So one sign alone is a warning, except for an enumeration.
+"""
+
+from __future__ import annotations
+
+import ast
+import difflib
+import re
+import sys
+from collections.abc import Collection, Iterator, Mapping
+from enum import Enum, Flag
+from functools import cached_property, lru_cache
+from pathlib import Path
+from typing import Final, TypeAlias
+
+from attrs import frozen
+
+from checker.model.step_runner import NOT_USER_CODE
+from scenarios.language import terms, tree
+from scenarios.language.loaded import Instance
+from scenarios.language.vocabulary import CONSTANTS, Vocabulary
+from scenarios.runner.cluster.controlled import Cluster
+from scenarios.runner.cluster.values import Plain, is_equal, shown
+from scenarios.runner.importing import Folders
+
+Misfits: TypeAlias = dict[terms.Span, set[str | type[Enum] | None]]
+"""The results of `misfit` for each comparison, by the place of its right side."""
+
+_LETTERS: Final = re.compile(r"[^\W\d_]+")
+
+
+@frozen
+class Typo:
+    """A word of *statement* that has never matched. It `is_certain` if it cannot, and `is_likely` if one is close."""
+
+    statement: tree.Statement
+    message: str
+    is_certain: bool = False
+    is_likely: bool = False
+
+
+def misfit(actual: Plain, expected: Plain) -> str | type[Enum] | None:
+    """Return the kind of *actual* if no value of this kind equals *expected*, and else None."""
+    if type(actual) is type(expected) or not isinstance(expected, str | int | float | tuple):
+        return None
+    if isinstance(actual, Enum):
+        is_closed = not isinstance(actual, Flag) and not any(is_equal(one, expected) for one in type(actual))
+        return type(actual) if is_closed else None
+    if isinstance(actual, bool):
+        return None if is_equal(True, expected) or is_equal(False, expected) else "true or false"
+    if isinstance(actual, int | float):
+        is_number = isinstance(expected, int | float) or re.fullmatch(r"-?(\d[\d.e+-]*|inf|nan)", str(expected))
+        return None if is_number else "a number"
+    if isinstance(actual, str | list | tuple | set | frozenset | dict) and isinstance(expected, int | float):
+        return "a text" if isinstance(actual, str) else "a collection"
+    return None
+
+
+def typos_in(instance: Instance, cluster: Cluster, misfits: Misfits, folders: Folders) -> Iterator[Typo]:
+    """Yield the words of *instance* that can never match. The user's modules must be imported from *folders*."""
+    known = _KnownWords(instance, cluster, folders)
+    for statement in (one for one in tree.walk_all(instance.statements) if isinstance(one, tree.Statement)):
+        for node in _own_nodes(statement):
+            words = [word for word in _open_words(node, instance.vocabulary) if known.lacks(*word)]
+            if isinstance(node, terms.Compare | terms.Contains):
+                kinds = misfits.get((node.right if isinstance(node, terms.Compare) else node.value).span, {None})
+                if None not in kinds:
+                    yield _of_another_kind(statement, node.left, kinds, is_unknown=bool(words))
+                    continue
+            for word, is_name in words:
+                close = difflib.get_close_matches(word, known.in_code(is_name), n=1, cutoff=0.75)
+                message = f"`{word}` can never match: it is nowhere in your code, nor in this run"
+                yield Typo(
+                    statement, message + "".join(f"; did you mean `{one}`?" for one in close), False, bool(close)
+                )
+
+
+def _of_another_kind(
+    statement: tree.Statement, field: terms.FieldRef, kinds: Collection[str | type[Enum] | None], *, is_unknown: bool
+) -> Typo:
+    texts = sorted(kind if isinstance(kind, str) else f"one of {', '.join(map(shown, kind))}" for kind in kinds if kind)
+    message = f"this can never match: `{field.text.removeprefix('.')}` is {' or '.join(texts)}"
+    is_certain = is_unknown or not any(isinstance(kind, str) for kind in kinds)
+    return Typo(statement, message, is_certain, is_likely=True)
+
+
+def _own_nodes(node: terms.Node) -> Iterator[terms.Node]:
+    """Yield the nodes inside *node*, without those of the statements in its block."""
+    for child in terms.children(node):
+        if not isinstance(child, tree.Statement):
+            yield child
+            yield from _own_nodes(child)
+
+
+def _open_words(node: terms.Node, vocabulary: Vocabulary) -> Iterator[tuple[str, bool]]:
+    """Yield the words of *node* that the reader has not checked, and whether each may be a name in the code."""
+    match node:
+        case terms.Compare(left, _, value) | terms.Contains(left, value) | terms.Starts(left, value):
+            if vocabulary.fields is None or left.name == "state":
+                yield from _words_of(value)
+        case terms.FieldRef(path=path):
+            for part in path:
+                if part != "length":
+                    yield from _words_of(part.value) if isinstance(part, terms.Key) else [(part, True)]
+        case terms.Pattern() if vocabulary.message_types is None:
+            yield from [(node.type, False)] if node.type != "any" else ()
+            yield from ((word, True) for word in node.words)
+            for test in node.tests:
+                yield from ((test.name.removesuffix("length"), True), *_words_of(test.value))
+        case terms.MarkSeen(mark) if vocabulary.marks is None:
+            yield mark, False
+
+
+def _words_of(value: terms.Value) -> Iterator[tuple[str, bool]]:
+    match value:
+        case terms.Word(text) | terms.Text(text) if text not in CONSTANTS:
+            yield text, isinstance(value, terms.Text)  # a text may show an object with its fields
+        case terms.Items(items):
+            yield from (word for item in items for word in _words_of(item))
+
+
+class _KnownWords:
+    """The words that a system can have. Each source is read only if the ones before it lack a word."""
+
+    def __init__(self, instance: Instance, cluster: Cluster, folders: Folders) -> None:
+        self._instance, self._cluster, self._folders = instance, cluster, folders
+
+    def lacks(self, word: str, is_name: bool) -> bool:
+        """Check whether a part of *word* is unknown. `job_7` has the part `job`."""
+        if not self._code:
+            return False
+        parts = {*_LETTERS.findall(word)} - _parts(self.in_code(is_name))
+        return bool(parts and parts - self._in_run) and not self._runs_other_programs
+
+    def in_code(self, is_name: bool) -> frozenset[str]:
+        """Return the texts in the user's code, with the names of its classes, or with all names."""
+        return self._code[is_name]
+
+    @cached_property
+    def _code(self) -> Mapping[bool, frozenset[str]]:
+        places = tuple(f"{folder}/" for folder in self._folders)
+        files = [getattr(module, "__dict__", {}).get("__file__") for module in list(sys.modules.values())]
+        own = [one for one in files if isinstance(one, str) and one.startswith(places) and one.endswith(".py")]
+        paths = [Path(one) for one in own if not one.startswith(NOT_USER_CODE) and Path(one).is_file()]
+        found = [_words_in(path, path.stat().st_mtime_ns) for path in paths]
+        return {is_name: frozenset().union(*(one[is_name] for one in found)) for is_name in (False, True) if found}
+
+    @cached_property
+    def _in_run(self) -> frozenset[str]:
+        recorder = self._cluster.recorder
+        states = (recorder.beginning.before, *(step.after for step in recorder.steps))
+        texts = [text for state in states for fields in state.values() for pair in fields.items() for text in pair]
+        texts += [*self._cluster.names, *(one.text for one in self._cluster.messages.everything)]
+        texts += [mark for marks in self._cluster.marks.values() for mark in marks]
+        for node in tree.walk_all(self._instance.statements):
+            if isinstance(node, tree.Statement | tree.VaryItem):  # the words of commands
+                texts += [text for value in getattr(node, "words", ()) for text, _ in _words_of(value)]
+        return _parts(frozenset(texts))
+
+    @property
+    def _runs_other_programs(self) -> bool:
+        from checker.pipes import PipeSystem  # most runs need none of it
+
+        system = self._cluster.system
+        return isinstance(getattr(system, "system", system), PipeSystem)  # an adapter has its system
+
+
+@lru_cache(maxsize=16)
+def _parts(texts: frozenset[str]) -> frozenset[str]:
+    return frozenset(part for text in texts for part in _LETTERS.findall(text))
+
+
+@lru_cache(maxsize=1024)
+def _words_in(source: Path, _changed_at: int) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the words of *source* that can be values, and those that can be values or names."""
+    try:
+        nodes = list(ast.walk(ast.parse(source.read_bytes())))
+    except SyntaxError:  # it has changed since its import
+        return frozenset(), frozenset()
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    values: list[str] = []
+    for node in nodes:
+        if isinstance(node, ast.Constant) and isinstance(node.value, str | bytes) and node not in docstrings:
+            values.append(node.value if isinstance(node.value, str) else node.value.decode(errors="replace"))
+        elif isinstance(node, ast.ClassDef):
+            members = [one.targets[0] for one in node.body if isinstance(one, ast.Assign)]  # of an enumeration
+            values += [node.name, *(one.id for one in members if isinstance(one, ast.Name))]
+            values += [one.id.lower() for one in members if isinstance(one, ast.Name) and "auto" in ast.dump(node)]
+        elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.alias):  # a call is a message of this name
+            values.append(node.name)
+        elif isinstance(node, ast.keyword):  # as in dict(owner=...)
+            values.append(node.arg or "")
+    words = frozenset(re.findall(r"\w+", " ".join(values)))
+    return words, words | {*re.findall(r"\w+", source.read_text(encoding="utf-8", errors="replace"))}

@@ -1,0 +1,256 @@
+"""A check that cannot do its work says so: in searches, with a misspelt word, and behind `known-bug:`."""
+
+from pathlib import Path
+
+import pytest
+
+from checker import Invariant, UsageError
+from checker.traces.property_monitor import PropertyMonitor
+from scenarios.language.loader import load
+from scenarios.runner import run_file
+from scenarios.runner.exploration import plan_of
+from scenarios.session import LineError, ScenarioSession
+
+from .support import fails, passes
+
+JOBS = """
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+from checker import EventKind, Eventually, Send, Step
+
+class Role(Enum):
+    IDLE = auto()
+    BUSY = auto()
+
+@dataclass(frozen=True)
+class State:
+    role: Role = Role.IDLE
+    phase: str = "waiting"
+    sent: int = 0
+    has_job: bool = False
+    done: tuple = ()
+
+class Jobs:
+    actors = ("a", "b")
+    local_kinds = (EventKind("start", budget="starts"),)
+
+    def initial(self, actor):
+        return State()
+
+    def step(self, actor, state, event):
+        if hasattr(event, "kind"):
+            return Step(replace(state, sent=state.sent + 1), (Send("b", "Job" if state.sent < 9 else "Abort"),))
+        return Step(replace(state, role=Role.BUSY, phase="committed", done=(f"job_{state.sent}",)), marks=("took_job",))
+
+jobs = Jobs()
+
+def nobody_works(states):
+    return states["b"].role is Role.IDLE
+
+def raises(states):
+    return states["b"].rolle is Role.IDLE
+
+def returns_a_number(states):
+    return states["b"].sent
+
+anything = Eventually(lambda states: True)
+"""
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("jobs.py").write_text(JOBS)
+
+    def run(lines, header=""):
+        Path("a.scenario").write_text(f"scenario: jobs\nsystem: jobs.py:jobs\n{header}\n\n{lines}\n")
+        result = run_file("a.scenario")
+        assert not result.errors, result.errors
+        return result.instances[0]
+
+    return run
+
+
+def warnings_of(result):
+    return "\n".join(warning.message for warning in result.warnings)
+
+
+SEARCHES = [
+    "explore\n  vary start, deliver",
+    "explore\n  limit time 5s",
+    "reach b.phase == committed\n  vary start, deliver",
+]
+
+
+@pytest.mark.parametrize("search", SEARCHES)
+@pytest.mark.parametrize("line", ["never a.sent == 1", "always a.sent == 0", "never b.sent > 99, a.sent == 1"])
+def test_an_earlier_never_or_always_is_checked_in_a_search(run, line, search):
+    result = run(f"{line}\n{search}")
+
+    assert [(failure.line, failure.explored is not None) for failure in result.failures] == [(5, True)]
+
+
+def test_a_never_that_only_a_search_checks_counts_as_checked(run):
+    result = run("never a.sent == 2\nexplore\n  vary start")
+
+    assert (result.verdict, result.warnings) == ("pass", ())
+
+
+def test_a_never_whose_until_has_held_is_not_checked_in_a_search(run):
+    result = run("never a.sent == 1 until b.sent == 1\nstart b\nexplore\n  vary start")
+
+    assert (result.verdict, "does not check" in warnings_of(result)) == ("pass", False)
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("never a.sent == 1 until b.sent == 5", "cannot remember whether `until` has held"),
+        ("never a.sent == 1 and mark took_job", "marks cannot be read"),
+        ("always a.sent unchanged", "unchanged cannot be read"),
+        ("always a.sent == 1", "breaks it already"),
+    ],
+)
+def test_a_line_that_a_search_cannot_check_is_named(run, line, reason):
+    result = run(f"{line}\nexplore\n  vary start, deliver")
+
+    assert result.verdict == "pass" and "the search in line 6 does not check this" in warnings_of(result)
+    assert reason in warnings_of(result)
+
+
+@pytest.mark.parametrize(
+    "lines", ["never a.sent == 5, a.done[3] == 1\nstart a", "explore\n  vary start\n  never a.done[3] == 1"]
+)
+def test_a_condition_that_never_had_a_meaning_is_named(run, lines):
+    assert "`a.done[3] == 1` was never checked" in warnings_of(run(lines))
+
+
+@pytest.mark.parametrize("search", ["reach a.sent == 1\n  vary start", "explore\n  limit time 200ms"])
+def test_a_search_that_leaves_out_the_header_eventually_does_not_stand_for_its_check(run, search):
+    assert [failure.check for failure in run(search, "eventually: jobs.py:anything").failures] == ["vacuous"]
+
+
+def test_a_search_checks_the_answer_to_a_read_that_was_sent_before_it():
+    text = "scenario: a read\napp: bank\noptions: linearizable_reads=on\n\n"
+    session = ScenarioSession(load(text=text, may_be_empty=True).instances[0], text)
+    session.execute("elect s1\nsettle\nclient c1 query to s1")
+
+    assert "linearizable" in [one.name for one in plan_of(session.run, (), ()).arguments()["properties"]]
+
+
+@pytest.mark.parametrize(
+    ("condition", "message"),
+    [
+        ("b.role == busy", "`role` is one of IDLE, BUSY"),
+        ("b.role == BUSSY", "`role` is one of IDLE, BUSY"),
+        ("b.role == 2", "`role` is one of IDLE, BUSY"),
+        ("a.sent == many", "`sent` is a number"),
+        ("a.has_job == yes", "`has_job` is true or false"),
+    ],
+)
+@pytest.mark.parametrize("form", ["never {}\nstart a\nsettle", "explore\n  vary start\n  never {}", "expect not {}"])
+def test_a_comparison_that_cannot_match_fails(run, condition, message, form):
+    (failure,) = run(form.format(condition)).failures
+
+    assert failure.check == "vacuous" and message in failure.diagnostic.label
+
+
+@pytest.mark.parametrize(
+    ("condition", "message"),
+    [
+        ("b.phase == comitted", "did you mean `committed`?"),
+        ('b.phase == "Committed"', "did you mean `committed`?"),
+        ("b.done contains jbo_0", "`jbo_0` can never match"),
+        ("b.done == [jbo_0]", "`jbo_0` can never match"),
+        ("b.done == 1", "`done` is a collection"),
+        ("a.sent == b", "`sent` is a number"),
+        ("Abrot is handled", "did you mean `Abort`?"),
+        ("mark took_jbo", "did you mean `took_job`?"),
+    ],
+)
+def test_a_word_that_the_system_does_not_have_gets_a_warning(run, condition, message):
+    result = run(f"never {condition}\nstart a\nsettle")
+
+    assert result.verdict == "pass" and message in warnings_of(result)
+
+
+@pytest.mark.parametrize(
+    "condition",
+    ["a.role == BUSY", "a.phase == committed", "b.done contains job_7", "Abort is handled", 'a.sent == "7"'],
+)
+def test_a_word_that_the_system_has_gets_no_warning(run, condition):
+    result = run(f"never {condition}\nstart a\nsettle")
+
+    assert (result.verdict, result.warnings) == ("pass", ())
+
+
+@pytest.mark.parametrize(
+    ("header", "lines"),
+    [
+        ("invariant: jobs.py:raises\nknown-bug: raises", "start a"),
+        ("invariant: jobs.py:returns_a_number\nknown-bug: returns_a_number", "start a"),
+        ("invariant: jobs.py:nobody_works, jobs.py:raises\nknown-bug: nobody_works", "start a\nsettle"),
+        ("known-bug: line 5", "expect a.snet == 1"),
+        ("known-bug: line 5", "expect a.role == BUSSY"),
+        ("known-bug: line 5", "expect a.phase == comitted"),
+        ("known-bug: line 5", "expect a.phase > 3"),
+        ("known-bug: line 6", "start a\ndeliver Jobb"),
+        ("known-bug: line 5", "explore\n  vary start\n  always a.sent == 0 or a.snet == 1"),
+    ],
+)
+def test_known_bug_does_not_accept_a_mistake(run, header, lines):
+    result = run(lines, header)
+
+    assert result.verdict == "fail" and "has a mistake" in result.reason
+
+
+@pytest.mark.parametrize("line", ["expect a.phase == committed", "run until a.sent == 1", "deliver Job"])
+def test_known_bug_accepts_what_the_system_does_not_do(run, line):
+    assert run(line, "known-bug: line 5").verdict == "known-bug"
+
+
+def test_known_bug_warns_of_the_lines_behind_the_end_of_the_run(run):
+    assert "the lines behind this one check nothing" in warnings_of(run("deliver Job\nstart a", "known-bug: line 5"))
+
+
+def test_known_bug_is_unknown_if_a_limit_has_cut_the_search(run):
+    result = run(
+        "explore\n  vary start, deliver\n  limit depth 1", "invariant: jobs.py:nobody_works\nknown-bug: nobody_works"
+    )
+
+    assert result.verdict == "unknown"
+
+
+def test_a_session_does_not_finish_after_a_search_that_was_cut(run):
+    session = ScenarioSession.of_system("jobs.py:jobs")
+    session.execute("explore\n  vary start, deliver\n  limit depth 1")
+
+    with pytest.raises(LineError, match="was cut by"):
+        session.finish()
+    with pytest.raises(LineError, match="was cut by"):
+        session.execute("reach b.role == BUSY\n  vary start, deliver\n  limit depth 1")
+
+
+def test_a_session_without_lines_is_judged_by_its_initial_state(run):
+    session = ScenarioSession.of_system("jobs.py:jobs", invariants=["jobs.py:raises"])
+
+    assert [failure.check for failure in session.finish()] == ["raises"]
+
+
+def test_a_property_does_not_replace_another_one_of_its_name():
+    with pytest.raises(UsageError, match="two properties or monitors are named 'safe'"):
+        PropertyMonitor([Invariant("safe", lambda *_: "no"), Invariant("safe", lambda *_: None)])
+
+
+RACE = "timeout s1\nexplore\n  never s2 is leader"
+
+
+def test_in_format_1_nothing_happens_in_a_search_without_vary():
+    result = passes(RACE, header="format: 1\n")
+
+    assert result.explorations[0].states == 1 and "add `vary`" in warnings_of(result)
+
+
+@pytest.mark.parametrize("header", ["", "format: 2\n"])
+def test_a_search_without_vary_says_how_to_leave_out_the_events_of_its_failure(header):
+    fails(RACE, "never (line 5.1)" if not header else "never (line 6.1)", "`limit timeouts 0`", header=header)
