@@ -28,8 +28,6 @@ POWER_GAP: Final = (
 class File:
     """The contents of a file. Several names and descriptors can lead to it."""
 
-    has_log = False  # a database with a write-ahead log
-
     def __init__(self, data: bytes = b"") -> None:
         self.data = self.synced = data
 

@@ -12,7 +12,7 @@ import socket
 import sys
 import threading
 import types
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground.installation import is_installed
@@ -49,6 +49,7 @@ _SOCKET_METHODS: Final = (
     *("_accept", "listen", "recv", "recv_into", "recvfrom", "recvfrom_into", "recvmsg", "recvmsg_into"),
     *("send", "sendall", "shutdown"),
 )
+_EXCEPTIONS: Final[dict[str, Callable[..., bool]]] = {}
 
 
 class _Verdicts(dict[str, bool]):
@@ -75,6 +76,11 @@ def install() -> None:
     for name in _SOCKET_METHODS:
         if hasattr(socket.socket, name):
             redirect_method(socket.socket, name, refusal(f"uses a real socket ({name}), {_NO_ANSWER}: {_SEND}"))
+
+
+def allow(event: str, is_modelled: Callable[..., bool]) -> None:
+    """Let an audit event pass if is_modelled(its arguments)."""
+    _EXCEPTIONS[event] = is_modelled
 
 
 def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> None:
@@ -105,6 +111,8 @@ def _not_modelled(call: str) -> str:
 
 
 def _check(event: str, arguments: tuple[Any, ...]) -> None:
+    if event in _EXCEPTIONS and _EXCEPTIONS[event](*arguments):
+        return
     if event in _EVENTS:
         what, advice = _EVENTS[event]
         refuse(f"{what} ({event}), {_NO_ANSWER}: {advice}")

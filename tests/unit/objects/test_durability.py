@@ -68,37 +68,86 @@ def rows():
     return database.execute("SELECT count(*) FROM log").fetchone()[0]
 
 
+INSERT = "INSERT INTO log VALUES (1);"
+WAL = "PRAGMA journal_mode = WAL;"
+
+
 @pytest.mark.parametrize(
     ("script", "after_power_failure"),
     [
-        ("INSERT INTO log VALUES (1)", {1}),
-        ("BEGIN; INSERT INTO log VALUES (1)", {0}),
-        ("PRAGMA synchronous = OFF; INSERT INTO log VALUES (1)", {0, 1}),
-        ("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; INSERT INTO log VALUES (1)", {0, 1}),
-        ("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; INSERT INTO log VALUES (1)", {1}),
+        (INSERT, {0, 1}),  # removing the journal commits, and only EXTRA syncs its folder
+        (f"PRAGMA synchronous = EXTRA; {INSERT}", {1}),
+        (f"/* safe */ PRAGMA main.synchronous('3'); {INSERT}", {1}),
+        (f"PRAGMA temp.synchronous = EXTRA; {INSERT}", {0, 1}),
+        (f"PRAGMA synchronous = EXTRA; BEGIN; {INSERT}", {0}),
+        (f"PRAGMA synchronous = OFF; {INSERT}", {0, 1}),
+        (f"PRAGMA journal_mode = TRUNCATE; {INSERT}", {1}),
+        (f"PRAGMA journal_mode = TRUNCATE; PRAGMA synchronous = NORMAL; {INSERT}", {0, 1}),
+        (f"PRAGMA journal_mode = PERSIST; {INSERT}", {1}),
+        (f"{WAL} {INSERT}", {1}),
+        (f"{WAL} PRAGMA synchronous = NORMAL; {INSERT}", {0, 1}),
+        (f"-- fast\nPRAGMA main.journal_mode = 'wal'; PRAGMA synchronous = 1; {INSERT}", {0, 1}),
+        (f"{WAL} PRAGMA synchronous = NORMAL; {INSERT} PRAGMA wal_checkpoint;", {1}),
+        (f"PRAGMA locking_mode = EXCLUSIVE; {WAL} PRAGMA synchronous = NORMAL; {INSERT}", {0, 1}),
     ],
 )
 def test_a_power_failure_keeps_what_sqlite_has_synced(script, after_power_failure):
-    found = found_after("power_failure", lambda: sqlite3.connect("log.db").executescript(script), rows, files={})
+    def save():
+        return sqlite3.connect("log.db").executescript(script)
 
-    assert found == after_power_failure
+    assert found_after("power_failure", save, rows, files={}) == after_power_failure
+    assert found_after("restart", save, rows, files={}) == {max(after_power_failure)}
+
+
+def test_the_last_connection_that_closes_syncs_the_write_ahead_log():
+    def save():
+        sqlite3.connect("log.db").executescript(f"{WAL} PRAGMA synchronous = NORMAL; {INSERT}").connection.close()
+
+    assert found_after("power_failure", save, rows, files={}) == {1}
+
+
+@pytest.mark.parametrize("mode", ["DELETE", "PERSIST", "WAL"])
+def test_a_restart_takes_back_a_transaction_that_has_spilled_into_the_file(mode):
+    fill = "INSERT INTO log SELECT zeroblob(3000) FROM (VALUES (1), (2), (3), (4), (5), (6)) AS a, log;"
+
+    def save():
+        start = f"PRAGMA journal_mode = {mode}; PRAGMA cache_size = 1; PRAGMA cache_spill = 1; {INSERT} BEGIN;"
+        cursor = sqlite3.connect("log.db").executescript(f"{start} UPDATE log SET n = 2; {fill} {fill}")
+        assert max(path.stat().st_size for path in Path().glob("log.db*")) > 50_000 or mode == "WAL"
+        return cursor
+
+    def load():
+        return rows(), *sqlite3.connect("log.db").execute("SELECT sum(n) FROM log").fetchone()
+
+    assert found_after("restart", save, load, files={}) == {(1, 1)}
 
 
 def test_a_write_ahead_log_lasts_with_its_file():
     def save():
         assert sqlite3.connect("log.db").execute("PRAGMA journal_mode = WAL").fetchone() == ("wal",)
-        sqlite3.connect("log.db").executescript("PRAGMA synchronous = NORMAL; INSERT INTO log VALUES (1)")
+        return sqlite3.connect("log.db").executescript(f"PRAGMA synchronous = NORMAL; {INSERT}")
 
     assert found_after("power_failure", save, rows, files={}) == {0, 1}
 
 
-def test_equal_rows_are_one_state_however_many_commits_made_them():
+@pytest.mark.parametrize(
+    ("settings", "states"),
+    [
+        ("PRAGMA synchronous = EXTRA;", 2),
+        ("PRAGMA journal_mode = TRUNCATE;", 2),
+        (WAL, 2),
+        ("", 3),  # a power failure can undo the last commit, which is the first row or a flip
+    ],
+)
+def test_equal_rows_are_one_state_however_many_commits_made_them(settings, states):
     def make(_name, _node):
         database = sqlite3.connect("log.db", isolation_level=None)
-        database.executescript("CREATE TABLE vote (n); INSERT INTO vote VALUES (2)")
+        database.executescript(f"{settings} CREATE TABLE vote (n); INSERT INTO vote VALUES (2)")
         return database
 
     def flip(database):
         database.execute("UPDATE vote SET n = 5 - n")
 
-    assert check(ObjectSystem(["a"], make, events={"flip": flip}, unbounded=["flip"]), bounds=Bounds({})).states == 2
+    report = check(ObjectSystem(["a"], make, events={"flip": flip}, unbounded=["flip"]), bounds=Bounds({}))
+
+    assert (report.verdict, report.states) == ("pass", states)

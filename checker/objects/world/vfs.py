@@ -1,0 +1,236 @@
+"""Makes the disk and the clock of the running node an operating system for SQLite: a "VFS".
+
+SQLite then takes its own locks, writes its own journals, and syncs exactly where its settings say. The structures and
+their functions are those of https://www.sqlite.org/c3ref/vfs.html and https://www.sqlite.org/c3ref/io_methods.html.
+
+A connection can outlive its run, and die in the step of another one. Then every call for it fails, and has no effect.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import sqlite3
+import sys
+from collections.abc import Callable
+from contextlib import closing
+from ctypes import c_char_p, c_int, c_int64, c_void_p
+from functools import cache
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING, outside
+from checker.objects.world import disk
+from checker.objects.world.database_disk import MAIN_DATABASE, OK, Handle
+from checker.objects.world.guard import GUARD, refuse
+
+NAME: Final = "raftframe"
+WAIT_GAP: Final = (
+    "a connection of SQLite waited for a lock, and nothing else of its node ran in the meantime: a thread that frees "
+    "the lock in time was not tried"
+)
+_IO_ERROR, _NOT_FOUND, _CANNOT_OPEN, _SHORT_READ, _NO_FILE_TO_DELETE = 10, 12, 14, 522, 5898  # result codes
+_CREATES: Final = 0x4
+_HAS_MOVED, _HAS_COMMITTED = 20, 22  # operations of xFileControl
+_POWERSAFE_OVERWRITE: Final = 0x1000
+_SECTOR_BYTES: Final = 4096
+_UNIX_EPOCH_MS: Final = 210_866_760_000_000  # SQLite counts from the Julian day 0
+_INT, _INT64, _ADDRESS = (ctypes.POINTER(kind) for kind in (c_int, c_int64, c_void_p))
+_HANDLES: Final[dict[int, Handle]] = {}  # by the address of SQLite's structure
+
+
+class _Methods(ctypes.Structure):
+    """SQLite's `sqlite3_io_methods`, in version 2."""
+
+    _fields_ = (("version", c_int), ("functions", c_void_p * 16))
+
+
+class _Vfs(ctypes.Structure):
+    """SQLite's `sqlite3_vfs`, in version 2."""
+
+    _fields_ = (
+        *((name, c_int) for name in ("version", "file_bytes", "longest_path")),
+        *(("next", c_void_p), ("name", c_char_p), ("data", c_void_p)),
+        *((name, c_void_p) for name in ("open", "delete", "access", "full_path")),
+        ("extensions", c_void_p * 4),
+        *((name, c_void_p) for name in ("randomness", "sleep", "time", "last_error", "time_ms")),
+    )
+
+
+_METHODS: Final = _Methods(2)
+_VFS: Final = _Vfs()
+
+
+def last_database() -> Handle:
+    """Return the file of the database that SQLite has opened last."""
+    return next(handle for handle in reversed(_HANDLES.values()) if handle.copy.kind == MAIN_DATABASE)
+
+
+# --- calls for a file -------------------------------------------------------------------------------------------------
+
+
+def _read(handle: Handle, target: int, size: int, offset: int) -> int:
+    data = bytes(handle.copy.data[offset : offset + size])
+    ctypes.memmove(target, data.ljust(size, b"\0"), size)
+    return OK if len(data) == size else _SHORT_READ
+
+
+def _control(handle: Handle, operation: int, argument: Any) -> int:
+    if operation == _HAS_MOVED:
+        return _answer(argument, handle.has_moved)
+    if operation == _HAS_COMMITTED:
+        handle.databases.store()
+    return _NOT_FOUND
+
+
+def _answer(target: Any, value: int | None) -> int:
+    target[0] = value
+    return OK
+
+
+_FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its arguments in C, in SQLite's order
+    (Handle.close,),
+    (_read, c_void_p, c_int, c_int64),
+    (lambda handle, data, size, offset: handle.write(ctypes.string_at(data, size), offset), c_void_p, c_int, c_int64),
+    (Handle.truncate, c_int64),
+    (lambda handle, _flags: handle.sync(), c_int),
+    (lambda handle, size: _answer(size, len(handle.copy.data)), _INT64),
+    (Handle.lock, c_int),
+    (Handle.unlock, c_int),
+    (lambda handle, result: _answer(result, handle.has_writer()), _INT),
+    (_control, c_int, _INT),
+    (lambda _handle: _SECTOR_BYTES,),
+    (lambda _handle: _POWERSAFE_OVERWRITE,),
+    (lambda handle, *given: _answer(given[3], handle.map_region(*given[:3])), c_int, c_int, c_int, _ADDRESS),
+    (Handle.lock_slots, c_int, c_int, c_int),
+    (lambda _handle: OK,),  # a barrier for threads
+    (Handle.unmap, c_int),
+)
+
+
+def _for_file(function: Callable[..., int]) -> Callable[..., int]:
+    def call(is_in_step: bool, address: int, *given: Any) -> int:
+        handle = _HANDLES.pop(address) if function is Handle.close else _HANDLES[address]
+        is_current = is_in_step and RUNNING.node.memory.databases is handle.databases
+        return function(handle, *given) if is_current else _IO_ERROR
+
+    return call
+
+
+# --- calls for the system ---------------------------------------------------------------------------------------------
+
+
+def _open(name: bytes | None, address: int, flags: int, flags_taken: Any) -> int:
+    methods = c_void_p.from_address(address)
+    methods.value = None  # else SQLite closes the file after a failure
+    path = os.fsdecode(name or b"")
+    if path and not disk.exists(path):
+        if flags & MAIN_DATABASE:
+            disk.note_real(path)
+        if flags & _CREATES and disk.names().get(disk.parent_of(path)) is None:
+            disk.add(path, disk.File())
+    file = disk.names().get(path) if path else disk.File()
+    if file is None:
+        return _CANNOT_OPEN
+    _HANDLES[address], methods.value = Handle(path, file, flags), ctypes.addressof(_METHODS)
+    return _answer(flags_taken, flags) if flags_taken else OK
+
+
+def _delete(name: bytes, syncs_folder: int) -> int:
+    path = os.fsdecode(name)
+    if disk.names().pop(path, None) is None:
+        return _NO_FILE_TO_DELETE
+    if syncs_folder & 1:
+        disk.sync_folder(disk.parent_of(path))
+    return OK
+
+
+def _access(name: bytes, _flags: int, result: Any) -> int:
+    """Say whether a file exists. An empty one does not count."""
+    file = disk.names().get(os.fsdecode(name))
+    return _answer(result, file is not None and bool(file.data))
+
+
+def _full_path(name: bytes, size: int, target: int) -> int:
+    path = os.fsencode(disk.resolve(name)) + b"\0"
+    if len(path) > size:
+        return _CANNOT_OPEN
+    ctypes.memmove(target, path, len(path))
+    return OK
+
+
+def _sleep(microseconds: int) -> int:
+    RUNNING.node.gaps.add(WAIT_GAP)
+    RUNNING.node.sleep(microseconds / 1e6)
+    return microseconds
+
+
+_SYSTEM_CALLS: Final[dict[str, tuple[Any, ...]]] = {
+    "open": (_open, c_char_p, c_void_p, c_int, _INT),
+    "delete": (_delete, c_char_p, c_int),
+    "access": (_access, c_char_p, c_int, _INT),
+    "full_path": (_full_path, c_char_p, c_int, c_void_p),
+    "sleep": (_sleep, c_int),
+    "time_ms": (lambda result: _answer(result, _UNIX_EPOCH_MS + round(RUNNING.node.time() * 1000)), _INT64),
+}
+
+
+def _for_system(function: Callable[..., int]) -> Callable[..., int]:
+    return lambda is_in_step, _vfs, *given: function(*given) if is_in_step else _IO_ERROR
+
+
+# --- registration -----------------------------------------------------------------------------------------------------
+
+
+def _c_function(function: Callable[..., int], *arguments: Any) -> int | None:
+    """Return the address at which C code calls function(whether a step calls, a structure, *arguments)."""
+    running, is_finalizing, error = RUNNING, sys.is_finalizing, _IO_ERROR  # while Python ends, it clears the globals
+
+    def call(*given: Any) -> int:
+        if is_finalizing():
+            return error
+        thread, is_in_step = running.thread, running.is_here
+        try:
+            if is_in_step:
+                running.thread = None  # a step may not use ctypes
+            return function(is_in_step, *given)
+        except BaseException as interruption:  # no exception passes through C code, so the user's next line raises it
+            GUARD.note(interruption)  # type: ignore[arg-type]  # Ctrl-C ends a step in the same way
+            return error
+        finally:
+            if is_in_step:
+                running.thread = thread
+
+    pointer = ctypes.CFUNCTYPE(c_int, c_void_p, *arguments)(call)
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(pointer))
+    return ctypes.cast(pointer, c_void_p).value
+
+
+@cache
+def register() -> None:
+    """Let `vfs=NAME` in the address of a database select the running node. The default of SQLite stays what it is.
+
+    Some builds of Python hide `sqlite3_vfs_register`, so this function extends SQLite's list itself. The list begins
+    with the default VFS, whose address is the first field of a connection in C.
+    """
+    with outside(), closing(sqlite3.connect(":memory:")) as probe:
+        connection = c_void_p.from_address(id(probe) + object.__basicsize__).value or 0
+        default = _Vfs.from_address(c_void_p.from_address(connection).value or 0)
+        is_known = default.version in (2, 3) and 0 < default.file_bytes < 1 << 16
+        if is_known:
+            _extend(default)
+    if not is_known:
+        refuse(
+            f"uses SQLite {sqlite3.sqlite_version}, whose layer for files is unknown: replace it while it is checked"
+        )
+
+
+def _extend(default: _Vfs) -> None:
+    ctypes.memmove(ctypes.addressof(_VFS), ctypes.addressof(default), ctypes.sizeof(_Vfs))
+    _VFS.version, _VFS.name, _VFS.longest_path = 2, NAME.encode(), 4096
+    for name, (function, *arguments) in _SYSTEM_CALLS.items():
+        setattr(_VFS, name, _c_function(_for_system(function), *arguments))
+    for place, (function, *arguments) in enumerate(_FILE_CALLS):
+        _METHODS.functions[place] = _c_function(_for_file(function), *arguments)
+    for kept in (_VFS, _METHODS):  # they must outlive this module when Python ends
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(kept))
+    default.next = ctypes.addressof(_VFS)
