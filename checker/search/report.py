@@ -50,7 +50,7 @@ class Counterexample:
         """
         system = ImportableName.find("the system", self.space.system)
         violated = None
-        if self.violated is not None:
+        if self.violated is not None and self._attribute_with_property() is None:
             given = self.violated if isinstance(self.violated, TemporalProperty) else as_given(self.violated)
             violated = ImportableName.find(f"the property {self.property}", given)
         write_file(path, self.as_test(Path(path), system, violated))
@@ -61,7 +61,10 @@ class Counterexample:
         """Return the text of the pytest file *path*, which imports *system* and *violated*."""
         if self.space.start is not None:
             raise UsageError("a test replays runs from the first state of each actor: search without initial=")
-        text = partial(render_pytest, self.trace, path, system=system, violated=violated, found_by=found_by)
+        own = self._attribute_with_property()
+        if self.violated is not None and violated is None and own is None:
+            raise UsageError(f"no test can import the property {self.property}: write a scenario instead")
+        text = partial(render_pytest, self.trace, path, system=system, violated=violated, own=own, found_by=found_by)
         if isinstance(self.violated, TemporalProperty):
             self._replay_loop(self.violated)
             return text(options={"bounds": self.space.bounds.budgets, "fairness": self.fairness})
@@ -71,6 +74,11 @@ class Counterexample:
         if run.violation is None or run.violation.property != self.property:
             raise UsageError(f"no test can show that {self.property} is violated: a single run does not show it")
         return text()
+
+    def _attribute_with_property(self) -> str | None:
+        """Return the attribute of the system that has the violated property, as those of a `RaftAdapter` do."""
+        lists = {name: getattr(self.space.system, name, None) for name in ("properties", "rules")}
+        return next((name for name, own in lists.items() if isinstance(own, tuple) and self.violated in own), None)
 
     def _replay_loop(self, violated: TemporalProperty) -> None:
         """Raise UsageError if a test would not find that this run violates a temporal property."""

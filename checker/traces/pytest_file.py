@@ -20,6 +20,7 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.model.description import show
+from checker.traces.lines import one_line
 from checker.traces.schedule import REPEAT
 from checker.traces.trace import Trace
 
@@ -96,25 +97,29 @@ def render_pytest(
     *,
     system: ImportableName,
     violated: ImportableName | None,
+    own: str | None = None,
     found_by: str = "",
     options: Mapping[str, Mapping[str, object]] = MappingProxyType({}),
 ) -> str:
     """Return the text of the test in the file *path*. *violated* is None for a property that is always checked.
 
+    If the system brings the property along, *violated* is None too, and *own* is the attribute that has it.
     *options* are further arguments of `check_schedule`. Those without contents are left out.
     """
     assert trace.violation is not None, "a counterexample has one"
     names = [system] if violated is None else [system, violated]
+    name = trace.violation.property
     network = trace.about.get("network", "unordered")
     arguments = [system.expression, "SCHEDULE"]
     arguments += [f"properties=[{violated.expression}]"] if violated is not None else []
+    if violated is None and own is not None:
+        arguments += [f"properties=[one for one in {system.expression}.{own} if one.name == {json.dumps(name)}]"]
     arguments += [f'network="{network}"'] if network != "unordered" else []
     arguments += [f"{option}={_as_dict(value)}" for option, value in options.items() if value]
-    name = trace.violation.property
-    reason = textwrap.fill(trace.title, _WIDTH, subsequent_indent="    ")
+    reason = textwrap.fill(one_line(trace.title), _WIDTH, subsequent_indent="    ")
     header = f"A run that violates {name}. raftframe wrote it; keep it as a regression test."
     return _TEMPLATE.format(
-        header=_in_quotes(f"{header}\n\nFound by: {found_by}\n" if found_by else header),
+        header=_in_quotes(f"{header}\n\nFound by: {one_line(found_by)}\n" if found_by else header),
         imports=_imports(names, path),
         schedule=_as_literal("\n".join(["", *_schedule_lines(trace), ""])),
         function=re.sub(r"\W", "_", name),

@@ -6,14 +6,20 @@ the second one.
 
 The lines are those of a scenario. The spellings ` #2` and `lose the connection of a and b` are read too.
 
+If a line could be read in two ways, or would lose characters, all its texts are JSON strings:
+`event "want" "ann" ("a\\nb")`, `deliver "ann" -> "bob" "ask #2" nth 2`. Such a line means exactly what it says.
+
 The lines below `repeat forever` are the loop of a run that never ends.
 """
 
 from __future__ import annotations
 
+import json
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from itertools import combinations, product
 from typing import Final
 
 from attrs import evolve, frozen
@@ -42,27 +48,78 @@ from checker.traces.trace import SentMessage, StepKind, TraceStep
 
 REPEAT: Final = "repeat forever"
 _FAULTS = {StepKind.DROP: DROPS, StepKind.DUPLICATE: DUPLICATES}
+_STRING: Final = r'"(?:[^"\\]|\\.)*"'
+_ENDS: Final = rf"(?:deliver|drop|duplicate) {_STRING} -> {_STRING} {_STRING}(?: nth \d+)?"
+_QUOTED: Final = re.compile(rf"((?:event|disconnect) {_STRING} {_STRING}|{_ENDS})(?: \(({_STRING})\))?")
 
 
 def schedule_of(system: System, states: Sequence[GlobalState], transitions: Iterable[Transition]) -> tuple[str, ...]:
     """Return the schedule of an execution. Each of *transitions* starts in the state at the same place in *states*."""
-    return tuple(
-        action_line(system, state, transition.action) for state, transition in zip(states, transitions, strict=False)
-    )
+    events = (_local_line(kind.name, actor) for kind in system.local_kinds for actor in system.actors)
+    others = Counter([*events, *(disconnect_text(*pair) for pair in combinations(system.actors, 2))])
+    return tuple(_line(system, state, one.action, others) for state, one in zip(states, transitions, strict=False))
 
 
-def action_line(system: System, state: GlobalState, action: Action) -> str:
-    """Return the line of *action*, which is possible in *state*."""
+def _line(system: System, state: GlobalState, action: Action, others: Counter[str]) -> str:
+    """Return the plain line of *action* if it is read back as *action*, and else the quoted one.
+
+    *others* are the lines of all actions without a message.
+    """
+    choice = action.choice if isinstance(action, LocalEvent | Delivery) else ""
+    line = _plain_line(system, state, action) + choice_text(choice)
+    rivals, has_route = [*others.elements()], True
+    if isinstance(action, Delivery | Drop | Duplication):
+        texts = [describe_message(system, one) for one in dict(state.channels)[action.source, action.target].choices()]
+        lines = [_message_line(action, text) for text in texts]
+        rivals += [_nth(one, lines[:place].count(one) + 1) for place, one in enumerate(lines)]
+        has_route = line.count(" -> ") == 1  # else it may be a line of another channel too
+    readings = sum(line == one or line.startswith(f"{one} (") for one in rivals)
+    survives = line.isprintable() and line == _respelt(line.strip()) and line[:1] not in "#" and line != REPEAT
+    if readings == 1 and has_route and survives and not _QUOTED.fullmatch(line):
+        return line
+    return _quoted_line(system, state, action) + choice_text(choice and _quoted(choice))
+
+
+def _plain_line(system: System, state: GlobalState, action: Action) -> str:
+    """Return the line of *action*, which is possible in *state*, without its choice."""
     if isinstance(action, LocalEvent):
-        return f"{_local_line(action.kind, action.actor)}{choice_text(action.choice)}"
+        return _local_line(action.kind, action.actor)
     if isinstance(action, Disconnect):
         return disconnect_text(action.source, action.target)
+    return _numbered(system, state, action, partial(_message_line, action))
+
+
+def _quoted_line(system: System, state: GlobalState, action: Action) -> str:
+    """Return the line of *action* with its texts in quotes, without its choice."""
+    if isinstance(action, LocalEvent):
+        return _quoted_event(action.kind, action.actor)
+    source, target = _quoted(action.source), _quoted(action.target)
+    if isinstance(action, Disconnect):
+        return disconnect_text(source, target)
+    verb = _kind_of(action).value
+    return _numbered(system, state, action, lambda text: f"{verb} {source} -> {target} {_quoted(text)}")
+
+
+def _quoted_event(kind: str, actor: ActorId) -> str:
+    return f"event {_quoted(kind)} {_quoted(actor)}"
+
+
+def _quoted(thing: object) -> str:
+    return json.dumps(str(thing), ensure_ascii=not str(thing).isprintable())
+
+
+def _numbered(
+    system: System, state: GlobalState, action: Delivery | Drop | Duplication, line_of: Callable[[str], str]
+) -> str:
+    """Return *line_of* the text of the message, with its place among those of its channel that have the same line."""
     contents = dict(state.channels)[action.source, action.target].choices()
-    line = _message_line(action, describe_message(system, contents[place_of(action.message, contents)]))
-    same = [message for message in contents if _message_line(action, describe_message(system, message)) == line]
-    number = place_of(action.message, same) + 1
-    choice = action.choice if isinstance(action, Delivery) else ""
-    return f"{line}{f' nth {number}' if number > 1 else ''}{choice_text(choice)}"
+    line = line_of(describe_message(system, contents[place_of(action.message, contents)]))
+    same = [message for message in contents if line_of(describe_message(system, message)) == line]
+    return _nth(line, place_of(action.message, same) + 1)
+
+
+def _nth(line: str, number: int) -> str:
+    return f"{line} nth {number}" if number > 1 else line
 
 
 def _local_line(kind: str, actor: ActorId) -> str:
@@ -83,10 +140,15 @@ def _kind_of(action: Delivery | Drop | Duplication) -> StepKind:
 
 def find_transition(space: StateSpace, state: GlobalState, line: str) -> Transition | None:
     """Return the transition of *state* that *line* means, or None if it is impossible."""
-    actions = {action_line(space.system, state, action): action for action in space.actions(state)}
-    for action in list(
-        actions.values()
-    ):  # a file may name a message by its plain text, where the system has a better one
+    if quoted := _QUOTED.fullmatch(line):
+        action = next(
+            (one for one in space.actions(state) if _quoted_line(space.system, state, one) == quoted[1]), None
+        )
+        if quoted[2] and isinstance(action, LocalEvent | Delivery):
+            action = evolve(action, choice=json.loads(quoted[2]))
+        return None if action is None else space.apply(state, action)
+    actions = {_plain_line(space.system, state, action): action for action in space.actions(state)}
+    for action in [*actions.values()]:  # a file may name a message by its plain text, where the system has a better one
         if isinstance(action, Delivery | Drop | Duplication):
             actions.setdefault(_message_line(action, describe_as_message(action.message)), action)
     for written, action in actions.items():
@@ -111,7 +173,9 @@ def _is_alike(system: System, action: Action, line: str) -> bool:
 
 
 def _respelt(line: str) -> str:
-    """Return *line* as `action_line` spells it."""
+    """Return *line* as `schedule_of` spells it."""
+    if _QUOTED.fullmatch(line):
+        return line
     line = re.sub(r"^lose the connection of (.*) and (.*)$", r"disconnect \1 \2", line)
     return re.sub(r"^((?:deliver|drop|duplicate) .*) #(\d+)(?=$| \()", r"\1 nth \2", line)
 
@@ -152,13 +216,14 @@ class Schedule:
 
     def _budget(self, line: str) -> str | None:
         """Return the budget that *line* spends, "" if its event has none, and None if there is no such event."""
+        is_quoted = _QUOTED.fullmatch(line)
         for kind in self.system.local_kinds:
             for actor in self.system.actors:
-                event = _local_line(kind.name, actor)
+                event = (_quoted_event if is_quoted else _local_line)(kind.name, actor)
                 if line == event or line.startswith(f"{event} ("):
                     return kind.budget or ""
         for step, budget in _FAULTS.items():
             if line.startswith(f"{step.value} "):
                 return budget
-        pairs = ((source, target) for source in self.system.actors for target in self.system.actors)
+        pairs = product(map(_quoted, self.system.actors) if is_quoted else self.system.actors, repeat=2)
         return DISCONNECTS if any(line == disconnect_text(*pair) for pair in pairs) else None

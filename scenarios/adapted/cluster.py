@@ -279,7 +279,8 @@ class AdaptedCluster(RaftCluster):
             name = name_of(self.setup, envelope, [envelope])
             rivals = [one.message for one in self.ever_sent(name.matcher(self.setup))]
             name = evolve(name, nth=rivals.index(envelope.message) + 1 if len(rivals) > 1 else None)
-            self.recorder.event(RESEND, message=name, choice=choice, payload=envelope.message)
+            is_open = self._has_several(envelope.target, self.event_of(envelope))
+            self.recorder.event(RESEND, message=name, choice=choice, payload=envelope.message, names_plain=is_open)
 
     def change_links(self, cut: Collection[Link], text: str) -> None:
         healed = self.cut - set(cut)

@@ -18,6 +18,7 @@ from scenarios.adapted.cluster import AdaptedCluster
 from scenarios.adapted.replay import AdaptedReplayer
 from scenarios.adapted.vocabulary import ADAPTED_RAFT, Has
 from scenarios.language import terms
+from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft.conditions import RaftConditions
 from scenarios.raft.dialect import RaftDialect
@@ -110,6 +111,10 @@ class AdaptedRaft(RaftDialect):
         if server not in self.actors:
             return super().event_line(kind, name)
         return f"transfer {name} -> {server}" if order == "transfer to" else f"reconfigure {kind} to {name}"
+
+    def choosing_line(self, kind: str, name: str) -> str:
+        """Write `event`, because Raft's own verbs let the seed select an outcome."""
+        return f"event {name_in_line(kind)} {self.name_in_line(name)}"
 
     def is_down(self, name: str, state: State) -> bool:
         return not server_of(state).is_up

@@ -20,5 +20,5 @@ class AdaptedReplayer(RaftReplayer):
         envelopes = next(filter(None, map(cluster.ever_sent, matchers)), None)
         if envelopes is None or cluster.is_cut_off(envelopes[0]) or cluster.obstacle(envelopes[0]) is not None:
             return False
-        cluster.resend(envelopes[0], event.choice or None)
+        cluster.resend(envelopes[0], event.choice)
         return True

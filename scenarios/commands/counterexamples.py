@@ -9,7 +9,6 @@ from typing import Any
 from attrs import evolve
 
 from checker.model.properties import Property, as_property
-from checker.model.state_space import Disconnect
 from checker.model.temporal import Eventually
 from checker.raft.system import RaftSystem
 from checker.raft.unbounded.cluster import retried_serial
@@ -102,10 +101,6 @@ def scenario_of_raft(
 
     *properties* is None for a run that never ends. Raise ValueError if no scenario can show the run.
     """
-    if not failure.schedule:
-        raise ValueError(f"{failure.property} does not hold in the initial state")
-    if network == "tcp" and any(isinstance(action, Disconnect) for action in failure.schedule):
-        raise ValueError("the built-in Raft has no connections in a scenario")
     parts = plain_parts(len(system.actors), system.states, find_application(headers["app"])[1], headers)
     spares = tuple(str(actor) for actor in failure.space.system.actors if actor not in parts.servers)
     parts = evolve(parts, joining=spares, are_spares_running=True)

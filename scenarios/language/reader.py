@@ -432,7 +432,8 @@ class LineReader:
         return {} if count is None else {"count": count}
 
     def _event(self, _span: Span, kind: Token, actors: Parts) -> Parts:
-        return {"kind": self._choose("event", kind, self._closed(self.vocabulary.events)), **actors}
+        kinds = {*self.vocabulary.events, *self.vocabulary.budgets}  # also those that have a verb in a dialect
+        return {"kind": self._choose("event", kind, self._closed(kinds)), **actors}
 
     def _actors(self, _span: Span, *parts: Any) -> Parts:
         choice = None if parts[-1] is None else unquoted(parts[-1][1:-1])

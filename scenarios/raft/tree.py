@@ -111,13 +111,13 @@ class Wipe(ServersStatement):
 
 @frozen
 class Disk(Statement):
-    """Make disks fail, slow down, fill up or work again, or hold and release writes.
+    """Make disks fail, slow down, fill up or work again, or hold, release and tear writes.
 
     *kind* selects the writes (`append`, `apply`) or their completions (`sync`).
     """
 
     servers: Selectors
-    action: Literal["fail", "slow", "full", "ok", "hold", "release"]
+    action: Literal["fail", "slow", "full", "ok", "hold", "release", "tear"]
     kind: str | None = None
     count: Count | None = None
 

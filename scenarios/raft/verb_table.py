@@ -58,10 +58,11 @@ _OF_BUILT_IN_RAFT: Final = {
         Verb("start n [empty]", raft.Start, "start s2 empty", "start a stopped or a new server", adds_servers=True),
         Verb("wipe n", raft.Wipe, "wipe s2", "empty the disk of a server that is down", rule="servers"),
         Verb(
-            "disk n fail|slow|full|ok|hold|release [kind] [k]",
+            "disk n fail|slow|full|ok|hold|release|tear [kind] [k]",
             raft.Disk,
             "disk s2 fail append",
-            "make n's disk fail, slow down or fill up; hold and release its append, sync or apply",
+            "make n's disk fail, slow down or fill up; hold and release its append, sync or apply; "
+            "crash n after k writes of its next held append",
             modes=SIM,
         ),
     ),

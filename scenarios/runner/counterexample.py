@@ -21,7 +21,7 @@ from checker.traces.recording import describe_state
 from checker.traces.trace import Trace, Violation
 from scenarios.language.layout import split_lines
 from scenarios.language.loader import load
-from scenarios.language.text import is_plain, quoted
+from scenarios.language.text import is_plain, is_string, quoted
 from scenarios.runner.cluster.controlled import Cluster, ObservedViolation
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.dialect import Dialect, Handlers
@@ -62,9 +62,9 @@ def replay(
     cluster = setup.new_cluster("sim", "replay", properties)
     replayer = setup.replayer_class(cluster)
     executed: list[ReplayableEvent] = []
-    for event in events:
+    for event in (None, *events):  # the initial state may violate the property
         count = len(cluster.recorder.replayable_events)
-        if replayer.execute(event):
+        if event is not None and replayer.execute(event):
             executed.append(_as_it_happened(event, cluster.recorder.replayable_events[count:]))
         violation = next((each for each in cluster.violations if each.property == looking_for), None)
         if violation is None and looking_for in cluster.late_properties:
@@ -80,7 +80,9 @@ def _as_it_happened(event: ReplayableEvent, recorded: Sequence[ReplayableEvent])
     Other words stay. The recorder leaves out a request that has no effect, so it numbers the later ones differently.
     """
     again = next((each for each in recorded if each.verb == event.verb), event)
-    return evolve(event, choice=again.choice) if event.message is None else evolve(again, line=event.line)
+    if event.message is not None or event.verb == "event":
+        return evolve(again, line=event.line)
+    return evolve(event, choice=again.choice, names_plain=again.names_plain)
 
 
 def replay_attempt(
@@ -208,8 +210,7 @@ def headers_of(setup: Dialect, place: Path | None) -> dict[str, str]:
 
 def _free_text(text: str) -> str:
     """Return *text* for a header line, in quotes if it would open a string, a comment or a variable there."""
-    words = " ".join(text.split())
-    return words if is_plain(words) else quoted(words)
+    return text if is_plain(text) and not is_string(text) else quoted(text)
 
 
 def verify(example: CounterexampleFile, name: str, place: Path | None, handlers: Handlers) -> None:

@@ -39,7 +39,7 @@ class Replayer:
             return False
 
     def _at(self, name: str, event: ReplayableEvent) -> bool:
-        cluster, choice = self.cluster, event.choice or None
+        cluster, choice = self.cluster, event.choice
         match event.verb:
             case trace_recorder.COMMAND if cluster.is_up(name):
                 cluster.command(name, event.payload, choice)
@@ -105,11 +105,14 @@ class Replayer:
     def _perform(self, events: Iterable[ReplayableEvent]) -> None:
         messages = self.cluster.messages
         for event in events:
-            for stage in ("arrived", "sent") if event.verb == "crash" else ():
+            for stage in ("arrived", "sent") if self._is_crash(event) else ():
                 for envelope in messages.of(str(event.server), stage):
                     envelope.stage = "in-flight"
             if not self.execute(evolve(event, line=self.cluster.recorder.line)):
                 raise ActionError(f"the found path does not fit: `{event}` is impossible (please report this)")
+
+    def _is_crash(self, event: ReplayableEvent) -> bool:
+        return event.verb == "crash"
 
     def _keep_a_copy(self, action: Delivery, later: Sequence[Action]) -> None:
         """Duplicate the message of *action*, if the search delivers it *later* again and the cluster could not."""

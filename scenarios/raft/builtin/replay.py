@@ -6,10 +6,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import cast
 
-from checker.model.state_space import Action, Delivery, LocalEvent
-from checker.model.system import Local
+from checker.model.state_space import Action, Delivery, Disconnect, LocalEvent
+from checker.model.system import Disconnected, Local
 from checker.raft.failed_writes import FAIL_WRITE
-from checker.raft.system import WIPE, OperatorEvent
+from checker.raft.system import TORN, WIPE, OperatorEvent
 from checker.raft.unbounded.cluster import open_orders, retried_serial
 from raftframe.effects import Timer
 from scenarios.raft.builtin.disks import LATER_KINDS, Fault, LaterKind
@@ -54,6 +54,8 @@ class BuiltInReplayer(RaftReplayer):
 
     def _change_disk(self, name: str, detail: str) -> bool:
         action, *words = detail.split()
+        if action == "tear":
+            return self.cluster.tear(name, int(words[0]))
         if action not in ("hold", "release"):
             self.cluster.set_disk(name, None if action == "ok" else Fault(action, *words))
             return True
@@ -67,7 +69,7 @@ class BuiltInReplayer(RaftReplayer):
     def perform_all(self, actions: Iterable[Action]) -> None:
         """Hold all deferred work first, because in a search it happens only by events of its own."""
         cluster = self.cluster
-        actions = tuple(actions)
+        actions = tuple(one for one in actions if not _is_about_connections(one))
         self._sent = dict.fromkeys(("client", "reading"), cluster.clients.last_serial)
         self._open_sessions(actions)
         acting = {action.actor if isinstance(action, LocalEvent) else action.target for action in actions}
@@ -86,9 +88,11 @@ class BuiltInReplayer(RaftReplayer):
         retry = next((one for one in actions if isinstance(one, LocalEvent) and one.kind.startswith("retrying")), None)
         idle = [name for name in cluster.names if cluster.is_running(name) and not cluster.leads(name)]
         if retry is not None and idle and retried_serial(cluster.parts.states.options) > 1:
-            _, _, client, text = retry.kind.split(" ", 3)
-            self._at(idle[0], refused := request_event(client, text, idle[0], 1))
+            self._at(idle[0], refused := request_event(*self._client_and_words(retry.kind), idle[0], 1))
             cluster.recorder.replayable_events.append(refused)  # the cluster leaves out what has no effect
+
+    def _is_crash(self, event: ReplayableEvent) -> bool:
+        return super()._is_crash(event) or (event.verb, *event.detail.split()[:1]) == ("disk", "tear")
 
     def _keep_a_copy(self, action: Delivery, later: Sequence[Action]) -> None:
         copies = sum(envelope.message == action.message for envelope in self.cluster.messages.live)
@@ -111,6 +115,8 @@ class BuiltInReplayer(RaftReplayer):
             return [
                 ReplayableEvent("order", name, text=self._orders[kind].line(name), payload=self._orders[kind].event)
             ]
+        if kind in TORN:
+            return [ReplayableEvent("disk", name, f"tear {TORN.index(kind) + 1}")]
         if kind == WIPE:
             return [*super().events_for(name, "crash", choice), ReplayableEvent("wipe", name)]
         if kind in ("crash", "restart"):
@@ -122,7 +128,7 @@ class BuiltInReplayer(RaftReplayer):
     def _request_event(self, name: str, kind: str) -> ReplayableEvent:
         """Return the client's request in the local event *kind* as a replayable event."""
         if kind.startswith("retrying "):
-            _, _, client, text = kind.split(" ", 3)
+            client, text = self._client_and_words(kind)
             serial = retried_serial(self.cluster.parts.states.options)
             return request_event(client, self.cluster.clients.words_to_repeat(client, serial) or text, name, serial)
         counter = "reading" if kind.startswith("reading ") else "client"
@@ -131,9 +137,22 @@ class BuiltInReplayer(RaftReplayer):
         if kind == "command":
             commands = self.cluster.parts.commands
             return request_event("c1", written_command(commands[number % len(commands)]), name, number + 1)
-        _, client, text = kind.removeprefix("reading ").split(" ", 2)  # as checker.raft.system.Request names it
+        client, text = self._client_and_words(kind)
         request = self.cluster.system.requests.get(kind)
         if request is None or request.serial is None:
             return request_event(client, text, name, number + 1)
         again = self.cluster.clients.words_to_repeat(client, request.serial)
         return request_event(client, again or written_command(str(request.operation)), name, request.serial)
+
+    def _client_and_words(self, kind: str) -> tuple[str, str]:
+        """Return the client of the request *kind*, and its command as a line writes it.
+
+        The requests of a scenario have such words already. Those of the command line have the command itself.
+        """
+        client, _, text = kind.partition("client ")[2].partition(" ")  # as checker.raft.system.Request names it
+        return client, written_command(text) if text in self.cluster.parts.commands else text
+
+
+def _is_about_connections(action: Action) -> bool:
+    """Raft ignores a lost connection, and its messages may as well stay in flight. So a scenario needs no line."""
+    return isinstance(action, Disconnect) or (isinstance(action, Delivery) and isinstance(action.message, Disconnected))

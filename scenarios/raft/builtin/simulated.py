@@ -43,6 +43,7 @@ class SimCluster(BuiltInCluster):
         super().__init__(setup, parts, RaftClock(parts.seed, timing=parts.timing), title=title, properties=properties)
         for name in parts.servers:
             self.clock.carry_out(name, fx.StartTimer(fx.Timer.ELECTION))
+        self.check_states()
 
     def _take(self, name: str, event: ev.Event, cause: StepCause) -> tuple[str, ...]:
         """Let *name* handle *event*, and return the marks of that step.
@@ -129,6 +130,16 @@ class SimCluster(BuiltInCluster):
         completed = sum(self.complete(name, kind) for _ in range(count))
         self.catch_up(name)
         return completed == count
+
+    def tear(self, name: str, count: int) -> bool:
+        """Crash *name* after *count* writes of its next deferred append. Return False if that has fewer, or is none."""
+        server = self.servers[name]
+        if not self.is_up(name) or not server.stores or len(server.stores[0].writes) < count:
+            return False
+        self._go_down(name, "crashed", self.system.torn(server, count))
+        events = self.recorder.replayable_events
+        events[-1] = evolve(events[-1], verb="disk", detail=f"tear {count}")  # in place of the crash
+        return True
 
     def resume(self, name: str) -> None:
         """Resume the paused *name*, and complete the work that it deferred during the pause."""

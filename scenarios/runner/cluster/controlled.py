@@ -25,7 +25,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, ClassVar, Final, TypeAlias
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.model.channels import ExactMessage
 from checker.model.network import Traffic, traffic_of_disconnect
@@ -322,7 +322,8 @@ class Cluster:
         """Let a local event of *kind* happen at *name*. Raise NothingToActOn if it is impossible."""
         event = self.local_event(kind) if number is None else Local(kind, number)
         chosen = self.choose(name, event, choice).step.choice
-        self.recorder.event("event", name, kind, choice=chosen, text=self.setup.event_line(kind, name))
+        line_of = self.setup.choosing_line if chosen or self._has_several(name, event) else self.setup.event_line
+        self.recorder.event("event", name, kind, choice=chosen, text=line_of(kind, name))
         self.take(name, StepCause(event, kind, choice=chosen))
 
     def command(self, name: str, command: ClientCommand, choice: str | None = None) -> None:
@@ -435,6 +436,8 @@ class Cluster:
         event = self.local_event("crash")
         step = self.choose(name, event, choice).step
         lost = self._take_down(name, "crashed", choice=step.choice)
+        if self._has_several(name, event):
+            self.recorder.replayable_events[-1] = evolve(self.recorder.replayable_events[-1], names_plain=True)
         if not self.setup.is_down(name, step.state):
             del self.down[name]  # the system recovers in the same step
         self.take(name, StepCause(event, "crash", send_at_once=True, choice=step.choice, lost=lost))
@@ -445,7 +448,7 @@ class Cluster:
             raise ActionError("this system has no event `restart`")
         event = self.local_event("restart")
         chosen = self.choose(name, event, choice).step.choice
-        self.recorder.event(verb, name, choice=chosen)
+        self.recorder.event(verb, name, choice=chosen, names_plain=self._has_several(name, event))
         self.down.pop(name, None)
         self.take(name, StepCause(event, "restart", choice=chosen))
 
@@ -477,7 +480,10 @@ class Cluster:
     # Steps
 
     def choose(self, name: str, event: Event, choice: str | None) -> StepOutcome:
-        """Return the outcome *choice* of *event*, or one by the seed. Raise NothingToActOn if there is none."""
+        """Return the outcome *choice* of *event*, or one by the seed. Raise NothingToActOn if there is none.
+
+        The empty choice selects the outcome without one, or else the first.
+        """
         outcomes = self.outcomes(name, event)
         if not outcomes:
             raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
@@ -486,7 +492,12 @@ class Cluster:
         for outcome in outcomes:
             if outcome.step.choice == choice or outcome.violations:
                 return outcome
+        if not choice:
+            return outcomes[0]
         raise NothingToActOn(f"this has no outcome ({choice}) now; {choices_of(outcomes)}")
+
+    def _has_several(self, name: str, event: Event) -> bool:
+        return len(self.outcomes(name, event)) > 1
 
     def take(self, name: str, cause: StepCause) -> tuple[str, ...]:
         """Let *name* take a step of the system, and return its marks. The caller records the replayable event."""
@@ -499,6 +510,8 @@ class Cluster:
             self._record_errors(name, violations, cause)
             return ()
         fresh = self._record_step(name, step, cause, tuple(map(str, step.outputs)))
+        if name in self.down and "crash" in self.setup.kinds and not self.setup.is_down(name, step.state):
+            del self.down[name]  # it has recovered by an event of its own
         self._after_step(name, before, step, fresh if cause.send_at_once else [])
         return step.marks
 

@@ -141,6 +141,10 @@ class Setup:
             return f"event {quoted(kind)} {self.name_in_line(name)}"
         return f"{kind}{' at' if ' ' in kind else ''} {self.name_in_line(name)}"
 
+    def choosing_line(self, kind: str, name: str) -> str:
+        """Return the line for a local event that has several outcomes. A choice can follow it."""
+        return self.event_line(kind, name)
+
 
 def _reads_as_itself(word: str) -> bool:
     """Check whether a pattern can have *word*, which is a word of a message's text, without a meaning of its own."""

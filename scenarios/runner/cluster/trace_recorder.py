@@ -80,7 +80,8 @@ class ReplayableEvent:
 
     `server` takes the step. `message` belongs to the verbs about messages. The line is `text`, or else the verb, the
     message or server, and `detail`. `detail` is the kind if the verb is `event`. `payload` is the message itself, or
-    what a dialect needs to carry the event out again. `serial` is for dialects.
+    what a dialect needs to carry the event out again. `serial` is for dialects. `names_plain` says that the line must
+    select the outcome without a choice, since the seed would select one otherwise.
     """
 
     verb: str
@@ -92,10 +93,12 @@ class ReplayableEvent:
     payload: Any = None
     line: int | None = field(default=None, eq=False)
     serial: int = field(default=0, eq=False)
+    names_plain: bool = field(default=False, eq=False)
 
     def __str__(self) -> str:
         subject = str(self.message) if self.message else name_in_line(self.server or "", (*KEYWORDS, *GROUP_SELECTORS))
-        return (self.text or " ".join(filter(None, (self.verb, subject, self.detail)))) + choice_in_line(self.choice)
+        choice = choice_in_line(self.choice) or ' ("")' * self.names_plain
+        return (self.text or " ".join(filter(None, (self.verb, subject, self.detail)))) + choice
 
     def as_action(self, setup: Setup) -> Action | None:
         """Return the event as an action of a search, or None if a search has no such action, as for `flush`."""

@@ -1,4 +1,4 @@
-"""Disks: disk fail, full, slow, ok; hold, release. Faults last until `disk n ok`, holds until the release."""
+"""Disks: disk fail, full, slow, ok; hold, release, tear. Faults last until `disk n ok`, holds until the release."""
 
 from __future__ import annotations
 
@@ -17,6 +17,9 @@ def disk(run: Run[BuiltInCluster], statement: raft.Disk) -> None:
     if statement.action in ("hold", "release"):
         _hold_or_release(run, run.cluster, statement)
         return
+    if statement.action == "tear":
+        _tear(run, run.cluster, statement)
+        return
     if statement.count is not None:
         raise ActionError(f"`disk ... {statement.action}` takes no count: the fault lasts until `disk ... ok`")
     if statement.kind is not None and (statement.action != "fail" or statement.kind not in FAULTS):
@@ -27,6 +30,16 @@ def disk(run: Run[BuiltInCluster], statement: raft.Disk) -> None:
             raise NothingToActOn(f"the disk of {name} is ok")
         fault = None if statement.action == "ok" else Fault(statement.action, statement.kind)
         run.cluster.set_disk(name, fault)
+
+
+def _tear(run: Run[BuiltInCluster], cluster: SimCluster, statement: raft.Disk) -> None:
+    resolver = run.resolver(statement)
+    count = 0 if statement.count is None else resolver.number(statement.count)
+    if statement.kind is not None or count < 1:
+        raise ActionError("`disk ... tear` takes the number of writes that reach the disk, as in `disk s1 tear 1`")
+    for name in resolver.servers(statement.servers):
+        if not cluster.tear(name, count):
+            raise NothingToActOn(f"the disk of {name} holds no append of {count} or more writes")
 
 
 def _hold_or_release(run: Run[BuiltInCluster], cluster: SimCluster, statement: raft.Disk) -> None:
