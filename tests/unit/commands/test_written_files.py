@@ -138,7 +138,8 @@ def cluster(names):
 system = RaftAdapter(cluster, server=server)
 
 def holds(servers):
-    return "it has arrived" if any(one.state.chosen.get(WHERE) == ascii(CHOICES[-1]) for one in servers.values()) else None
+    if any(one.state.chosen.get(WHERE) == ascii(CHOICES[-1]) for one in servers.values()):
+        return "it has arrived"
 """
 APPLICATION = """
 from raftframe import Applied
@@ -202,6 +203,10 @@ def examples(count):
     return settings(max_examples=count, derandomize=True, deadline=None, suppress_health_check=list(HealthCheck))
 
 
+def slow(*values):
+    return pytest.param(*values, marks=pytest.mark.slow)
+
+
 actors = st.lists(names, min_size=2, max_size=2, unique=True).map(tuple)
 
 
@@ -232,7 +237,9 @@ def test_a_program_behind_a_pipe(call, actors, kind, messages, network):
     assert_both_repeat(call, module, "--bound", "sends=1", "--network", network)
 
 
-@pytest.mark.parametrize("where", ["request_vote", "vote_reply", "append", "command", "restart", "audit"])
+@pytest.mark.parametrize(
+    "where", ["request_vote", *(slow(name) for name in ("vote_reply", "append", "command", "restart", "audit"))]
+)
 @examples(2)
 @given(documents, st.lists(texts, min_size=2, max_size=2, unique=True))
 def test_an_adapted_raft(call, where, message, choices):
@@ -296,15 +303,15 @@ def holds(nodes):
     [
         ({"a": "", "b": ""}, "--bound go=1"),
         ({"a": "began turned began turned slept"}, "--bound go=2"),
-        ({"a": "began began turned turned"}, "--bound go=2"),
+        slow({"a": "began began turned turned"}, "--bound go=2"),
         ({"a": "began turned restarted", "b": "two"}, "--bound go=1 --bound restarts=1"),
-        ({"a": "began restarted", "b": "one"}, "--bound go=1 --bound power_failures=1"),
-        ({"a": "", "b": "one two"}, "--bound go=1 --bound power_failures=1"),
+        slow({"a": "began restarted", "b": "one"}, "--bound go=1 --bound power_failures=1"),
+        slow({"a": "", "b": "one two"}, "--bound go=1 --bound power_failures=1"),
         ({"b": "two one two"}, "--bound go=1 --bound duplicates=1"),
-        ({"b": "two two"}, "--bound go=1 --bound duplicates=1 --bound drops=1 --network fifo"),
-        ({"b": "two two one one"}, "--bound go=1 --network ever-sent"),
-        ({"a": "began lost turned", "b": "lost two"}, "--bound go=1 --bound disconnects=1 --network tcp"),
-        ({"a": "began turned restarted", "b": "one lost"}, "--bound go=1 --bound restarts=1 --network tcp"),
+        slow({"b": "two two"}, "--bound go=1 --bound duplicates=1 --bound drops=1 --network fifo"),
+        slow({"b": "two two one one"}, "--bound go=1 --network ever-sent"),
+        slow({"a": "began lost turned", "b": "lost two"}, "--bound go=1 --bound disconnects=1 --network tcp"),
+        slow({"a": "began turned restarted", "b": "one lost"}, "--bound go=1 --bound restarts=1 --network tcp"),
     ],
 )
 def test_a_service_with_faults(call, seen, flags):
