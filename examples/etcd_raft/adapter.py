@@ -10,7 +10,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter
 
-FEATURES = ("snapshots", "reads", "transfer", "membership", "learners")
+FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint")
 
 
 @cache
@@ -33,3 +33,4 @@ def adapt(*flags: str) -> RaftAdapter:
 raft = adapt("-prevote")
 without_prevote = adapt()
 sending_early = adapt("-send-early")
+staying_joint = adapt("-prevote", "-stay-joint")

@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 )
 
 // Show sets the fields that RaftAdapter reads.
@@ -34,6 +35,7 @@ func (s *Server) Show(state *raftframe.State) {
 	if state.Whole() || s.changed.members {
 		state.Set("members", names(s.members.Voters))
 		state.Set("learners", names(s.members.Learners))
+		state.Set("outgoing_voters", names(s.members.VotersOutgoing))
 	}
 	if state.Whole() || s.changed.values {
 		state.Set("data", s.values)
@@ -47,14 +49,26 @@ func (s *Server) Details() any {
 	for id, progress := range status.Progress {
 		peers[name(id)] = fmt.Sprint(
 			progress.State, progress.Match, progress.Next, progress.IsPaused(), progress.PendingSnapshot,
-			progress.RecentActive, private(progress, "sentCommit"),
+			progress.RecentActive, private(progress, "sentCommit"), s.inflight(progress.Inflights),
 		)
 	}
 	inner := fmt.Sprint(
 		s.waiting, s.reads, s.disk.snapshot.Metadata.ConfState, status.LeadTransferee, private(s.node, "raft", "trk", "Votes"),
 		private(s.node, "raft", "pendingConfIndex"), private(s.node, "raft", "readOnly", "readIndexQueue"), s.openReads(),
 	)
+	if s.MaxUncommittedEntriesSize > 0 {
+		inner += fmt.Sprint(" ", private(s.node, "raft", "uncommittedSize"))
+	}
 	return map[string]any{"disk": pairs(s.disk.entries), "progress": peers, "inner": inner}
+}
+
+// inflight returns the last index of each unacknowledged message. A window that no search fills tells no states apart.
+func (s *Server) inflight(window *tracker.Inflights) (indexes []uint64) {
+	for i := 0; i < window.Count() && s.MaxInflightMsgs < 256; i++ {
+		place := (int(private(window, "start").Int()) + i) % s.MaxInflightMsgs
+		indexes = append(indexes, private(window, "buffer").Index(place).FieldByName("index").Uint())
+	}
+	return indexes
 }
 
 // openReads returns the reads that the leader has not confirmed yet.
@@ -104,6 +118,16 @@ func NewMessage(m *raftpb.Message) *Message {
 	return message
 }
 
+// Unwrap returns the library's message in an event.
+func Unwrap(event raftframe.Event) (message raftpb.Message) {
+	var wrapped struct {
+		Data []byte `json:"data"`
+	}
+	event.DecodeMessage(&wrapped)
+	must(message.Unmarshal(wrapped.Data))
+	return message
+}
+
 // String returns the library's own description, for traces.
 func (m *Message) String() string {
 	var message raftpb.Message
@@ -117,10 +141,8 @@ func pairs(entries []raftpb.Entry) [][2]any {
 	found := make([][2]any, 0, len(entries))
 	for _, entry := range entries {
 		command := string(entry.Data)
-		if entry.Type == raftpb.EntryConfChange {
-			var change raftpb.ConfChange
-			must(change.Unmarshal(entry.Data))
-			command = strings.TrimPrefix(change.Type.String(), "ConfChange") + " " + name(change.NodeID)
+		if entry.Type != raftpb.EntryNormal {
+			command = describe(changeIn(entry).AsV2())
 		}
 		found = append(found, [2]any{entry.Term, command})
 	}

@@ -6,25 +6,46 @@ import (
 	"raftframe"
 )
 
-// Settings are the same for all servers of a run.
+// Settings are the same for all servers of a run. The limits are those of raft.Config.
 type Settings struct {
-	PreVote   bool `json:"prevote"`
-	sendEarly bool // sends messages while the entries of the same batch are being written
+	PreVote                   bool   `json:"prevote"`
+	MaxSizePerMsg             uint64 `json:"max_size_per_msg"`
+	MaxInflightMsgs           int    `json:"max_inflight_msgs"`
+	MaxUncommittedEntriesSize uint64 `json:"max_uncommitted_entries_size"`
+	MaxCommittedSizePerReady  uint64 `json:"max_committed_size_per_ready"`
+	// AwaitsSnapshots is false if a snapshot counts as delivered when it is sent. Otherwise the follower's response
+	// ends it, and one without a response has failed at the next heartbeat.
+	AwaitsSnapshots bool `json:"awaits_snapshots"`
+
+	sendsEarly bool // sends messages while the entries of the same batch are being written
+	staysJoint bool // does without Server.leaveJoint
 }
 
 func main() {
 	servers := flag.Uint64("servers", 3, "the number of servers, unless the PipeSystem names its nodes")
-	preVote := flag.Bool("prevote", false, "ask for pre-votes")
-	sendEarly := flag.Bool("send-early", false, "send messages while entries are being written")
+	preVote := flag.Bool("prevote", false, "ask for pre-votes, unless a run draws otherwise")
+	sendsEarly := flag.Bool("send-early", false, "send messages while entries are being written")
+	staysJoint := flag.Bool("stay-joint", false, "do not help the library to leave a joint configuration")
 	flag.Parse()
 
 	program := raftframe.Program{
-		Settings: map[string][]any{"prevote": {*preVote}},
+		// A command has a byte or two, so only tiny limits take effect. A size of 1 allows one entry at a time.
+		Settings: map[string][]any{
+			"prevote":                      {false},
+			"max_size_per_msg":             {4096, 1},
+			"max_inflight_msgs":            {256, 2, 1},
+			"max_uncommitted_entries_size": {0, 16, 1}, // 0 is no limit
+			"max_committed_size_per_ready": {4096, 1},
+			"awaits_snapshots":             {false, true},
+		},
 		New: func(start raftframe.Start) raftframe.Node {
-			settings := Settings{sendEarly: *sendEarly}
+			settings := Settings{sendsEarly: *sendsEarly, staysJoint: *staysJoint}
 			start.DecodeSettings(&settings)
 			return NewServer(start.Node, len(start.Nodes), settings)
 		},
+	}
+	if *preVote {
+		program.Settings["prevote"] = []any{true, false}
 	}
 	for id := range *servers {
 		program.Nodes = append(program.Nodes, name(id+1))
@@ -35,5 +56,10 @@ func main() {
 	for _, name := range []string{"command", "read", "transfer", "add", "remove", "demote"} {
 		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: name + "s", Numbered: true})
 	}
+	program.Events = append(program.Events,
+		raftframe.EventKind{Name: "change_voters", Budget: "changes", Numbered: true},
+		raftframe.EventKind{Name: "unreachable", Budget: "reports", Numbered: true},
+		raftframe.EventKind{Name: "snapshot_failed", Budget: "reports", Numbered: true},
+	)
 	program.Main()
 }

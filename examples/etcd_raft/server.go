@@ -12,12 +12,14 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 )
 
 // Server drives the library as its README says: write, send, apply, advance. Its application is a list of numbers.
 type Server struct {
 	Settings
 	id    uint64
+	size  uint64 // the number of servers, members or not
 	node  *raft.RawNode
 	cache *raft.MemoryStorage // what the library reads
 
@@ -46,7 +48,7 @@ type Disk struct {
 
 // NewServer returns a server that has not started yet.
 func NewServer(name string, servers int, settings Settings) *Server {
-	server := &Server{Settings: settings}
+	server := &Server{Settings: settings, size: uint64(servers)}
 	fmt.Sscanf(name, "s%d", &server.id)
 	for id := 1; id <= servers; id++ {
 		server.disk.snapshot.Metadata.ConfState.Voters = append(server.disk.snapshot.Metadata.ConfState.Voters, uint64(id))
@@ -57,7 +59,24 @@ func NewServer(name string, servers int, settings Settings) *Server {
 // Handle reacts to an event. It returns false if the event is impossible now.
 func (s *Server) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	s.step = step
-	isLeader := s.node != nil && s.node.BasicStatus().RaftState == raft.StateLeader
+	var before raft.BasicStatus
+	if s.node != nil {
+		before = s.node.BasicStatus()
+	}
+	if !s.tell(event, before) {
+		return false
+	}
+	s.finishWriting() // of the event before
+	s.workAll()
+	if before.LeadTransferee != raft.None && !s.staysJoint {
+		s.leaveJoint()
+	}
+	return true
+}
+
+// tell gives an event to the library. If the event is impossible, it changes nothing and returns false.
+func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
+	isLeader := status.RaftState == raft.StateLeader
 	number, peer := []byte(strconv.Itoa(event.Number)), uint64(event.Number+1)
 	switch event.Name {
 	case "start", "restart":
@@ -71,6 +90,9 @@ func (s *Server) Handle(event raftframe.Event, step *raftframe.Step) bool {
 		if !isLeader {
 			return false
 		}
+		for _, peer := range s.awaitedSnapshots() {
+			s.node.ReportSnapshot(peer, raft.SnapshotFailure)
+		}
 		s.node.Tick()
 	case "command":
 		if !isLeader || s.node.Propose(number) != nil {
@@ -80,43 +102,44 @@ func (s *Server) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	case "read":
 		s.node.ReadIndex(number)
 	case "compact":
-		if s.applied == s.disk.snapshot.Metadata.Index {
-			return false
-		}
-		s.finishWriting()
-		s.compact()
+		return s.compact()
 	case "transfer":
 		s.node.TransferLeader(peer)
 	case "expire": // the library's own timer is off, and would give a transfer up
-		if s.node.BasicStatus().LeadTransferee == raft.None {
+		if status.LeadTransferee == raft.None {
 			return false
 		}
 		s.node.TransferLeader(s.id)
-	case "add":
-		s.node.ProposeConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeID: peer})
-	case "remove", "demote":
-		if len(s.members.Voters) == 1 {
-			return false // the library panics without voters
+	case "add", "remove", "demote":
+		return s.changeMember(event.Name, peer)
+	case "change_voters":
+		return isLeader && s.changeVoters(event.Number)
+	case "unreachable":
+		if !isLeader || peer == s.id {
+			return false
 		}
-		change := raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeID: peer}
-		if event.Name == "demote" {
-			change.Type = raftpb.ConfChangeAddLearnerNode
+		s.node.ReportUnreachable(peer)
+	case "snapshot_failed":
+		if !slices.Contains(s.awaitedSnapshots(), peer) {
+			return false
 		}
-		s.node.ProposeConfChange(change)
+		s.node.ReportSnapshot(peer, raft.SnapshotFailure)
 	case "message":
-		var wrapped struct {
-			Data []byte `json:"data"`
-		}
-		event.DecodeMessage(&wrapped)
-		var message raftpb.Message
-		must(message.Unmarshal(wrapped.Data))
-		s.node.Step(message)
-	}
-	s.finishWriting() // of the event before
-	for s.node.HasReady() {
-		s.work(s.node.Ready())
+		s.node.Step(Unwrap(event))
 	}
 	return true
+}
+
+// awaitedSnapshots returns the peers whose snapshot is on its way.
+func (s *Server) awaitedSnapshots() (peers []uint64) {
+	if s.AwaitsSnapshots {
+		s.node.WithProgress(func(id uint64, _ raft.ProgressType, progress tracker.Progress) {
+			if progress.State == tracker.StateSnapshot {
+				peers = append(peers, id)
+			}
+		})
+	}
+	return peers
 }
 
 // start makes the node from what is on disk.
@@ -127,13 +150,20 @@ func (s *Server) start() {
 	s.cache.SetHardState(s.disk.state)
 	s.cache.Append(s.disk.entries)
 	node, err := raft.NewRawNode(&raft.Config{
-		ID: s.id, Storage: storage{s.cache, s.members}, Applied: s.applied, PreVote: s.PreVote, StepDownOnRemoval: true,
+		ID: s.id, Storage: storage{s.cache, s}, Applied: s.applied, PreVote: s.PreVote, StepDownOnRemoval: true,
 		ElectionTick:  math.MaxInt32, // only the event timeout starts an election
-		HeartbeatTick: 1, MaxSizePerMsg: 4096, MaxInflightMsgs: 256,
+		HeartbeatTick: 1, MaxSizePerMsg: s.MaxSizePerMsg, MaxInflightMsgs: s.MaxInflightMsgs,
+		MaxUncommittedEntriesSize: s.MaxUncommittedEntriesSize, MaxCommittedSizePerReady: s.MaxCommittedSizePerReady,
 		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
 	})
 	must(err)
 	s.node = node
+}
+
+func (s *Server) workAll() {
+	for s.node.HasReady() {
+		s.work(s.node.Ready())
+	}
 }
 
 // work handles one batch. The numbers are those of the steps in the library's README.
@@ -146,7 +176,7 @@ func (s *Server) work(ready raft.Ready) {
 		s.restore(ready.Snapshot)
 	}
 	s.writing = ready.Entries
-	if !s.sendEarly {
+	if !s.sendsEarly {
 		s.finishWriting()
 	}
 	if !raft.IsEmptyHardState(ready.HardState) {
@@ -170,17 +200,15 @@ func (s *Server) work(ready raft.Ready) {
 	// 4. Ask for the next batch.
 	s.node.Advance(ready)
 	for _, message := range ready.Messages {
-		if message.Type == raftpb.MsgSnap {
+		if message.Type == raftpb.MsgSnap && !s.AwaitsSnapshots {
 			s.node.ReportSnapshot(message.To, raft.SnapshotFinish)
 		}
 	}
 }
 
 func (s *Server) apply(entry raftpb.Entry) {
-	s.applied = entry.Index
-	if entry.Type == raftpb.EntryConfChange {
-		var change raftpb.ConfChange
-		must(change.Unmarshal(entry.Data))
+	if entry.Type != raftpb.EntryNormal {
+		change := changeIn(entry)
 		s.members, s.changed.members = *s.node.ApplyConfChange(change), true
 	} else if number, err := strconv.Atoi(string(entry.Data)); err == nil {
 		s.values, s.changed.values = append(s.values, number), true
@@ -189,6 +217,7 @@ func (s *Server) apply(entry raftpb.Entry) {
 			s.step.Output(map[string]int{"command": number})
 		}
 	}
+	s.applied = entry.Index // only now: ApplyConfChange may ask for a snapshot, which must fit the members
 }
 
 // answerRead answers a read with the last value, and returns true, if its index is applied.
@@ -205,8 +234,12 @@ func (s *Server) answerRead(read raft.ReadState) bool {
 	return true
 }
 
-// compact replaces the applied entries by a snapshot.
-func (s *Server) compact() {
+// compact replaces the applied entries by a snapshot. It returns false if there are none.
+func (s *Server) compact() bool {
+	if s.applied == s.disk.snapshot.Metadata.Index {
+		return false
+	}
+	s.finishWriting()
 	data, err := json.Marshal(s.values)
 	must(err)
 	snapshot, err := s.cache.CreateSnapshot(s.applied, &s.members, data)
@@ -214,6 +247,7 @@ func (s *Server) compact() {
 	must(s.cache.Compact(s.applied))
 	s.disk.entries = s.disk.entries[s.applied-s.disk.snapshot.Metadata.Index:]
 	s.disk.snapshot, s.changed.log = snapshot, true
+	return true
 }
 
 // restore takes the application and the members from a snapshot.
@@ -237,15 +271,32 @@ func (s *Server) finishWriting() {
 	}
 }
 
-// storage knows the members from the beginning, before there is a snapshot.
+// storage adds what the server knows of the members.
 type storage struct {
 	*raft.MemoryStorage
-	members raftpb.ConfState
+	server *Server
 }
 
+// InitialState knows the members from the beginning, before there is a snapshot.
 func (s storage) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
 	state, _, err := s.MemoryStorage.InitialState()
-	return state, s.members, err
+	return state, s.server.members, err
+}
+
+// Snapshot returns a snapshot for a follower. The library ignores one that does not list its receiver, and the leader
+// would send it for ever. So a member that was added after the stored snapshot gets a new one.
+func (s storage) Snapshot() (raftpb.Snapshot, error) {
+	stored, err := s.MemoryStorage.Snapshot()
+	listed := everybody(stored.Metadata.ConfState)
+	isMissing := func(id uint64) bool { return !slices.Contains(listed, id) }
+	if err != nil || !slices.ContainsFunc(everybody(s.server.members), isMissing) {
+		return stored, err
+	}
+	term, err := s.Term(s.server.applied)
+	must(err)
+	data, err := json.Marshal(s.server.values)
+	metadata := raftpb.SnapshotMetadata{Index: s.server.applied, Term: term, ConfState: s.server.members}
+	return raftpb.Snapshot{Data: data, Metadata: metadata}, err
 }
 
 func must(err error) {

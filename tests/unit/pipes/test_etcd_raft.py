@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, PipeSystem, check
+from checker.model.system import Deliver, Local
 from examples.etcd_raft import cluster
 from examples.etcd_raft.adapter import build
 from tests.unit.pipes.walks import compare_runs
@@ -45,10 +46,126 @@ def test_a_server_that_sends_while_it_stores_entries_loses_a_committed_one() -> 
     assert len(violation.schedule) == 11
 
 
-@pytest.mark.parametrize("flags", [[], ["-prevote"], ["-send-early"]])
-def test_live_servers_answer_like_stepped_ones(flags: list[str]) -> None:
-    system = PipeSystem([build(), *flags])
+@pytest.mark.parametrize(("flag", "place"), [("-prevote", 0), ("-send-early", 0), ("-prevote", -1)])
+def test_live_servers_answer_like_stepped_ones(flag, place):
+    system = PipeSystem([build(), flag])
+    system = system.with_settings({name: values[place] for name, values in system.settings.items()})
 
     seen = compare_runs(system, runs=16, events=400)
 
-    assert seen.keys() >= {"timeout", "heartbeat", "command", "read", "compact", "restart", "remove", "message"}
+    assert seen.keys() >= {"timeout", "heartbeat", "command", "read", "compact", "restart", "change_voters", "message"}
+
+
+class Cluster:
+    """Live servers that s1 leads. Messages are delivered in order, unless their receiver is `cut`."""
+
+    def __init__(self, *flags, **settings):
+        self.nodes = PipeSystem([build(), *flags]).with_settings(settings).live()
+        self.states, self.flight, self.sent, self.cut = dict(self.nodes.begin(0)), [], [], set()
+        self.run("timeout")
+
+    def give(self, event, actor="s1"):
+        (step,) = self.nodes.take([(0, actor, event, "")])
+        if step is not None:
+            self.states[actor] = step.state
+            self.flight += [(send.target, Deliver(actor, send.message)) for send in step.sends]
+            self.sent += [(send.target, send.message) for send in step.sends]
+        return step
+
+    def run(self, kind, number=0):
+        self.give(Local(kind, number))
+        for _ in range(200):
+            if not self.flight:
+                return
+            target, event = self.flight.pop(0)
+            if target not in self.cut:
+                self.give(event, target)
+        pytest.fail("the messages do not end")
+
+    def count(self, target, kind):
+        return sum(sent[0] == target and sent[1]["type"] == kind for sent in self.sent)
+
+
+@pytest.mark.parametrize(("size", "most"), [(4096, 3), (1, 1)])
+def test_a_tiny_message_has_one_entry(size, most):
+    servers = Cluster(max_size_per_msg=size, max_committed_size_per_ready=size)
+    servers.cut = {"s3"}
+    for number in range(3):
+        servers.run("command", number)
+
+    servers.cut = set()
+    servers.run("heartbeat")
+
+    assert max(len(message.get("entries", ())) for _, message in servers.sent) == most
+    assert servers.states["s3"]["data"] == [0, 1, 2]
+
+
+@pytest.mark.parametrize(
+    ("settings", "taken", "sent"),
+    [({}, 3, 6), ({"max_inflight_msgs": 1}, 3, 2), ({"max_uncommitted_entries_size": 1}, 1, 2)],
+)
+def test_a_leader_without_responses_keeps_to_its_limits(settings, taken, sent):
+    servers = Cluster(**settings)
+
+    steps = [servers.give(Local("command", number)) for number in range(3)]
+
+    assert (len([step for step in steps if step]), len(servers.flight)) == (taken, sent)
+
+
+def test_a_leader_only_probes_a_peer_that_is_unreachable():
+    servers = Cluster()
+    servers.run("unreachable", 2)
+
+    for number in range(3):
+        servers.give(Local("command", number))
+
+    assert sorted(target for target, _ in servers.flight) == ["s2", "s2", "s2", "s3"]
+
+
+def test_a_lost_snapshot_is_reported_once_and_sent_again():
+    servers = Cluster(awaits_snapshots=True)
+    servers.cut = {"s3"}
+    for kind, number in ("command", 5), ("compact", 0), ("unreachable", 2), ("command", 6):
+        servers.run(kind, number)
+    assert servers.count("s3", "InstallSnapshot") == 1
+
+    reports = [servers.give(Local("snapshot_failed", 2)) for _ in range(2)]
+    servers.cut = set()
+    servers.run("heartbeat")
+
+    assert [report is not None for report in reports] == [True, False]
+    assert (servers.count("s3", "InstallSnapshot"), servers.states["s3"]["data"]) == (2, [5, 6])
+
+
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_server_that_is_added_behind_the_snapshot_catches_up(awaits):
+    servers = Cluster(awaits_snapshots=awaits)
+
+    for kind, number in ("remove", 2), ("command", 5), ("compact", 0), ("add", 2), ("heartbeat", 0):
+        servers.run(kind, number)
+
+    assert (servers.states["s3"]["data"], servers.states["s3"]["members"]) == ([5], ["s1", "s2", "s3"])
+
+
+def test_a_joint_change_replaces_several_voters():
+    servers = Cluster("-servers=4")
+
+    servers.run("change_voters", 0b0011)
+
+    leader = servers.states["s1"]
+    assert [command for _, command in leader["log"]] == ["", "Joint RemoveNode s3 RemoveNode s4", "LeaveJoint"]
+    assert (leader["members"], leader["outgoing_voters"]) == (["s1", "s2"], None)
+
+
+@pytest.mark.parametrize(("flags", "outgoing"), [([], None), (["-stay-joint"], ["s1", "s2", "s3", "s4"])])
+def test_the_library_alone_stays_joint_after_a_transfer_that_failed(flags, outgoing):
+    servers = Cluster("-servers=4", *flags)
+    servers.cut = {"s2"}
+    servers.give(Local("change_voters", 0b0111))
+    servers.run("transfer", 1)
+
+    servers.cut = set()
+    for kind in "expire", "heartbeat", "heartbeat":
+        servers.run(kind)
+
+    assert servers.states["s1"]["outgoing_voters"] == outgoing
