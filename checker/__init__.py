@@ -49,7 +49,7 @@ if TYPE_CHECKING:  # imported when they are first used
         check,
         check_deepening,
     )
-    from checker.history import Call, Return, linearizable
+    from checker.history import Call, NoEffect, Return, linearizable
     from checker.model.renaming import rename_actors
     from checker.model.state_space import Action, EventFilter, GlobalState, make_state
     from checker.objects import Node, ObjectSystem
@@ -101,6 +101,7 @@ __all__ = [
     "Message",
     "Monitor",
     "MonitorMove",
+    "NoEffect",
     "Node",
     "ObjectSystem",
     "PipeSystem",

@@ -43,11 +43,30 @@ from raftframe.api.comms import CommsAPI
 from raftframe.configuration import Configuration
 from raftframe.effects import AnswerLost, Done, Expired, Redirected, Refused, Unknown
 from raftframe.entries import NOOP, Command, Entry
-from raftframe.events import ClientRequest, ElectionTimeout, HeartbeatTimeout, MessageReceived, WriteFailed
+from raftframe.events import (
+    ClientRequest,
+    ElectionTimeout,
+    HeartbeatTimeout,
+    LeaseTimeout,
+    MessageReceived,
+    WriteFailed,
+)
 from raftframe.exports import lazy_getattr
 from raftframe.log import Log
 from raftframe.membership import Change
-from raftframe.messages import AppendEntries
+from raftframe.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    PreVote,
+    PreVoteResponse,
+    ReadIndex,
+    ReadIndexResponse,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
 from raftframe.options import Options
 from raftframe.own_fields import ServerField
 from raftframe.protocol import StepResult, first_timers, recover, start, step
@@ -64,6 +83,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from raftframe.comms.memory import MessagePattern, MessageStage
     from raftframe.comms.udp import UDPComms, loopback_addresses
     from raftframe.comms.wire import Codec
+    from raftframe.event_log import EventLog
     from raftframe.server import Server, Timing
     from raftframe.storage.sqlite import SqliteLogStore
     from raftframe.timers import ThreadTimers
@@ -75,6 +95,7 @@ __all__ = [
     "AnswerLost",
     "AppAPI",
     "AppendEntries",
+    "AppendEntriesResponse",
     "Applied",
     "AtMessage",
     "BaseState",
@@ -92,10 +113,14 @@ __all__ = [
     "DurableState",
     "ElectionTimeout",
     "Entry",
+    "EventLog",
     "Expired",
     "FollowerState",
     "HeartbeatTimeout",
+    "InstallSnapshot",
+    "InstallSnapshotResponse",
     "LeaderState",
+    "LeaseTimeout",
     "Log",
     "MessagePattern",
     "MessageReceived",
@@ -109,11 +134,17 @@ __all__ = [
     "Options",
     "PausingCluster",
     "PreCandidateState",
+    "PreVote",
+    "PreVoteResponse",
     "ProcessCluster",
+    "ReadIndex",
+    "ReadIndexResponse",
     "RecordingApp",
     "Redirected",
     "Refused",
     "RequestError",
+    "RequestVote",
+    "RequestVoteResponse",
     "Role",
     "Server",
     "ServerField",
@@ -122,6 +153,7 @@ __all__ = [
     "StandardStateMap",
     "StepResult",
     "ThreadTimers",
+    "TimeoutNow",
     "Timing",
     "UDPComms",
     "Unknown",

@@ -68,7 +68,7 @@ def page():
         lines = [
             f"* [`{name}{more}`](../{path.relative_to(ROOT).as_posix()}): {text}\n" for name, path, more, text in rows
         ]
-        parts.append(f"## {package}\n\n{''.join(lines)}")
+        parts += [f"## {package}\n\n{''.join(lines)}"] if lines else []
     return "\n".join(parts)
 
 

@@ -2,9 +2,10 @@
 
 import importlib
 import re
+from collections import defaultdict
 
 from . import reference
-from .repository import PACKAGES, ROOT, shown, text_files
+from .repository import PACKAGES, ROOT, modules, shown, text_files
 
 IMPORT = re.compile(rf"\bfrom ((?:{'|'.join(PACKAGES)})[\w.]*) import (\([^)]*\)|[\w, ]+)")
 
@@ -20,6 +21,26 @@ def test_documents_and_examples_import_only_public_names():
     ]
 
     assert not private, "\n".join(private)
+
+
+def test_a_class_that_a_page_names_is_exported_or_has_its_module_there():
+    public = {name for package in reference.PUBLIC for name in importlib.import_module(package).__all__}
+    texts = dict(text_files())
+    homes = defaultdict(list)
+    for module, path in modules().items():
+        for name in re.findall(r"(?m)^class (\w+)", texts.get(path, "")):
+            homes[name].append(module)
+    words_of_scenarios = {"Heartbeat"}
+
+    unknown = [
+        f"{shown(path)}: {name}"
+        for path, text in texts.items()
+        if path.parent == ROOT / "docs" and path != reference.PAGE
+        for name in sorted({*re.findall(r"`([A-Z][a-z]\w*)[`(.]", text)} & homes.keys() - public - words_of_scenarios)
+        if f".{name}" not in text and not any(f"`{module}`" in text for module in homes[name])
+    ]
+
+    assert unknown == []
 
 
 def test_every_public_name_has_a_docstring():
