@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Literal, NamedTuple
 
 from attrs import frozen
 
 from scenarios.editor.document import ScenarioDocument
 from scenarios.editor.navigation import describe_verb
+from scenarios.editor.state_fields import fields_in_source
 from scenarios.editor.syntax import tokens_of_line, words_of_form
 from scenarios.language.header import KEYS, NETWORKS, OPTIONAL_KEYS, REPEATABLE
 from scenarios.language.text import name_in_line
@@ -36,6 +38,7 @@ class SystemWords:
     events: tuple[str, ...] = ()
     fields: tuple[str, ...] = ()
     message_types: tuple[str, ...] = ()
+    state_fields: tuple[str, ...] = ()  # of the application
 
 
 def completions(
@@ -113,8 +116,7 @@ def _arguments(document: ScenarioDocument, before: str, seen: SystemWords) -> It
     vocabulary, words = document.vocabulary, before.split()
     name, *others = words[1:] if words[0] == "try" and words[1:] else words
     if before.endswith("."):
-        has_own = vocabulary.is_open or vocabulary.fields is None
-        yield from _words(seen.fields if has_own and seen.fields else vocabulary.fields, "field")
+        yield from _words(_fields(document, words[-1], seen), "field")
     elif name == "call" and not others:
         for define in document.defines.values():
             yield Completion(define.name, "define", define.line.code)
@@ -128,6 +130,18 @@ def _arguments(document: ScenarioDocument, before: str, seen: SystemWords) -> It
         yield from _words(("deliver", *(seen.events or vocabulary.budgets)) if name == "vary" else ())
         yield from _words(vocabulary.facets if name == "show" else vocabulary.invariants if name == "ignore" else ())
         yield from _parts_of(vocabulary.verbs.get(name), vocabulary, seen)
+
+
+def _fields(document: ScenarioDocument, path: str, seen: SystemWords) -> Iterable[str]:
+    """Return the names that may follow *path*, such as `s1.` or `s1.state.`."""
+    vocabulary, app = document.vocabulary, document.loaded.header.app
+    has_own = vocabulary.is_open or vocabulary.fields is None
+    if not has_own and path.count(".") == 2 and path.endswith(".state."):
+        return (*fields_in_source(Path(document.path), app or ""), *seen.state_fields)
+    if path.count(".") > 1:
+        return ("length",)
+    fields = seen.fields if has_own and seen.fields else vocabulary.fields or ()
+    return [name for name in fields if name != "balance" or has_own or app in (None, "bank")]
 
 
 def _parts_of(verb: Verb | None, vocabulary: Vocabulary, seen: SystemWords) -> Iterator[Completion]:

@@ -80,7 +80,7 @@ def definition(document: ScenarioDocument, number: int, column: int) -> Span | N
         return Span(str(file), 1, 1, 0) if "\0" not in used[1] and file.is_file() else None
     reference = _found_at(_REFERENCE, line, column) if document.is_in_header(number) else None
     if reference is not None:
-        return _in_python(Path(document.path), reference[1], reference[2])
+        return place_in_python(Path(document.path), reference[1], reference[2])
     word = _found_at(_WORD, line, column)
     if word is None:
         return None
@@ -96,7 +96,7 @@ def definition(document: ScenarioDocument, number: int, column: int) -> Span | N
     return named[-1] if named else None
 
 
-def _in_python(scenario: Path, module: str, name: str) -> Span | None:
+def place_in_python(scenario: Path, module: str, name: str) -> Span | None:
     """Return the place of `module:name`. The file is searched as text, because importing it would run it."""
     base = module.replace(".", "/")
     names = [module] if module.endswith(".py") else [f"{base}.py", f"{base}/__init__.py"]

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from checker.raft.system import RaftServer
+from scenarios.editor.state_fields import fields_of_state
 from scenarios.language.tree import Statement
 from scenarios.runner.run import AnyRun
 
@@ -33,6 +35,7 @@ class StateRecorder:
         self._fields: _Fields = {}
         self.states: dict[int, LineState] = {}
         self.message_types: set[str] = set()
+        self.state_fields: dict[str, None] = {}  # of the application, in their order
 
     def __call__(self, run: AnyRun, statement: Statement) -> None:
         """Note the state after *statement*."""
@@ -43,6 +46,9 @@ class StateRecorder:
             self._fields = {**self._fields, **step.after}
             self.message_types.update(message.text.partition(" ")[0].partition("(")[0] for message in step.sent)
         self._steps = len(cluster.recorder.steps)
+        for server in cluster.servers.values():
+            if isinstance(server, RaftServer) and server.state is not None:
+                self.state_fields |= dict.fromkeys(fields_of_state(server.state.app_state))
         if statement.span.path == self._path:
             stopped = {**dict.fromkeys(cluster.pauses.paused, "paused"), **dict.fromkeys(cluster.down, "down")}
             self.states[statement.span.line] = LineState(self._fields, stopped, len(cluster.messages.live))

@@ -19,7 +19,9 @@ from scenarios.editor.completion import SystemWords, completions
 from scenarios.editor.document import ScenarioDocument
 from scenarios.editor.lexer import ScenarioLexer
 from scenarios.editor.navigation import definition, hover
+from scenarios.editor.state_fields import fields_of_state
 from scenarios.editor.syntax import textmate_grammar, tokens_of_line
+from scenarios.editor.worker import run_text
 from tests.example_counts import examples
 
 ROOT = Path(__file__).parents[3]
@@ -187,3 +189,39 @@ def test_the_settings_of_the_editors_agree() -> None:
         == textmate_grammar()["scopeName"]
     )
     assert helix["language-server"]["raftframe"]["command"] in project["scripts"]
+
+
+@pytest.mark.parametrize(
+    ("state", "initial"),
+    [
+        ("", '{"free": 3, "sold": 0, 7: 1}'),
+        ("", "dict(free=3, sold=0)"),
+        ("@dataclass\nclass Base:\n  sold: int = 0\n@dataclass\nclass Stock(Base):\n  free: int = 0", "Stock()"),
+        ("class Stock(NamedTuple):\n  free: int\n  sold: int", "Stock(3, 0)"),
+        ("@dataclass(slots=True)\nclass Stock:\n  free: int\n  sold: int", "Stock(3, 0)"),
+        ("class Stock:\n  def __init__(self): self.free, self.sold, self._own = 3, 0, 0", "Stock()"),
+    ],
+)
+def test_completion_knows_the_fields_of_the_application(state: str, initial: str, tmp_path: Path) -> None:
+    """The source shows the same fields as a run."""
+    imports = "from dataclasses import dataclass\nfrom typing import NamedTuple"
+    source, names = f"{imports}\n{state}\nclass Shop:\n  def initial_state(self): return {initial}\n", {}
+    (tmp_path / "shop.py").write_text(source)
+    exec(compile(source, "shop.py", "exec", dont_inherit=True), names)
+
+    def offered(path: str) -> set[str]:
+        cursor = at_cursor(f"app: shop.py:Shop\n\nexpect {path}‸", tmp_path)
+        return {one.word for one in completions(*cursor, SystemWords())[1]}
+
+    assert offered("s1.state.") == {*fields_of_state(names["Shop"]().initial_state())} == {"free", "sold"}
+    assert (offered("s1.state.free."), offered("s1.") & {"state", "balance"}) == ({"length"}, {"state"})
+
+
+def test_a_run_shows_fields_of_the_application_that_its_source_hides(tmp_path: Path) -> None:
+    methods = "initial_state = lambda self: dict.fromkeys(['free'], 3)\n  problem_with = apply = print"
+    (tmp_path / "hidden_shop.py").write_text(f"class Shop:\n  {methods}\n")
+    path = (tmp_path / "a.scenario").as_posix()
+
+    result = run_text(path, {path: "scenario: a\napp: hidden_shop.py:Shop\n\ntimeout s1\n"})
+
+    assert result["words"]["state_fields"] == ["free"]
