@@ -10,6 +10,7 @@ from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
 from scenarios.commands.common import json_option, print_json
+from scenarios.commands.installation import manual_folder
 
 if TYPE_CHECKING:
     from scenarios.language.vocabulary import Vocabulary
@@ -96,10 +97,8 @@ def _all_words() -> tuple[Vocabulary, Vocabulary]:
 
 
 def _pages() -> dict[str, Path]:
-    """Return the pages of the manual: those of a clone, or else those that the wheel has installed."""
-    home = Path(__file__).resolve().parents[2]
-    folder = home / ("docs" if (home / "pyproject.toml").exists() else "raftframe_manual")
-    return {path.stem: path for path in sorted(folder.glob("*.md"))}
+    """Return the pages of the manual by their names."""
+    return {path.stem: path for path in sorted(manual_folder().glob("*.md"))}
 
 
 def _print_table(topic: str, as_json: bool) -> None:

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import importlib.metadata
-import json
 import re
 import tomllib
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -15,10 +12,13 @@ import click
 
 from checker.errors import UsageError
 from scenarios.commands.common import json_option, print_json
+from scenarios.commands.installation import source_url, wheel, wheel_name
 
 TEMPLATES: Final = Path(__file__).resolve().parents[1] / "templates"
 _SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
 _WORKFLOW: Final = ".github/workflows/raftframe.yml"
+_REPEATED_SETTING: Final = re.compile(r"(?m)^    (app|system|properties) = .*\n")  # a test needs it without the table
+_COPIES: Final = ".github/wheels"
 
 
 @click.command("init")
@@ -36,17 +36,24 @@ def command(subject: str, as_json: bool) -> None:
     A file that exists is never changed.
     """
     files = dict(_files(subject))
-    written = [name for name, text in files.items() if _write(Path(name), text)]
-    kept = [name for name in files if name not in written]
+    written = [name for name, text in files.items() if _write(Path(name), text.encode())]
+    kept, copy = [name for name in files if name not in written], f"{_COPIES}/{wheel_name()}"
+    if _WORKFLOW in written and source_url() is None and _write(Path(copy), wheel()):
+        written.append(copy)
     if as_json:
         print_json({"format": 1, "written": written, "kept": kept})
         return
     for name in files:
         click.echo(f"wrote {name}" if name in written else f"kept  {name}, which exists")
+    if copy in written:
+        click.echo(
+            f"wrote {copy}\n\nCommit this copy of raftframe too. The workflow installs it, for lack of a public URL."
+        )
     if "pyproject.toml" in kept and b"tool.raftframe" not in Path("pyproject.toml").read_bytes():
-        table = files["pyproject.toml"].partition("\n\n")[0]
+        table = files["pyproject.toml"].strip() if subject == "raft" else files["pyproject.toml"].partition("\n\n")[0]
         click.echo(f"\nAdd this to pyproject.toml, so that `raftframe run` and `check` need no arguments:\n\n{table}")
-    click.echo("\nNext: pytest, raftframe run, raftframe check")
+    suite = "raftframe run portable, " if subject == "raft" else ""
+    click.echo(f"\nNext: pytest, raftframe run, {suite}raftframe check")
 
 
 def _files(subject: str) -> Iterator[tuple[str, str]]:
@@ -59,9 +66,13 @@ def _files(subject: str) -> Iterator[tuple[str, str]]:
     table = tomllib.loads(texts["pyproject.toml"])["tool"]["raftframe"]
     has_table = not Path("pyproject.toml").exists()
     for name, text in texts.items():
-        yield name, text if has_table or not name.endswith(".scenario") else _with_headers(text, table)
+        if has_table:
+            yield name, _REPEATED_SETTING.sub("", text) if name.startswith("tests/test_") else text
+        else:
+            yield name, _with_headers(text, table) if name.endswith(".scenario") else text
     workflow = (TEMPLATES / f"workflow.yml{_SUFFIX}").read_text(encoding="utf-8")
-    yield _WORKFLOW, workflow.replace("SOURCE_OF_RAFTFRAME", _source())
+    url, copy = source_url(), f"{_COPIES}/{wheel_name()}"
+    yield _WORKFLOW, workflow.replace("SOURCE_OF_RAFTFRAME", f'"raftframe @ {url}"' if url else f"./{copy}")
 
 
 def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:
@@ -72,23 +83,14 @@ def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:
     return f"{title}\n{re.sub(r'[a-z_]+[.]py:', lambda file: f'../{file[0]}', ''.join(lines))}{rest}"
 
 
-def _source() -> str:
-    """Return the repository that raftframe was installed from, or else a variable for it."""
-    with suppress(importlib.metadata.PackageNotFoundError, ValueError, KeyError):
-        origin = json.loads(importlib.metadata.distribution("raftframe").read_text("direct_url.json") or "")
-        if origin["vcs_info"]["vcs"] == "git" and re.fullmatch(r"https://[\w./~-]+", origin["url"]):
-            return f"git+{origin['url']}@{origin['vcs_info']['commit_id']}"
-    return "${{ vars.RAFTFRAME_URL }}"
-
-
-def _write(path: Path, text: str) -> bool:
+def _write(path: Path, content: bytes) -> bool:
     """Write a new file. Return False if something has its name."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         if path.exists() or path.is_symlink():
             return False
-        with path.open("x", encoding="utf-8") as file:
-            file.write(text)
+        with path.open("xb") as file:
+            file.write(content)
     except OSError as error:
         raise UsageError(f"{path} cannot be written: {error.strerror}; run this in another folder") from error
     return True

@@ -1,7 +1,10 @@
 """`raftframe init` and `[tool.raftframe]`."""
 
+import importlib.metadata
 import json
+import os
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -15,6 +18,7 @@ from click.testing import CliRunner
 from checker import UsageError
 from scenarios.adapted.vocabulary import ADAPTED_RAFT
 from scenarios.cli import raftframe
+from scenarios.commands import init, installation
 from scenarios.commands.defaults import with_project_defaults
 from scenarios.explorer.tree import RunTree
 from scenarios.language.help_text import COMMON_VERBS
@@ -30,6 +34,7 @@ SUBJECTS = ("app", "class", "raft")
 @pytest.fixture(autouse=True)
 def in_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(init, "wheel", lambda: b"")  # packing it takes longer than most of these tests
 
 
 def invoke(*words):
@@ -79,6 +84,53 @@ def test_pytest_and_a_search_pass_in_a_new_project(subject, has_pyproject):
 
     assert done.returncode == 0, done.stdout
     assert invoke("check", "--limit", "time=3")[0] == 0
+
+
+def installed_by_the_workflow():
+    steps = yaml.safe_load(Path(".github/workflows/raftframe.yml").read_text())["jobs"]["test"]["steps"]
+    return next(shlex.split(step["run"])[-1] for step in steps if "pip install" in step.get("run", ""))
+
+
+GIT = {"vcs_info": {"vcs": "git", "commit_id": "0a1b"}}
+
+
+@pytest.mark.parametrize(
+    ("origin", "url"),
+    [
+        ({"url": "https://example.org/r.git", **GIT}, "git+https://example.org/r.git@0a1b"),
+        ({"url": "https://example.org/r.whl", "archive_info": {}}, "https://example.org/r.whl"),
+        ({"url": "https://ann:secret@example.org/r.git", **GIT}, None),
+        ({"url": "https://example.org/r.whl?token=secret", "archive_info": {}}, None),
+        ({"url": "ssh://git@example.org/r.git", **GIT}, None),
+        ({"url": "file:///r", "dir_info": {}}, None),
+        (None, None),
+    ],
+)
+def test_the_workflow_installs_from_a_public_url_or_from_a_copy(origin, url, monkeypatch):
+    installed = mock.Mock(version="9", read_text=lambda _name: origin and json.dumps(origin))
+    monkeypatch.setattr(importlib.metadata, "distribution", lambda _name: installed)
+
+    invoke("init")
+
+    copies = [f"./{path}" for path in Path(".github").rglob("*.whl")]
+    assert (installed_by_the_workflow(), len(copies)) == ((f"raftframe @ {url}", 0) if url else (copies[0], 1))
+
+
+@pytest.mark.slow
+def test_pip_installs_the_copy_and_it_runs_the_project(tmp_path_factory, monkeypatch):
+    monkeypatch.setattr(init, "wheel", installation.wheel)
+    invoke("init")
+    site = tmp_path_factory.mktemp("site")
+
+    pip = [sys.executable, "-m", "pip", "install", "--no-index", "--no-deps", "--no-compile", "--target", site]
+    subprocess.run([*pip, installed_by_the_workflow()], check=True, capture_output=True)
+
+    def printed(*words):
+        return subprocess.check_output(words, env=os.environ | {"PYTHONPATH": str(site)}, text=True)
+
+    assert printed(sys.executable, "-c", "import checker; print(checker.__file__)").startswith(str(site))
+    assert "2 passed" in printed(site / "bin" / "raftframe", "run")
+    assert printed(site / "bin" / "raftframe", "help", "tutorial").startswith("# Tutorial")
 
 
 def test_init_changes_no_file_and_its_scenarios_pass_without_the_table():
