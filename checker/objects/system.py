@@ -30,8 +30,11 @@ from checker.objects.audit.judge import Judge
 from checker.objects.audit.superfluous import find_superfluous
 from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
 from checker.objects.memory.messages import unpack
-from checker.objects.runtimes.aio.event_loop import LOOP_TURN
-from checker.objects.steps.runner import POWER_FAILURE, RESTART, START, TIMER, History, ObjectRunner, UserProgram
+from checker.objects.runtimes.base import TIMER
+from checker.objects.steps.driver import POWER_FAILURE, RESTART, START, UserProgram
+from checker.objects.steps.live import LiveObjects
+from checker.objects.steps.live_state import LiveState, read_live
+from checker.objects.steps.runner import History, ObjectRunner
 from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record, Result, record_of
 from checker.objects.world.disk import read_files
 from checker.objects.world.guard import BlockingCallError
@@ -151,15 +154,16 @@ class ObjectSystem:
         for actor in self.actors:
             with suppress(Exception):  # the search calls `initial` too, and reports it
                 self.initial(actor)
-        start = [EventKind(START)] if self.runner.sends_at_start else []
-        timer = [EventKind(TIMER, self._timer_budget, is_expected=False), EventKind(LOOP_TURN, is_expected=False)]
-        return (*self._kinds, *start, *(timer if self.runner.uses_asyncio else ()))
+        driver, budgets = self.runner.driver, {TIMER: self._timer_budget}
+        start = [EventKind(START)] if driver.sends_at_start else []
+        waiting = [EventKind(kind, budgets.get(kind), is_expected=False) for kind in driver.runtime.kinds]
+        return (*self._kinds, *start, *waiting)
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError if nodes listen for streams, and *network* would lose or reorder parts of them."""
         self._allows_time_jumps = bounds.of(TIME_JUMPS) > 0
         faults = [name for name in ("drops", "duplicates") if bounds.of(name)]
-        if self.runner.listens_at_start and (network not in ("fifo", "tcp") or faults):
+        if self.runner.driver.listens_at_start and (network not in ("fifo", "tcp") or faults):
             what = f"the budget {faults[0]!r}" if faults else f"the network {network!r}"
             raise UsageError(
                 f"a node listens for streams, whose data arrives complete and in order, which {what} does not respect: "
@@ -168,7 +172,7 @@ class ObjectSystem:
 
     def initial(self, actor: ActorId) -> NodeState:
         """Return the state in which *actor* begins: `make` has returned, and nothing has happened yet."""
-        if self._started_runner is not None and self._started_runner.is_outdated:
+        if self._started_runner is not None and self._started_runner.control.is_outdated:
             self._forget()
         if actor not in self._initial:
             runner = self.runner
@@ -184,7 +188,7 @@ class ObjectSystem:
         If the same step was taken before, it starts from another history of *state*, as far as there is one. Raise
         NondeterminismError if the result differs.
         """
-        if isinstance(event, Disconnected) and not self.runner.hears_of_connections:
+        if isinstance(event, Disconnected) and not self.runner.driver.hears_of_connections:
             return None
         record = record_of(state)
         step = self._step(record, event)
@@ -216,8 +220,23 @@ class ObjectSystem:
         if outcome is None:
             return None
         after, reaction = outcome
-        crashes = self.runner.is_crash(event)
+        crashes = self.runner.driver.is_crash(event)
         return Step(after, reaction.sends, reaction.marks, reaction.replies, reaction.choice, crashes)
+
+    def live(self) -> LiveObjects | None:
+        """Return nodes that only go forward, or None if only `step` can run this program.
+
+        That is so if `make` fails, and if the nodes share a global `lru_cache` with a size: its entries cannot be
+        exchanged between steps.
+        """
+        try:
+            for actor in self.actors:
+                self.initial(actor)  # it tries `make` in a fresh process first, and completes the addresses
+        except Exception:
+            return None
+        if any(not way.is_ignored for way, _ in self.runner.control.finder.caches):
+            return None
+        return LiveObjects(self.actors, self.runner.driver, self.read_names)
 
     def describe_message(self, message: Message) -> str:
         """Return a message as one line, its type first."""
@@ -229,14 +248,14 @@ class ObjectSystem:
 
     def not_explored(self) -> str | None:
         """Return what the steps so far have left out, one line for each gap."""
-        gaps = [*self.runner.gaps, *self._judge.gaps]
+        gaps = [*sorted({*self.runner.control.gaps, *self.runner.driver.gaps}), *self._judge.gaps]
         gaps += [
             f"a property reads {name}, which ignore= names, so it saw one value for all states that differ only there: "
             f"take it out of ignore="
             for name in self.ignored
             if name.rpartition(".")[2] in self.read_names
         ]
-        if self.runner.has_read_clock and not self._allows_time_jumps:
+        if self.runner.driver.has_read_clock and not self._allows_time_jumps:
             gaps.append(CLOCK_GAP)
         return "\n".join(gaps) or None
 
@@ -261,8 +280,13 @@ class ObjectSystem:
 
     # --- what states need ---------------------------------------------------------------------------------------------
 
-    def read(self, state: NodeState, question: Callable[[Any], Any]) -> Any:
-        """Return question(object), while the object is as it was in *state*."""
+    def read(self, state: Any, question: Callable[[Any], Any]) -> Any:
+        """Return question(object), while the object is as it was in *state*.
+
+        If the state is one of `live()`, *question* must not change the object.
+        """
+        if type(state) is LiveState:
+            return read_live(state, question)
         return self.runner.read(record_of(state).histories[0], question)
 
     def state_after(self, actor: ActorId, events: Iterable[NodeEvent]) -> NodeState:

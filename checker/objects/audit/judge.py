@@ -72,7 +72,9 @@ class Judge:
         if self._process is None:
             return None
         try:
-            answer = self._process.ask((actor, events, vars(self._runner.addresses)), self._runner.control.imported)
+            answer = self._process.ask(
+                (actor, events, vars(self._runner.driver.addresses)), self._runner.control.imported
+            )
         except fresh.NoAnswer as error:
             self.gaps.add(f"some steps were not replayed in a fresh process, because {error}")
             return None
@@ -101,7 +103,7 @@ def _observe_failure(error: BaseException | None) -> Observation:
 def _answer(runner: ObjectRunner, request: Any) -> Any:
     """Return the observation of a node after its events. This runs in the fresh process."""
     actor, events, addresses = request
-    vars(runner.addresses).update(addresses)
+    vars(runner.driver.addresses).update(addresses)
     try:
         return runner.replay(actor, events, partial(_observe, runner))
     except BlockingCallError as error:

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import _random
 import itertools
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias, TypeVar
 
 from attrs import frozen
 
 from checker.errors import UsageError
 from checker.model.description import describe, shorten
+from checker.model.live import Chooser
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event
 
 MAX_CHOICES: Final = 100  # in one step: a loop that chooses until it is content would never end
 MAX_TEXT: Final = 40  # characters of an option in a trace
+_draw: Final = _random.Random.random  # within a step, the method of `random.Random` gives the numbers of the node
 
 T = TypeVar("T")
 Taken: TypeAlias = tuple[tuple[int, int], ...]  # of each choice: the number of the option, and how many there were
@@ -47,9 +50,14 @@ def next_choice(event: Event, taken: Taken) -> Chosen | None:
 
 
 class Choices:
-    """The choices of a node in one step. `texts` has the chosen options, and `taken` their numbers."""
+    """The choices of a node in one step. `texts` has the chosen options, and `taken` their numbers.
+
+    The options come with the event, or for a live node from its `chooser`. `missed` is the place in `taken` of a
+    decision that the chooser wanted and did not get, until that is retracted.
+    """
 
     def __init__(self) -> None:
+        self.chooser: Chooser | None = None
         self.end()
 
     def end(self) -> None:
@@ -57,6 +65,7 @@ class Choices:
         self.is_open = False
         self.texts: tuple[str, ...] = ()
         self.taken: Taken = ()
+        self.missed: int | None = None
         self._planned: tuple[int, ...] = ()
 
     def begin(self, event: NodeEvent) -> None:
@@ -64,35 +73,58 @@ class Choices:
         self.is_open, self.texts, self.taken = True, (), ()
         self._planned = event.options if isinstance(event, Chosen) else ()
 
+    @property
+    def text(self) -> str:
+        """Return the `choice` of the step."""
+        return ", ".join(self.texts)
+
     def choose(self, options: Iterable[T]) -> T:
         """Return one of *options*. They are numbered in the order of their texts, since they may come from a set."""
         if not self.is_open:
             raise UsageError("node.choose() works while a node handles an event, not in make and not in a property")
         given = list(itertools.islice(options, MAX_OUTCOMES + 1))
-        place = len(self.taken)
         if not given:
             raise UsageError("node.choose() got no options: return False if the event is impossible now")
-        if len(given) > MAX_OUTCOMES or place >= MAX_CHOICES:
+        if len(given) > MAX_OUTCOMES or len(self.taken) >= MAX_CHOICES:
             raise too_many_choices()
         texts = _distinct([shorten(describe(option).text, MAX_TEXT) for option in given])
         order = sorted(range(len(given)), key=texts.__getitem__)
-        number = min(self._planned[place], len(given) - 1) if place < len(self._planned) else 0
+        number = self._select([texts[place] for place in order])
         self.taken += ((number, len(given)),)
         self.texts += (texts[order[number]],)
         return given[order[number]]
 
-    def decide(self, text: str) -> bool:
-        """Return False, and True in another outcome of the step, which alone has *text* as its choice."""
-        place = len(self.taken)
-        is_true = place < len(self._planned) and self._planned[place] == 1
-        if self.is_open:
-            self.taken += ((int(is_true), 2),)
-            self.texts += (text,) if is_true else ()
+    def decide(self, text: str, is_sure: Callable[[], bool] | None = None) -> bool:
+        """Return False, and True in another outcome of the step, which alone has *text* as its choice.
+
+        A decision that may be retracted needs *is_sure*, which checks whether it certainly will not be. A live node
+        cannot go back, so it takes the other outcome only then.
+        """
+        if not self.is_open:
+            return False
+        is_true = self._select((None, text)) == 1
+        if is_true and self.chooser is not None and is_sure is not None and not is_sure():
+            is_true, self.missed = False, len(self.taken)
+        self.taken += ((int(is_true), 2),)
+        self.texts += (text,) if is_true else ()
         return is_true
+
+    def _select(self, texts: Sequence[str | None]) -> int:
+        """Return the number of the next option. An option without a text leaves no trace in the `choice`."""
+        place, chooser = len(self.taken), self.chooser
+        if chooser is None:
+            return min(self._planned[place], len(texts) - 1) if place < len(self._planned) else 0
+        if not isinstance(chooser, str):
+            return int(_draw(chooser) * len(texts)) if len(texts) > 1 else 0
+        rest = f"{chooser}, ".removeprefix("".join(f"{text}, " for text in self.texts))
+        fitting = [(len(text), number) for number, text in enumerate(texts) if text and rest.startswith(f"{text}, ")]
+        return max(fitting, default=(0, 0))[1]
 
     def retract(self, place: int) -> None:
         """Leave out the other outcome of the decision at *place* of `taken`: the step has shown that it is no use."""
         self.taken = (*self.taken[:place], (0, 1), *self.taken[place + 1 :])
+        if self.missed == place:
+            self.missed = None
 
 
 def too_many_choices() -> UsageError:
@@ -105,5 +137,7 @@ def too_many_choices() -> UsageError:
 
 def _distinct(texts: list[str]) -> list[str]:
     """Return *texts* with a number behind those that occurred before."""
+    if len(set(texts)) == len(texts):
+        return texts
     earlier = [texts[:place].count(text) for place, text in enumerate(texts)]
     return [f"{text} #{count + 1}" if count else text for text, count in zip(texts, earlier, strict=True)]

@@ -3,6 +3,9 @@
 Snapshots keep objects alive. That shows if something watches their death: a weak reference, a `__del__`, or a file
 that is flushed when nobody refers to it. Such a system repeats each node's events from its start, with new objects.
 At the end of each run the finalizers of these objects are disarmed, since they would otherwise run in the real world.
+
+The objects of a live node outlast their step. Those with a finalizer are kept alive between its steps, so that they can
+only die within one.
 """
 
 from __future__ import annotations
@@ -10,7 +13,6 @@ from __future__ import annotations
 import gc
 import types
 import weakref
-from functools import lru_cache
 from typing import Any, Final
 
 from checker.objects.ground.libraries import LIBRARIES
@@ -21,6 +23,9 @@ from checker.objects.memory.snapshots import Snapshotter
 
 _ONLY_CLEAN_UP: Final = LIBRARIES | {"asyncio", "checker", "_pyio"}
 _NEEDED: Final = ("_pyio", "_socket", "sqlite3")  # they flush a node's file, or free something real
+_MOST_CLASSES: Final = 1_000  # a step can make classes
+_COLLECTIONS_APART: Final = 100  # of one generation, until the next one is collected too
+_target: Final[Any] = weakref.ref.__call__  # a subclass, such as WeakMethod, returns another object
 _PENDING: Final[list[weakref.finalize[Any, Any]]] = []  # that the running step has made
 
 
@@ -42,37 +47,109 @@ def has_finalizer(kind: type) -> bool:
     return type(finalizer) is types.FunctionType and finalizer.__module__.partition(".")[0] not in _ONLY_CLEAN_UP
 
 
-@lru_cache(maxsize=1_000)
-def _is_disarmed(kind: type) -> bool:
-    """Check whether a class has a finalizer that could reach the real world. A generator has one for `finally`."""
-    is_needed = any(base.__module__ in _NEEDED for base in kind.__mro__)
-    return (hasattr(kind, "__del__") and not is_needed) or issubclass(kind, weakref.ref)
+class _IsDisarmed(dict[type, bool]):
+    """Says for each class whether its finalizer could reach the real world. A generator has one for `finally`."""
+
+    def __missing__(self, kind: type) -> bool:
+        if len(self) >= _MOST_CLASSES:
+            self.clear()
+        is_needed = any(base.__module__ in _NEEDED for base in kind.__mro__)
+        self[kind] = (hasattr(kind, "__del__") and not is_needed) or issubclass(kind, weakref.ref)
+        return self[kind]
 
 
-def disarm_finalizers(first: object | None) -> None:
-    """Make sure that no finalizer ever runs for an object that was made after *first*, the first one of this run.
+_IS_DISARMED: Final = _IsDisarmed()
+
+
+class Finalizers:
+    """The objects of one node whose death runs code.
 
     No garbage collection takes place during a run, so its objects are the last ones of the youngest generation.
     """
-    while _PENDING:
-        _PENDING.pop().detach()
-    if first is not None:
-        young = gc.get_objects(0)
-        kinds = set(filter(_is_disarmed, set(map(type, young))))
-        for thing in reversed(young if kinds else ()):
-            if thing is first:
-                break
-            if type(thing) not in kinds:
-                continue
+
+    def __init__(self) -> None:
+        self._first: list[object] = []  # object of this run
+        self._watched: list[weakref.ref[Any]] = []  # to the objects of earlier runs
+        self._references: list[weakref.ref[Any]] = []  # that the node's code has made in earlier runs
+        self._pending: list[weakref.finalize[Any, Any]] = []
+        self._alive: list[Any] = []
+
+    @property
+    def has_pending(self) -> bool:
+        """Check whether the node has a `weakref.finalize` that has not been called."""
+        return any(one.alive for one in (*_PENDING, *self._pending))
+
+    def begin(self) -> None:
+        """Begin a run, in which the objects may die."""
+        self._first = []
+        self._alive = []
+
+    def keep(self) -> bool:
+        """End a run, and keep the objects alive until the next one.
+
+        Return False if one of them was disarmed instead, because it allows no weak reference.
+        """
+        has_kept_all = True
+        for thing in self._young():
+            if issubclass(type(thing), weakref.ref):
+                self._references.append(thing)
+            elif type(thing).__weakrefoffset__:
+                self._watched.append(weakref.ref(thing))
+            else:
+                mark_finalized(thing)
+                has_kept_all &= not has_finalizer(type(thing))
+        while _PENDING:
+            self._pending = [_PENDING.pop(), *(one for one in self._pending if one.alive)]
+            self._pending[0].atexit = False
+        if self._watched or self._references:
+            self._watched = [one for one in self._watched if one() is not None]
+            self._references = [one for one in self._references if _target(one) is not None]
+            self._alive = [*map(_target, self._watched), *map(_target, self._references)]
+        return has_kept_all
+
+    def disarm(self, *, has_objects: bool = True) -> None:
+        """Make sure that none of the finalizers ever runs. Without *has_objects*, the run has made no such object."""
+        for pending in (_PENDING, self._pending):
+            while pending:
+                pending.pop().detach()
+        if has_objects:
+            self._disarm(self._young())
+        if self._watched or self._references:
+            self.disarm_kept()
+
+    def disarm_kept(self) -> None:
+        """Disarm the objects of earlier runs. Unlike `disarm`, this may be called at any time."""
+        self._disarm([*(thing for one in self._watched if (thing := one()) is not None), *self._references])
+        while self._pending:
+            self._pending.pop().detach()
+        self._watched, self._references, self._alive = [], [], []
+
+    def _disarm(self, things: list[Any]) -> None:
+        for thing in things:
             if not issubclass(type(thing), weakref.ref):
                 mark_finalized(thing)
             elif has_callback(thing):
                 replace_callback(thing, bool)
 
+    def _young(self) -> list[Any]:
+        """Return the objects of this run that have a finalizer."""
+        found, first, is_disarmed = [], self._first, _IS_DISARMED
+        for thing in reversed(gc.get_objects(0)):
+            if thing is first:
+                break
+            if is_disarmed[type(thing)]:
+                found.append(thing)
+        return found
 
-def has_pending_finalizers() -> bool:
-    """Check whether the running step has a `weakref.finalize` that has not been called."""
-    return any(one.alive for one in _PENDING)
+
+def collect_garbage(most_young: int) -> None:
+    """Keep the youngest generation below *most_young* objects, since `Finalizers` lists it after each run.
+
+    Python then never finds it large enough to collect by itself, so this function also collects the older ones.
+    """
+    young, middle, old = gc.get_count()
+    if young > most_young:
+        gc.collect(0 if middle < _COLLECTIONS_APART else 1 if old < _COLLECTIONS_APART else 2)
 
 
 def _finalize(finalizer: Any, *given: Any, **named: Any) -> None:

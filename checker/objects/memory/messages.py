@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pickle
 from enum import Enum
+from functools import partial
 from typing import Any, Final
 
 import attrs
@@ -20,12 +21,10 @@ class PackedObject:
 
     IS_IMMUTABLE = IS_STAND_IN = True
     __slots__ = ("_data", "_hash", "_key", "_thing")
+    _thing: Any
 
     def __init__(self, data: bytes) -> None:
         self._data = data
-        self._thing = pickle.loads(data)
-        self._key = _SNAPSHOTTER.take(self._thing).key
-        self._hash = hash(self._key)
 
     @property  # type: ignore[misc]  # unittest.mock does the same
     def __class__(self) -> Any:
@@ -38,7 +37,14 @@ class PackedObject:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__"):
             raise AttributeError(name)
-        return getattr(self._thing, name)
+        if name not in ("_thing", "_key", "_hash"):
+            return getattr(self._thing, name)
+        if name == "_thing":  # these three are computed when they are first needed: live nodes seldom do
+            self._thing = self.thaw()
+        else:
+            self._key = _SNAPSHOTTER.take(self._thing).key
+            self._hash = hash(self._key)
+        return getattr(self, name)
 
     def __eq__(self, other: object) -> bool:
         return type(other) is PackedObject and self._hash == other._hash and self._key == other._key
@@ -61,16 +67,32 @@ def pack(message: Any) -> Any:
     return freeze(message, _pack_object)
 
 
+def pack_lazily(message: Any) -> Any:
+    """Return what `pack` does, without the work that only a comparison needs."""
+    return freeze(message, _pack_object_lazily)
+
+
 def unpack(message: Any) -> Any:
     """Return a copy of a packed message that the receiver may change."""
     return thaw(message)
 
 
-class Deliveries:
-    """Unpacks messages for their receivers. No two deliveries share an object, as if they had come through a network.
+def deliver(message: Any) -> Any:
+    """Return a copy of a packed message that shares no object with another one, as if it had come through a network.
 
     An object that pickles itself would notice: text that it has twice is saved once.
     """
+    if type(message) is PackedObject:
+        return message.thaw()
+    thing = thaw(message)
+    try:
+        return pickle.loads(pickle.dumps(thing, pickle.HIGHEST_PROTOCOL))
+    except Exception:  # a constant whose class is inside of a function
+        return thing
+
+
+class Deliveries:
+    """Does what `deliver` does, for messages that are delivered many times."""
 
     def __init__(self) -> None:
         self._pickled: dict[int, tuple[Any, bytes]] = {}  # by the identity of the message
@@ -91,16 +113,22 @@ class Deliveries:
         return pickle.loads(data)
 
 
-def _pack_object(thing: Any) -> Any:
+def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
     if isinstance(thing, float):
         return float(thing)  # another node's clock says nothing about this one's
     if isinstance(thing, type) or is_constant(thing):
         return thing
     try:
-        return PackedObject(pickle.dumps(thing, pickle.HIGHEST_PROTOCOL))
+        packed = PackedObject(pickle.dumps(thing, pickle.HIGHEST_PROTOCOL))
+        if not is_lazy:
+            hash(packed)  # the sender hears of it if the object cannot be read
+        return packed
     except (pickle.PicklingError, CannotSnapshot, TypeError, AttributeError) as error:
         name = f"{type(thing).__module__}.{type(thing).__qualname__}"
         raise TypeError(f"a message contains a {name}, which cannot be sent: {error}; send its data instead") from error
+
+
+_pack_object_lazily: Final = partial(_pack_object, is_lazy=True)
 
 
 def is_constant(thing: Any) -> bool:

@@ -276,7 +276,7 @@ class PlaceFinder:
         starts = ["", *(".".join(package[: size + 1]) + "." for size in range(len(package)) if package[0])]
         for name in sorted(names):
             for start in starts:  # it may be imported inside of the function
-                imported = sys.modules.get(start + name)
+                imported = sys.modules.get(start + name.lstrip("."))
                 if imported is not None and (name not in space or start):
                     self._push(imported, Way(name))
             for value, way in self._waiting.pop(name, ()):

@@ -70,13 +70,14 @@ class Snapshotter(ForeignObjects):
 
     Attributes named in *ignore* (`attribute`, or `Class.attribute`) are put back, but are not part of the key: they
     have a key of their own, `hidden`. Objects of a class with IS_ENVIRONMENT, such as `Node`, are left as they are.
-    Without *orders_dicts*, the order of a dict is no part of the key either.
+    Without *orders_dicts*, the order of a dict is no part of the key either. If a snapshot *is_partial*, it puts back
+    whatever can be written, and leaves the rest as it is.
     """
 
-    def __init__(self, ignore: Iterable[str] = (), *, orders_dicts: bool = True) -> None:
+    def __init__(self, ignore: Iterable[str] = (), *, orders_dicts: bool = True, is_partial: bool = False) -> None:
         super().__init__()
         self.ignore = frozenset(ignore)
-        self._orders_dicts = orders_dicts
+        self._orders_dicts, self._is_partial = orders_dicts, is_partial
         self._layouts: dict[tuple[Any, ...], tuple[AttributeLayout, AttributeLayout]] = {}
         self._known_layouts: dict[tuple[type, tuple[str, ...]], AttributeLayout] = {}
         self._key_parts = KeyPartMaker()
@@ -146,7 +147,8 @@ class Snapshotter(ForeignObjects):
             self._visit_sets()
         self._walk.addresses = [saved.address for saved in self._contents]
         key, hidden = tuple(self._out[:size]), tuple(self._out[size:])
-        return ObjectSnapshot(root, now, key, hidden, self._contents, self._others, self._walk, self._can_put_back)
+        can_put_back = self._can_put_back or self._is_partial
+        return ObjectSnapshot(root, now, key, hidden, self._contents, self._others, self._walk, can_put_back)
 
     def _repeat(self, before: ObjectSnapshot, now: float) -> ObjectSnapshot | None:
         """Return the present snapshot if all objects refer to the same others as in *before*, apart from leaves. Return

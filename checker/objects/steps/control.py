@@ -31,7 +31,7 @@ from checker.objects.memory.survey import Survey
 from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 from checker.objects.world import boundary
 from checker.objects.world.files import REAL_MAP
-from checker.objects.world.guard import GUARD, StepInterrupted, refuse
+from checker.objects.world.guard import GUARD, BlockingCallError, StepInterrupted, refuse
 from checker.objects.world.node import Node
 from checker.objects.world.output import OUTPUT
 from checker.objects.world.randomness import unique_bytes
@@ -90,7 +90,7 @@ class Control:
         self._outer: list[Any] = []
 
     @property
-    def uses_asyncio(self) -> bool:
+    def names_asyncio(self) -> bool:
         """Check whether the code refers to asyncio, to a library on top of it, or to `threading.Timer`."""
         values = [value for module in self._named or self._own for value in vars(module).values()]
         names = {getattr(one, "__name__" if isinstance(one, types.ModuleType) else "__module__", "") for one in values}
@@ -132,7 +132,10 @@ class Control:
         self.variables.adopt()
         memory = node.memory
         self.variables.write((*memory.variables, *memory.ignored.changes))
-        self._make_context(memory.context)
+        if node.context is None:
+            self._make_context(memory.context)
+        else:
+            self.context = node.context
         node.begin_step()
         for way, resource in self.finder.resources:
             _fence(resource, way)
@@ -150,6 +153,28 @@ class Control:
         if (outer := self._outer.pop()) is not None:
             RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, changes = outer
             _ENTERED[-1].variables.write(changes)
+
+    def peek(self, node: Node, question: Callable[[Any], Any]) -> Any:
+        """Return question(object of *node*) in its world, without the cost of a step. It must change nothing.
+
+        That needs a node that has no variables of its own, between two steps.
+        """
+        _ENTERED.append(self)
+        OUTPUT.begin_step()
+        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, threading.get_ident()
+        try:
+            return question(node.memory.object)
+        except StepInterrupted as interruption:
+            raise BlockingCallError(str(interruption)) from None
+        finally:
+            RUNNING.thread = None
+            OUTPUT.end_step()
+            _ENTERED.pop()
+
+    def can_peek(self, node: Node) -> bool:
+        """Check whether the process looks like the machine of *node* as it is."""
+        memory = node.memory
+        return not (memory.variables or memory.ignored.changes or memory.context or _ENTERED or self.finder.resources)
 
     def begin_process(self) -> None:
         """Give the running node what a new process has, beside the first values of variables."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, Final, Protocol, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from attrs import frozen
 
@@ -16,7 +16,7 @@ from checker.objects.ground.choices import NodeEvent, Taken
 from checker.objects.memory.paths import contents
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.views.attributes import UNKNOWN, attribute_in, class_in
-from checker.objects.views.object_view import ObjectView
+from checker.objects.views.object_view import ObjectState, ObjectView, kept_attributes
 from checker.objects.views.pictures import KeptObjects, Picture, Viewer
 
 
@@ -104,11 +104,7 @@ Result: TypeAlias = "tuple[NodeState, Reaction] | Exception | None"  # None: the
 Outcome: TypeAlias = "tuple[NodeState, Reaction] | RaisedError | None"  # the same, as it is kept
 
 
-class _State:
-    __slots__ = ("_NodeState__record", "__dict__")
-
-
-class NodeState(_State):
+class NodeState(ObjectState):
     """A node at one moment. It has the attributes of the user's object, as frozen copies that can be kept.
 
     Lists, dicts and sets equal the originals but cannot be changed. Other mutable objects are `ObjectView`s. Methods
@@ -118,10 +114,7 @@ class NodeState(_State):
     Two states of one node are equal only if they are the same object: `ObjectSystem` makes one for each distinct state.
     """
 
-    __slots__ = ()
-    IS_STAND_IN = True
-    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
-    IS_IMMUTABLE = True
+    __slots__ = ("__record",)
 
     def __init__(self, record: Record) -> None:
         self.__record = record
@@ -135,7 +128,7 @@ class NodeState(_State):
         value = attribute_in(record.histories[0].snapshot, name)
         if value is UNKNOWN:
             value = getattr(self._as_view(), name)
-        _own_attributes(self)[name] = value
+        kept_attributes(self)[name] = value
         return value
 
     def _as_view(self) -> ObjectView:
@@ -157,9 +150,6 @@ class NodeState(_State):
         self.__record.system.read_names.update(found)
         return found
 
-    def __bool__(self) -> bool:
-        return not (hasattr(self.__class__, "__bool__") or hasattr(self.__class__, "__len__")) or bool(self._as_view())
-
     def _equals(self, other: object) -> Any:
         if type(other) is NodeState and other.__record.actor == self.__record.actor:
             return self is other
@@ -179,9 +169,6 @@ class NodeState(_State):
             record.kind = self._as_view().__class__ if kind is UNKNOWN else kind
         return record.kind
 
-    def __deepcopy__(self, _memo: object) -> NodeState:
-        return self
-
     def __reduce__(self) -> Any:
         record = self.__record
         return restore_state, (record.system, record.actor, record.histories[0].events, _fingerprint(self))
@@ -189,17 +176,6 @@ class NodeState(_State):
     def __repr__(self) -> str:
         text: str = self.__record.system.read(self, lambda thing: describe(thing, opened=True).text)
         return text
-
-
-_own_attributes: Final = _State.__dict__["__dict__"].__get__
-
-
-def _forward(name: str) -> Callable[..., Any]:
-    return lambda state, *given: getattr(state._as_view(), name)(*given)
-
-
-for _name in ("len", "iter", "contains", "getitem", "lt", "le", "gt", "ge"):
-    setattr(NodeState, f"__{_name}__", _forward(f"__{_name}__"))
 
 
 def _read(state: NodeState, question: Callable[[Any], Any]) -> Any:

@@ -37,12 +37,15 @@ class ObjectReader(Protocol):
 
     @property
     def is_slow(self) -> bool:
-        """Check whether each reading repeats the events of the node."""
+        """Check whether `ask` is slow: it repeats the events of the node, or saves the whole node."""
 
     copying: dict[int, Any]  # while data is copied: the real object of each view, by the identity of the view
 
     def ask(self, views: tuple[ObjectView, ...], question: Callable[..., Any], *, copies: bool = True) -> Any:
         """Return question(the real object of each view), as a frozen copy if *copies*."""
+
+    def peek(self, view: ObjectView, question: Question) -> Any:
+        """Do what `ask` does, for a question that runs no code of the user."""
 
 
 class ViewParts:
@@ -190,11 +193,14 @@ def _attribute(view: ObjectView, name: str) -> Any:
         # A picture has all attributes of the object, so one that hides the method would be known already.
         if parts.reader.is_slow and "has_attributes" in parts.answers:
             return partial(_call_method, view, name)
-        if not parts.reader.ask((view,), lambda thing: name in getattr(thing, "__dict__", ())):
+        if not parts.reader.peek(view, lambda thing: name in getattr(thing, "__dict__", ())):
             return partial(_call_method, view, name)
     if is_plain and type(member) is property and parts.reader.is_slow and is_pure(member.fget):
         with suppress(Exception):
             return copy_data(member.fget(view), _keep)  # type: ignore[misc]  # it is pure, so it is a function
+    is_stored = type(member) is types.MemberDescriptorType or not hasattr(type(member), "__get__")
+    if is_plain and is_stored and not hasattr(parts.kind, "__getattr__"):
+        return parts.reader.peek(view, operator.attrgetter(name))
     return parts.reader.ask((view,), operator.attrgetter(name))
 
 
@@ -254,7 +260,7 @@ def _operate_on_copies(view: ObjectView, name: str, other: Any) -> Any:
 def _base_copy(view: ObjectView) -> Any:
     parts = view._view_parts
     if parts.base is None:
-        parts.base = parts.reader.ask((view,), Items)
+        parts.base = parts.reader.peek(view, Items)
     return parts.base
 
 
@@ -353,3 +359,31 @@ for _name in (*_ORDERS, *_ARITHMETIC, *(f"r{name}" for name in _ARITHMETIC)):
     setattr(ObjectView, f"__{_name}__", _forward(f"__{_name}__", _operate))
 for _name in ("neg", "abs", "invert", "int", "float", "round", "bytes"):
     setattr(ObjectView, f"__{_name}__", _forward(f"__{_name}__", _special))
+
+
+class ObjectState:
+    """A base class of the states of nodes. Operators take a state for the view of its object."""
+
+    __slots__ = ("__dict__",)
+    IS_STAND_IN = IS_IMMUTABLE = True
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+
+    def _as_view(self) -> ObjectView:
+        raise NotImplementedError
+
+    def __bool__(self) -> bool:
+        return not (hasattr(self.__class__, "__bool__") or hasattr(self.__class__, "__len__")) or bool(self._as_view())
+
+    def __deepcopy__(self, _memo: object) -> ObjectState:
+        return self
+
+
+kept_attributes: Final = ObjectState.__dict__["__dict__"].__get__  # of a state: those that were read so far
+
+
+def _ask_view(state: ObjectState, name: str, *given: Any) -> Any:
+    return getattr(state._as_view(), name)(*given)
+
+
+for _name in ("len", "iter", "contains", "getitem", *_ORDERS):
+    setattr(ObjectState, f"__{_name}__", _forward(f"__{_name}__", _ask_view))

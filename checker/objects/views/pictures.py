@@ -34,6 +34,10 @@ class Viewer:
         """Return question(the real object of each view), as a frozen copy if *copies*."""
         raise NotImplementedError
 
+    def peek(self, view: ObjectView, question: Question) -> Any:
+        """Do what `ask` does, for a question that runs no code of the user."""
+        return self.ask((view,), question)
+
 
 def _copy_answer(answer: Any, other: Question) -> Any:
     """Return a frozen copy of *answer*. An iterator is used up now: it cannot outlive the reading."""
@@ -60,15 +64,14 @@ class KeptObjects(Viewer):
 
     def ask(self, views: tuple[ObjectView, ...], question: Callable[..., Any], *, copies: bool = True) -> Any:
         """Return question(the real object of each view), as a frozen copy if *copies*."""
+        return self.read(lambda _root: self._answer(views, question, copies=copies))
 
-        def answer(_root: Any) -> Any:
-            result = question(*(parts_of(view).place[0] for view in views))
-            try:
-                return _copy_answer(result, self._view_of) if copies else result
-            finally:
-                self.copying.clear()
-
-        return self.read(answer)
+    def _answer(self, views: tuple[ObjectView, ...], question: Callable[..., Any], *, copies: bool) -> Any:
+        result = question(*(parts_of(view).place[0] for view in views))
+        try:
+            return _copy_answer(result, self._view_of) if copies else result
+        finally:
+            self.copying.clear()
 
     def _view_of(self, thing: Any) -> Any:
         if identity(thing) not in self._views:
@@ -76,6 +79,20 @@ class KeptObjects(Viewer):
         view = self._views[identity(thing)]
         self.copying[identity(view)] = thing
         return view
+
+
+class LiveViewer(KeptObjects):
+    """The views of a live node. *read* is fast, and *read_and_undo* takes back what the user's code changes."""
+
+    is_slow = True
+
+    def __init__(self, read: Read, read_and_undo: Read, state: Any) -> None:
+        super().__init__(read, state)
+        self._read_only, self.read = read, read_and_undo
+
+    def peek(self, view: ObjectView, question: Question) -> Any:
+        """Return question(the real object of *view*) as a frozen copy."""
+        return self._read_only(lambda _root: self._answer((view,), question, copies=True))
 
 
 class ViewMaker:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Hashable, Iterable
+from contextvars import Context
 from typing import Any, TypeVar
 
 from checker.model.system import Send
 from checker.objects.ground.choices import Choices
 from checker.objects.ground.clock import START, Instant
+from checker.objects.memory.lifetimes import Finalizers
 from checker.objects.memory.messages import pack
 from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.time_jumps import is_read_by_service
@@ -28,6 +30,8 @@ class Node:
         self.name = name
         self.numbers = itertools.count()  # of futures and tasks in this step
         self.choices = Choices()
+        self.finalizers = Finalizers()
+        self.pack = pack  # copies a message
         self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
         self.interleave = "awaits"  # see ObjectSystem
         self.has_read_clock = False
@@ -41,6 +45,7 @@ class Node:
         """Become a new machine, with an empty disk."""
         self.memory = NodeMemory()
         self.now = START
+        self.context: Context | None = None  # of a live node; a token of a variable is valid in only one context
 
     def begin_step(self) -> None:
         """Forget what the step before has sent, marked and replied."""
@@ -51,11 +56,11 @@ class Node:
 
     def send(self, target: Hashable, message: Any) -> None:
         """Send a copy of *message* to the node named *target*."""
-        self.sends.append(Send(target, pack(message)))
+        self.sends.append(Send(target, self.pack(message)))
 
     def reply(self, result: Any) -> None:
         """Answer a client, or anybody else outside of the system."""
-        self.replies.append(pack(result))
+        self.replies.append(self.pack(result))
 
     def mark(self, text: str) -> None:
         """Name what happens in this step (`became leader`): traces and coverage show it."""

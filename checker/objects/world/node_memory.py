@@ -21,7 +21,8 @@ class NodeMemory:
     """
 
     object: Any = None  # that `make` has returned
-    loop: Any = None  # the event loop, with its tasks and timers
+    runtime: Any = None  # what waits between steps, such as an event loop with its tasks and timers
+    sockets: Any = None  # with their connections, if the runtime has sockets
     variables: Changes = ()  # of global variables and class attributes
     ignored = IgnoredChanges(())  # the same for those that `ignore` names
     context: tuple[tuple[Any, Any], ...] = ()  # context variables with their values

@@ -35,6 +35,7 @@ from checker.objects.runtimes.aio.turns import (
     name_of,
     place_of,
     position_of,
+    surely_runs_service,
     task_of,
 )
 from checker.objects.world.guard import StepInterrupted
@@ -43,7 +44,6 @@ from checker.objects.world.replacements import LoopTimer
 
 _CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
-LOOP_TURN: Final = "loop_turn"
 PAUSED: Final = "the loop pauses"
 TURN_GAP: Final = (
     "tasks and callbacks started or woke each other, and other events did not come between all of these turns: "
@@ -186,7 +186,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 self.node.gaps.add(AWAIT_GAP)
                 is_offered = is_watched = False
             is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
-            if is_long or (is_offered and choices.decide(PAUSED)):
+            if is_long or (is_offered and choices.decide(PAUSED, self._is_pause_sure)):
                 self.tasks -= {task for task in self.tasks if task.done() and not task._log_traceback}
                 return
             STEP.has_run_service = False
@@ -207,6 +207,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             return any(not task.done() and task._fut_waiter is None for task in STEP.waiting)
         # The wait for a thread has outcomes of its own.
         return any(not task.done() and task._fut_waiter not in STEP.thread_futures for task in STEP.waiting)
+
+    def _is_pause_sure(self) -> bool:
+        """Check whether the next turn certainly runs code of the service, so that a pause before it matters."""
+        return self.node.interleave == "all" or any(map(surely_runs_service, (*self._ready, *self._due)))
 
     def _run_turn(self) -> None:
         """Run the callbacks that are ready now. Those that they schedule belong to the next turn."""
@@ -234,52 +238,44 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             if after is not None:
                 STEP.waiting.append(task)
 
-    def fire(self, in_order: bool) -> bool:
-        """Advance the clock to the deadline of a timer, and make its callback ready. Return False if there is none.
+    def fire(self, in_order: bool) -> None:
+        """Advance the clock to the deadline of a timer, and make its callback ready.
 
         It is the next timer if they fire *in_order*. Otherwise the search chooses.
         """
-        if not self.timers:
-            return False
         STEP.has_run_service = False
         possible = self.timers[:1] if in_order else self.timers
         chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
         timer = self.timers.pop(chosen.place)
         self.node.now = max(self.node.now, float(timer.when()))
         self._ready.append(timer)
-        return True
 
     def has_unfinished_work(self) -> bool:
         """Check whether `proceed` has something to do."""
         return bool(self._ready or self._due or [*self._threads.unfinished(), *self.sockets.unfinished()])
 
-    def proceed(self) -> bool:
-        """Continue what an earlier step has left unfinished. Return False if there is nothing."""
+    def proceed(self) -> None:
+        """Continue what an earlier step has left unfinished."""
         work = [*self._threads.unfinished(), *self.sockets.unfinished()]
         if self._ready or self._due:
             work.append(Unfinished(self._name_of_next_turn(), _continue))
-        if not work:
-            return False
         STEP.has_run_service = False
         self.node.choose(work).finish()
-        return True
 
     def _name_of_next_turn(self) -> str:
         handles: list[Any] = [*self._ready, *self._due]
         tasks = [task for task in map(task_of, handles) if task is not None]
         return f"continue {place_of(tasks[0]) if tasks else name_of(handles[0]._callback)}"
 
-    def close_tasks(self) -> bool:
-        """End all tasks, because the search continues elsewhere. Return whether there were any.
+    def close_tasks(self) -> None:
+        """End all tasks, because the search continues elsewhere.
 
         Python would end them when it finds that nobody needs them any more, and run their `finally` blocks then. This
         must not happen in the middle of another step.
         """
-        had_tasks = bool(self.tasks)
-        if not had_tasks and not self.sockets.connections:
-            self.sockets.forget()
-            return False
         self.sockets.forget()
+        if not self.tasks:
+            return
         with self._running(), _without_logs():
             STEP.is_over = True
             while self.tasks:
@@ -288,7 +284,6 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                     asyncio.tasks._unregister_task(task)
                     task._log_destroy_pending = False
                     _close(task.get_coro())
-        return had_tasks
 
     @contextmanager
     def _running(self) -> Iterator[None]:

@@ -21,7 +21,7 @@ from attrs import evolve
 from checker.model.system import ActorId, Send
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.runtimes.aio.transports import Endpoint, StreamConnection, StreamServer
-from checker.objects.runtimes.aio.turns import STEP, Unfinished
+from checker.objects.runtimes.aio.turns import STEP, Unfinished, waits_for_any_bytes
 from checker.objects.world.network.addresses import Address, AddressBook
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.node import Node
@@ -199,14 +199,15 @@ class Sockets:
     def _read_or_delay(self, connection: StreamConnection) -> None:
         """Let the search decide whether the protocol reads its backlog in this step."""
         choices, is_data = self.node.choices, connection.backlog[-1].kind == "data"
-        place, may_delay = len(choices.taken), self._may_delay(connection)
+        place, may_delay, is_sure = len(choices.taken), self._may_delay(connection), None
         # Whether the reader of a stream takes whatever has arrived shows only when the step has run.
         if not may_delay and is_data and isinstance(connection.protocol, asyncio.StreamReaderProtocol):
             may_delay, STEP.delay_place = True, place
+            is_sure = partial(waits_for_any_bytes, connection.protocol)
         elif is_data and is_service_module(type(connection.protocol).__module__):
             may_delay = True
             self.node.gaps.add(SPLIT_GAP)
-        if may_delay and choices.decide(DELAYED):
+        if may_delay and choices.decide(DELAYED, is_sure):
             STEP.delay_place = None
         else:
             self._read(connection)

@@ -21,11 +21,10 @@ from checker.objects.ground.redirects import original, redirect
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
 from checker.objects.runtimes.aio.raw_sockets import VirtualSocket
-from checker.objects.runtimes.aio.turns import STEP
+from checker.objects.runtimes.aio.turns import STEP, read_stream
 
 _ABSENT: Final = object()
 _TASK: Final = asyncio.Task
-_READ: Final = asyncio.StreamReader.read
 Patch = tuple[Any, str, Any]  # the owner of a name, the name, and its stand-in
 
 
@@ -39,13 +38,6 @@ def _new_socket(kind: Any, family: int = -1, type: int = -1, proto: int = -1, fi
     if kind is socket.socket and fileno is None and _node_loop() is not None:
         return VirtualSocket(family, type, proto)
     return socket.SocketType.__new__(kind)
-
-
-async def _read(reader: asyncio.StreamReader, n: int = -1) -> bytes:
-    """Read from a stream, and note it if the result depends on how the bytes have arrived."""
-    data = await _READ(reader, n)
-    STEP.has_read_unframed |= n > 1 and bool(data)
-    return data
 
 
 class _AnyTask(type):
@@ -145,7 +137,7 @@ async def _run_in_worker(_backend: Any, function: Any, given: Any, *_others: Any
 
 _ALWAYS: Final[tuple[Patch, ...]] = (
     (socket.socket, "__new__", staticmethod(_new_socket)),
-    (asyncio.StreamReader, "read", _read),
+    (asyncio.StreamReader, "read", read_stream),
     (asyncio, "Task", _LoopTask),
     (zlib, "compressobj", _recorded(zlib.compressobj)),
     (zlib, "decompressobj", _recorded(zlib.decompressobj)),

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import gc
+import sys
 import types
 from collections.abc import Callable, Iterator
 from typing import Any, Final
@@ -19,7 +20,29 @@ from attrs import frozen
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.runtimes.aio.transports import TransportBase
 
+_READ: Final = asyncio.StreamReader.read
 _WRAPPERS: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
+
+
+def _always(_variables: Any) -> bool:
+    return True
+
+
+# The coroutines of asyncio that return or raise when they are woken, and the condition on their variables for that.
+_RETURNS_WHEN_WOKEN: Final[dict[types.CodeType, Callable[[Any], Any]]] = {
+    **{
+        function.__code__: _always
+        for function in (
+            *(asyncio.sleep, vars(asyncio.tasks)["__sleep0"], asyncio.wait, vars(asyncio.tasks)["_wait"]),
+            *(asyncio.Event.wait, asyncio.Lock.acquire, asyncio.Lock.__aenter__, asyncio.Semaphore.acquire),
+            *(asyncio.to_thread, vars(asyncio.tasks)["_cancel_and_wait"]),
+        )
+    },
+    asyncio.Queue.get.__code__: lambda variables: not variables["self"].empty(),
+    asyncio.Queue.put.__code__: lambda variables: not variables["self"].full(),
+    # Before Python 3.12 it has a task of its own, and waits again if it has to cancel that.
+    asyncio.wait_for.__code__: lambda variables: sys.version_info >= (3, 12) or variables["fut"].done(),
+}
 
 
 @frozen(repr=False)
@@ -104,6 +127,37 @@ def is_service_callback(callback: Any) -> bool:
     owner = getattr(callback, "__self__", None)
     served = owner.protocol if isinstance(owner, TransportBase) else None
     return is_service_module(getattr(callback, "__module__", None) if served is None else type(served).__module__)
+
+
+def surely_runs_service(handle: Any) -> bool:
+    """Check whether *handle*, which is ready, certainly runs code of the service. False means that it may not."""
+    if handle.cancelled():
+        return False
+    task = task_of(handle)
+    if task is None:
+        return is_service_callback(handle._callback)
+    frames = [frame for _, frame, _ in _frames_of(task)]
+    while frames and not is_service_module(frames[-1].f_globals.get("__name__")):
+        frame = frames.pop()
+        returns = _RETURNS_WHEN_WOKEN.get(frame.f_code)
+        if returns is None or not returns(frame.f_locals):
+            return False
+    return bool(frames)
+
+
+async def read_stream(reader: asyncio.StreamReader, n: int = -1) -> bytes:
+    """Read from a stream, and note it if the result depends on how the bytes have arrived."""
+    data = await _READ(reader, n)
+    STEP.has_read_unframed |= n > 1 and bool(data)
+    return data
+
+
+def waits_for_any_bytes(protocol: Any) -> bool:
+    """Check whether a task waits in `read(n)` for the stream of *protocol*, and so takes whatever bytes arrive."""
+    waiter = getattr(protocol._stream_reader, "_waiter", None)
+    tasks = [getattr(wake, "__self__", None) for wake, _ in getattr(waiter, "_callbacks", None) or ()]
+    frames = [frame for task in tasks if isinstance(task, asyncio.tasks.Task) for _, frame, _ in _frames_of(task)]
+    return any(frame.f_code is read_stream.__code__ and frame.f_locals["n"] > 1 for frame in frames)
 
 
 def name_of(callback: Any) -> str:

@@ -1,0 +1,242 @@
+"""Takes one node forward: starts its process, hands it an event, and crashes it. Nothing here goes back."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import inspect
+import os
+import tempfile
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from attrs import frozen
+
+from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
+from checker.objects.ground.choices import NodeEvent, without_options
+from checker.objects.runtimes.aio.runtime import AsyncioRuntime
+from checker.objects.runtimes.aio.sockets import Sockets
+from checker.objects.runtimes.aio.stand_ins import redirect_loops
+from checker.objects.runtimes.base import Action, Runtime
+from checker.objects.runtimes.plain import PlainRuntime
+from checker.objects.steps.control import Control
+from checker.objects.world import disk
+from checker.objects.world.guard import GUARD, StepInterrupted
+from checker.objects.world.network.addresses import AddressBook
+from checker.objects.world.network.packets import Datagram, Segment
+from checker.objects.world.node import Node
+from checker.objects.world.node_memory import NodeMemory
+from checker.objects.world.randomness import FIXED
+from checker.objects.world.time_jumps import TIME_JUMP, jump
+
+RESTART: Final = "restart"
+POWER_FAILURE: Final = "power_failure"
+START: Final = "start"  # a node sends what its object has sent while it was made
+_LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
+_OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
+
+Make = Callable[[Any, Node], Any]
+OnMessage = Callable[[Any, Any, Any], Any]
+
+
+@frozen
+class UserProgram:
+    """The user's code and settings, as `ObjectSystem` has got them. `numbered` names the events that take a number."""
+
+    make: Make
+    on_message: OnMessage
+    on_disconnect: Callable[[Any, Any], Any] | None
+    events: Mapping[str, Callable[..., Any]]
+    on_command: Callable[[Any, str], Any] | None
+    numbered: frozenset[str]
+    packages: tuple[str, ...]
+    ignore: tuple[str, ...]
+    files: Mapping[str, bytes | None]
+    explores_random: bool
+    timers_in_order: bool
+    interleave: str
+
+
+class NodeDriver:
+    """Runs the program of one system on any of its nodes. `begin` and `handle` must be called within `controlled`."""
+
+    def __init__(self, actors: Iterable[ActorId], program: UserProgram) -> None:
+        self.program = program
+        self._order = {actor: place for place, actor in enumerate(actors)}
+        folders = [Path.cwd(), Path(tempfile.gettempdir()), Path(os.path.expanduser("~"))]  # noqa: PTH111  # never raises
+        self._folder = str(folders[0])
+        self._given_folders = frozenset(str(one) for folder in folders for one in (folder, *folder.parents))
+        handlers = program.on_message, program.on_disconnect, program.on_command, *program.events.values()
+        functions = [one for one in (program.make, *handlers) if one]
+        self.control = Control(functions, program.packages, program.ignore, self._order)
+        self.runtime: Runtime = PlainRuntime()
+        if self.control.names_asyncio or any(map(inspect.iscoroutinefunction, functions)):
+            self.runtime = AsyncioRuntime(timers_in_order=program.timers_in_order)
+        redirect_loops()
+        self.addresses = AddressBook(self._order)
+        self.hears_of_connections = program.on_disconnect is not None or self.runtime.has_sockets
+        self.sends_at_start = self.listens_at_start = self.has_read_clock = False
+        self.gaps: set[str] = set()  # what the steps of all nodes have left out
+        self._crashes = frozenset({RESTART, POWER_FAILURE} - program.events.keys())
+
+    def new_node(self, actor: ActorId) -> Node:
+        """Return a machine for *actor*, on which nothing runs yet."""
+        node = Node(actor)
+        node.interleave, node.explores_random = self.program.interleave, self.program.explores_random
+        node.folder, node.given_folders, node.gaps = self._folder, self._given_folders, self.gaps
+        return node
+
+    def is_crash(self, event: NodeEvent) -> bool:
+        """Check whether *event* ends the process of its node, and starts a new one."""
+        bare = without_options(event)
+        return type(bare) is Local and bare.kind in self._crashes
+
+    def idle_kinds(self, node: Node) -> tuple[str, ...]:
+        """Return the events of the runtime that are impossible for *node* now."""
+        if not self.runtime.kinds:
+            return ()
+        pending = self.runtime.pending_events(node)
+        return tuple([kind for kind in self.runtime.kinds if kind not in pending and kind not in self.program.events])
+
+    def sends_of(self, node: Node) -> tuple[Send, ...]:
+        """Return what *node* has sent in its step. Only the order of messages to the same target matters."""
+        if len(node.sends) > 1:
+            node.sends.sort(key=lambda send: self._order.get(send.target, -1))
+        return tuple(node.sends)
+
+    def controlled(self, node: Node, act: Callable[[], Any], settle: Callable[[], None]) -> Any:
+        """Return what *act* returns in the world of *node*. Then *settle* decides what becomes of its finalizers."""
+        collects = gc.isenabled()
+        gc.disable()  # it runs finalizers, and would do so in some runs only
+        self.control.enter(node)
+        try:
+            GUARD.begin()
+            try:
+                node.finalizers.begin()
+                return act()
+            finally:
+                if GUARD.interruption is not None:
+                    raise GUARD.interruption
+        except StepInterrupted as interruption:
+            first = interruption
+        except BaseException as error:
+            if isinstance(error, _LET_THROUGH) or type(error).__name__ in _OF_TEST_RUNNERS:
+                raise
+            raise RuntimeError(f"the step ended with {error!r}").with_traceback(error.__traceback__) from None
+        finally:
+            GUARD.end()
+            settle()
+            self.control.leave()
+            self.has_read_clock |= node.has_read_clock
+            if collects:
+                gc.enable()
+        raise GUARD.error_for(first)
+
+    # --- processes ----------------------------------------------------------------------------------------------------
+
+    def begin(self, node: Node) -> None:
+        """Make a new object on a new disk. What it sends goes out with the node's first event."""
+        node.reset()
+        disk.fill(node, self.program.files)
+        self.control.variables.reset()
+        self.control.begin_process()
+        FIXED.begin_step()
+        self._start(node)
+        if node.sends:
+            node.memory.unsent = node.sends
+            self.sends_at_start = True
+        node.begin_step()
+
+    def _start(self, node: Node) -> None:
+        memory = node.memory
+        memory.object = None
+        if self.runtime.has_sockets:
+            memory.sockets = Sockets(node, self.addresses) if memory.sockets is None else memory.sockets.after_crash()
+        make = partial(self.program.make, node.name, node)
+        memory.object = self.control.context.run(self.runtime.start, node, make)
+        self.listens_at_start |= memory.sockets is not None and bool(memory.sockets.servers)
+
+    def end_waiting_code(self, node: Node) -> bool:
+        """End the tasks of *node*. Return whether this may have changed objects."""
+        has_changed = self.runtime.crash(node)
+        if has_changed:
+            self.control.variables.forget_reading()
+        return has_changed
+
+    def _crash(self, node: Node) -> None:
+        """End the process of a node. What its tasks and finalizers do in the end has no effect."""
+        memory, now, variables = node.memory, node.now, self.control.variables
+        changes = self.control.suspend()
+        node.memory = NodeMemory()
+        node.memory.runtime = memory.runtime
+        self.end_waiting_code(node)
+        node.finalizers.disarm()
+        memory.end_process()
+        variables.reset()
+        variables.write(changes)
+        variables.reset(keeps_shared=True)  # the new process imports the modules again
+        del changes
+        node.memory, node.now = memory, now
+        node.begin_step()
+        self.control.begin_process()
+
+    # --- events -------------------------------------------------------------------------------------------------------
+
+    def handle(self, node: Node, chosen: NodeEvent, unpack: Callable[[Any], Any]) -> bool:
+        """Let the object handle an event. Return False if that is impossible. *unpack* copies a message."""
+        FIXED.begin_step()
+        self.control.variables.forget_reading()
+        event = without_options(chosen)
+        if type(event) is Local and event.kind in self._crashes:
+            self._crash(node)
+            node.choices.begin(chosen)
+            if event.kind == POWER_FAILURE:
+                disk.lose_power(node)
+            self._start(node)
+            return True
+        node.choices.begin(chosen)
+        if node.memory.unsent:
+            node.sends += node.memory.unsent
+            del node.memory.unsent
+        name = event.kind if isinstance(event, Local) else "on_message"
+        return self.control.context.run(self.runtime.handle, node, self._action(node, event, unpack), name) is not False
+
+    def _action(self, node: Node, event: Event, unpack: Callable[[Any], Any]) -> Action:
+        memory, program = node.memory, self.program
+        if isinstance(event, Deliver):
+            if type(event.message) in (Datagram, Segment):
+                return partial(memory.sockets.receive, event.source, event.message)
+            return partial(_always_possible, program.on_message, memory.object, event.source, unpack(event.message))
+        if isinstance(event, Disconnected):
+            return partial(self._disconnect, memory, event.peer)
+        if isinstance(event, ClientCommand):
+            command = program.on_command
+            return _impossible if command is None else partial(_always_possible, command, memory.object, event.text)
+        if event.kind in program.numbered:
+            return partial(program.events[event.kind], memory.object, event.number)
+        if event.kind in program.events:
+            return partial(program.events[event.kind], memory.object)
+        if event.kind == START:
+            return lambda: bool(node.sends)
+        if event.kind == TIME_JUMP:
+            return partial(jump, node)
+        return self.runtime.pending_events(node).get(event.kind, _impossible)
+
+    def _disconnect(self, memory: NodeMemory, peer: ActorId) -> Any:
+        """Tell the sockets of the node and its object that the connection to *peer* was lost."""
+        concerns = memory.sockets is not None and memory.sockets.lose_peer(peer)
+        if self.program.on_disconnect is None:
+            return concerns
+        return _always_possible(self.program.on_disconnect, memory.object, peer)
+
+
+def _always_possible(handler: Callable[..., Any], *given: Any) -> Any:
+    """Call a handler whose result means nothing, unless it is a coroutine."""
+    result = handler(*given)
+    return result if result is not None and asyncio.iscoroutine(result) else None
+
+
+def _impossible() -> bool:
+    return False

@@ -1,0 +1,265 @@
+"""Live nodes of an `ObjectSystem`: each run has objects of its own, which take one event after the other.
+
+`checker/model/live.py` has the contract. A step is that of `driver.py`, in the same closed world as in a search, but
+nothing is saved or compared. Three things would need a way back:
+
+* An event can change its node and then return False. A sample of each kind of event is saved first. If one of them
+  shows such a change, all later ones of this kind are saved, and put back when they return False (`undo.py`).
+* A method that a property calls can change the node. It is saved first too, unless `pure_methods.py` finds no need.
+* A search learns only by running a step whether a pause of the event loop matters. A live node pauses where that is
+  certain beforehand, so each of its outcomes is one of `System.step`.
+"""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final
+
+from checker.errors import CannotCheckError, CheckerError, UsageError
+from checker.model.live import Answer, Chooser, Request
+from checker.model.step_runner import MAX_OUTCOMES
+from checker.model.system import ActorId, Disconnected, Event, Local, State, Step
+from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
+from checker.objects.ground.clock import Instant
+from checker.objects.memory.lifetimes import collect_garbage
+from checker.objects.memory.messages import deliver, pack_lazily
+from checker.objects.memory.saved_contents import PRESENT
+from checker.objects.memory.variables import Changes
+from checker.objects.steps.driver import START, NodeDriver
+from checker.objects.steps.live_state import LiveState
+from checker.objects.steps.runner import dropped_effect_gap
+from checker.objects.steps.undo import EffectSample, SavedNode
+
+_MOST_YOUNG_OBJECTS: Final = 200  # each step lists them
+_PAUSE_GAP: Final = (
+    "sampled runs paused an event loop or delayed data only where asyncio's own waits show that this matters: a search "
+    "with bounds also tries it behind the waits of libraries"
+)
+_SLOTS_GAP: Final = "sampled runs did not call the __del__ of objects with __slots__: add '__weakref__' to the slots"
+_CACHE_GAP: Final = (
+    "sampled runs emptied an lru_cache after each step, since a step has imported its module: import it at the top"
+)
+
+
+class LiveObjects:
+    """The `LiveNodes` of an `ObjectSystem`."""
+
+    width = 1
+
+    def __init__(self, actors: Iterable[ActorId], driver: NodeDriver, read_names: set[str]) -> None:
+        self._actors, self._driver, self._read_names = tuple(actors), driver, read_names
+        self._sample = EffectSample(driver.program.events)
+        self._runs: dict[int, dict[ActorId, LiveNode]] = {}
+        weakref.finalize(self, _abandon, self._runs)
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        """Make new objects for *run*, and return their initial states."""
+        self._end(run)
+        nodes = self._runs[run] = {}
+        for actor in self._actors:
+            nodes[actor] = LiveNode(self._driver, actor, self._sample, self._read_names)
+            nodes[actor].begin()
+        return {actor: node.state for actor, node in nodes.items()}
+
+    def take(self, requests: Sequence[Request]) -> list[Answer]:
+        """Return the answer to each request."""
+        return [self._runs[run][actor].take(event, chooser) for run, actor, event, chooser in requests]
+
+    def idle_kinds(self, run: int, actor: ActorId) -> Sequence[str]:
+        """Return kinds of events that are impossible for *actor* now, such as `timer` if it has none."""
+        return self._runs[run][actor].idle_kinds
+
+    def close(self) -> None:
+        """End all runs."""
+        for run in list(self._runs):
+            self._end(run)
+
+    def _end(self, run: int) -> None:
+        for node in self._runs.pop(run, {}).values():
+            node.end()
+
+
+def _abandon(runs: dict[int, dict[ActorId, LiveNode]]) -> None:
+    """Keep the finalizers of runs that nobody has closed from the real world."""
+    for nodes in runs.values():
+        for node in nodes.values():
+            node.node.finalizers.disarm_kept()
+
+
+class LiveNode:
+    """One actor of one run."""
+
+    def __init__(self, driver: NodeDriver, actor: ActorId, sample: EffectSample, read_names: set[str]) -> None:
+        self._driver, self._control, self._sample, self.read_names = driver, driver.control, sample, read_names
+        self.node = driver.new_node(actor)
+        self.node.pack = pack_lazily
+        self.state: LiveState | None = None
+        self.idle_kinds: tuple[str, ...] = ()
+
+    @property
+    def object(self) -> Any:
+        """Return the user's object."""
+        return self.node.memory.object
+
+    def begin(self) -> None:
+        """Make the object."""
+
+        def act() -> None:
+            self._driver.begin(self.node)
+            self._control.save(self.node)
+            self._note_state()
+
+        self._controlled(act)
+
+    def end(self) -> None:
+        """End the tasks and finalizers of the node, and forget its objects."""
+        self.state, node = None, self.node
+        if self._driver.runtime.kinds:
+            with suppress(CheckerError):  # a `finally` block makes a refused call
+                self._driver.controlled(node, partial(self._driver.end_waiting_code, node), node.finalizers.disarm)
+        node.finalizers.disarm_kept()
+        node.reset()
+
+    # --- events -------------------------------------------------------------------------------------------------------
+
+    def take(self, event: Event, chooser: Chooser) -> Answer:
+        """Return the reaction to *event*, what the node raised, or None if the event is impossible."""
+        if type(event) is Local:
+            if event.kind in self.idle_kinds:
+                return None
+        elif type(event) is Disconnected and not self._driver.hears_of_connections:
+            return None
+        choices = self.node.choices
+        try:
+            choices.chooser = chooser
+            step: Step | None = self._controlled(partial(self._step, event, event))
+            if step is None and any(count > 1 for _, count in choices.taken):
+                choices.chooser = None
+                return self._first_possible(event)
+        except UsageError:
+            raise
+        except Exception as error:
+            return error
+        return step
+
+    def _first_possible(self, event: Event) -> Step | None:
+        """Return the first outcome of an event that is impossible with some of its options."""
+        chosen: NodeEvent = event
+        for _ in range(MAX_OUTCOMES):
+            step: Step | None = self._controlled(partial(self._step, event, chosen))
+            following = next_choice(event, self.node.choices.taken)
+            if step is not None or following is None:
+                return step
+            chosen = following
+        raise too_many_choices()
+
+    def _handle_or_undo(self, event: Event, chosen: NodeEvent) -> bool:
+        """Let the object handle an event. If that is impossible, take back what it has changed, and return False."""
+        node, driver = self.node, self._driver
+        unsent, saved = node.memory.unsent, None
+        if type(event) is Local and not unsent and self._sample.is_due(event.kind):
+            saved = SavedNode(driver, node)
+            if saved.delays_a_death:
+                saved.release()
+                saved = None
+        try:
+            if driver.handle(node, chosen, deliver):
+                return True
+            if unsent:
+                node.memory.unsent = unsent
+            elif type(event) is Local and event.kind in driver.program.events:
+                self._undo(event.kind, saved)
+            return False
+        finally:
+            if saved is not None:
+                saved.release()
+
+    def _undo(self, kind: str, saved: SavedNode | None) -> None:
+        node = self.node
+        self._sample.note_impossible(kind)
+        if node.sends or node.replies:
+            node.gaps.add(dropped_effect_gap(kind, "sent a message"))
+            self._sample.with_effects.add(kind)
+        if saved is not None:
+            self._control.save(node)
+            is_other_state, has_changed = saved.changes()
+            if is_other_state and not (node.sends or node.replies):
+                node.gaps.add(dropped_effect_gap(kind, "changed its node"))
+            if has_changed:
+                self._sample.with_effects.add(kind)
+                saved.put_back()
+
+    def _step(self, event: Event, chosen: NodeEvent) -> Step | None:
+        node, driver, variables = self.node, self._driver, self.node.memory.variables
+        if not self._handle_or_undo(event, chosen):
+            return None
+        self._control.save(node)
+        crashes = driver.is_crash(event)
+        if variables is not node.memory.variables and not crashes:
+            self._check_variables(variables)
+        if node.choices.missed is not None:
+            node.gaps.add(_PAUSE_GAP)
+        self._note_state()
+        return Step(
+            self.state, driver.sends_of(node), tuple(node.marks), tuple(node.replies), node.choices.text, crashes
+        )
+
+    def _note_state(self) -> None:
+        memory, driver = self.node.memory, self._driver
+        self.node.context = self._control.context
+        self.state = LiveState(self, type(memory.object))
+        self.idle_kinds = driver.idle_kinds(self.node)
+        if driver.sends_at_start and not memory.unsent and START not in driver.program.events:
+            self.idle_kinds += (START,)
+
+    def _check_variables(self, before: Changes) -> None:
+        """Note what is not modelled of the variables that a step has changed."""
+        node, sharing = self.node, self._control.sharing
+        if any(number < 0 for number, _ in node.memory.variables):
+            node.gaps.add(_CACHE_GAP)
+        try:
+            gap = sharing.check(node.name, before, node.memory.variables)
+        except CannotCheckError:
+            SavedNode(self._driver, node).release()  # it notes which of the shared objects this node holds by now
+            gap = sharing.check(node.name, before, node.memory.variables)
+        if gap is not None:
+            node.gaps.add(gap)
+
+    def _controlled(self, act: Callable[[], Any]) -> Any:
+        collect_garbage(_MOST_YOUNG_OBJECTS)
+        present = PRESENT.begin_step()
+        try:
+            return self._driver.controlled(self.node, act, self._keep_finalizers)
+        finally:
+            PRESENT.end_step(present, None)
+
+    def _keep_finalizers(self) -> None:
+        if not self.node.finalizers.keep():
+            self.node.gaps.add(_SLOTS_GAP)
+
+    # --- reading ------------------------------------------------------------------------------------------------------
+
+    def read(self, question: Callable[[Any], Any]) -> Any:
+        """Return question(object). The question changes nothing."""
+        Instant.now = self.node.now
+        if self._control.can_peek(self.node):
+            return self._control.peek(self.node, question)
+        return self._controlled(lambda: self._control.context.run(question, self.object))
+
+    def read_and_undo(self, question: Callable[[Any], Any]) -> Any:
+        """Return question(object), and take back what it has changed."""
+
+        def act() -> Any:
+            saved = SavedNode(self._driver, self.node)
+            try:
+                return self._control.context.run(question, self.object)
+            finally:
+                if saved.changes()[1]:
+                    saved.put_back()
+                saved.release()
+
+        Instant.now = self.node.now
+        return self._controlled(act)

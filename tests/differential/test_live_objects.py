@@ -1,0 +1,254 @@
+"""Live objects answer as `System.step` does: random runs are taken by both, and compared after each event."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import random
+import re
+from contextlib import closing
+from functools import partial
+from importlib import import_module
+
+import pytest
+from attrs import evolve
+
+from checker import Deliver, Disconnected, Local, ObjectSystem, Step
+from checker.model.live import SteppedNodes, live_nodes
+from checker.objects.ground.libraries import LIBRARIES
+from checker.objects.memory.paths import contents
+from checker.objects.world.network.packets import Segment
+from tests.unit.objects import services
+from tests.unit.objects.busy import Busy
+from tests.unit.objects.scribbler import random_system
+from tests.unit.objects.test_interleaving import WAITS, Account
+
+from .test_idioms import IDIOMS, QUICK, Subject
+
+RARE = ("restart", "power_failure", "time_jump")
+
+
+class Run:
+    """The messages of one random run. Each channel keeps its order."""
+
+    def __init__(self, system, seed):
+        self.system, self.numbers = system, random.Random(seed)
+        self.channels, self.count = {}, 0
+
+    def next_event(self):
+        numbers, actors = self.numbers, self.system.actors
+        waiting = [channel for channel, messages in self.channels.items() if messages]
+        if waiting and numbers.random() < 0.6:
+            source, target = numbers.choice(waiting)
+            return target, Deliver(source, self.channels[source, target].pop(0))
+        if numbers.random() < 0.02:
+            return numbers.choice(actors), Disconnected(numbers.choice(actors))
+        kinds = self.system.local_kinds
+        (kind,) = numbers.choices(kinds, [1 if kind.name in RARE else 10 for kind in kinds])
+        self.count += kind.numbered
+        return numbers.choice(actors), Local(kind.name, self.count * kind.numbered)
+
+    def send(self, actor, step):
+        for send in step.sends:
+            self.channels.setdefault((actor, send.target), []).append(send.message)
+
+
+def data_of(system, state):
+    """The number of a task depends on the step that has made it, and tells no states apart."""
+    return system.read(state, partial(contents, ignore=(*system.ignored, "_number"), stops_at=LIBRARIES | {"asyncio"}))
+
+
+def without_date(message):
+    """`System.step` takes two states for one if only their clocks differ, so a server of HTTP may name another date."""
+    return evolve(message, data=re.sub(rb"(?i)date: .*", b"", message.data)) if type(message) is Segment else message
+
+
+def outcome(system, answer):
+    if answer is None or isinstance(answer, Exception):
+        return type(answer)
+    sends = [(send.target, without_date(send.message)) for send in answer.sends]
+    return sends, answer.marks, answer.outputs, answer.choice, answer.disconnects, data_of(system, answer.state)
+
+
+def compare(system, *, length=20, rounds=1):
+    """Take two runs in turns: drawn, repeated on live nodes by their choices, and stepped. Return the choices."""
+    choices = set()
+    with closing(system.live()) as drawn, closing(system.live()) as repeated:
+        stepped = SteppedNodes(system)
+        for first in range(0, 2 * rounds, 2):
+            runs = {number: Run(system, first + number) for number in (0, 1)}
+            for number in runs:
+                begun = [nodes.begin(number).values() for nodes in (drawn, repeated, stepped)]
+                data = [[data_of(system, state) for state in states] for states in begun]
+                assert data[0] == data[1] == data[2]
+            for number in (0, 1) * length:
+                if number not in runs:
+                    continue
+                actor, event = runs[number].next_event()
+                (answer,) = drawn.take([(number, actor, event, runs[number].numbers)])
+                choice = getattr(answer, "choice", "")
+                others = [nodes.take([(number, actor, event, choice)])[0] for nodes in (repeated, stepped)]
+                if event == Local("power_failure") and isinstance(others[1], Exception):
+                    del runs[number]  # `System.step` raises if any outcome does
+                    continue
+
+                assert outcome(system, answer) == outcome(system, others[0]) == outcome(system, others[1]), event
+                choices.add(choice)
+                if isinstance(answer, Exception):
+                    del runs[number]
+                elif answer is not None:
+                    runs[number].send(actor, answer)
+    return choices
+
+
+def idiom_system(idiom):
+    return ObjectSystem(
+        ["a", "b"], lambda _name, _node: Subject(idiom), events={"add": Subject.add, "look": Subject.look}
+    )
+
+
+def compare_idiom(name):
+    """The garbage collector runs between all steps, so a finalizer that is not held back would run there."""
+    system = idiom_system(IDIOMS[name])
+    seen = []
+    for nodes in (live_nodes(system), SteppedNodes(system)):
+        numbers = random.Random(0)
+        seen.append([])
+        with closing(nodes):
+            for place in range(40):
+                for run in (0, 1) if place % 20 == 0 else ():
+                    nodes.begin(run)
+                kind = numbers.choice(["add", "add", "add", "look", "look", "restart"])
+                run = numbers.randrange(2)
+                (step,) = nodes.take([(run, numbers.choice("ab"), Local(kind), "")])
+                if isinstance(step, IndexError):  # some idioms can add only twice
+                    step = Step(nodes.begin(run)["a"])
+                seen[-1].append(step.state.seen)
+                gc.collect(1)
+
+    assert seen[0] == seen[1]
+
+
+@pytest.mark.parametrize("name", QUICK)
+def test_an_idiom_counts_the_same(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    compare_idiom(name)
+
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", IDIOMS)
+def test_each_idiom_counts_the_same(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+    compare_idiom(name)
+    gc.collect()
+
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_random_class(seed):
+    compare(random_system(seed))
+
+
+def busy_system(seed):
+    numbers = random.Random(seed)
+    program = [[numbers.randrange(99) for _ in range(3)] for _ in range(3)]
+    return ObjectSystem(
+        ("a",),
+        lambda _name, node: Busy(node, program),
+        on_message=Busy.on_message,
+        events={"go": Busy.go},
+        timers=numbers.choice(["in order", "any order"]),
+        interleave=numbers.choice(["awaits", "awaits", "all"]),
+    )
+
+
+def test_a_random_service():
+    compare(busy_system(0), length=8)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(1, 12))
+def test_more_random_services(seed):
+    compare(busy_system(seed), length=12, rounds=2)
+
+
+@pytest.mark.parametrize("name", ["Workshop", "AskingWithWaitFor", "Tidying", "Failing", "Greeting"])
+def test_a_service(name):
+    compare(services.system_of(getattr(services, name), "a", "b"), length=12)
+
+
+@pytest.mark.parametrize("wait", sorted(WAITS.keys() - {"no wait"}))
+def test_another_event_comes_during_each_kind_of_wait(wait):
+    system = ObjectSystem(["it"], lambda _name, _node: Account(wait, 99), events={"go": Account.go})
+
+    choices = compare(system, length=8)
+
+    assert any("pauses" in choice or "waits" in choice for choice in choices)
+
+
+class Collector:
+    """Takes whatever bytes its stream has."""
+
+    def __init__(self):
+        self.pieces, self.writer = [], None
+
+    async def start(self):
+        await asyncio.start_server(self.serve, port=1)
+        return self
+
+    async def serve(self, reader, _writer):
+        while data := await reader.read(100):
+            self.pieces.append(data)
+
+    async def write(self):
+        if self.writer is None:
+            _, self.writer = await asyncio.open_connection("a", 1)
+        self.writer.write(b"x")
+
+
+def test_data_for_a_reader_of_any_bytes_is_delayed():
+    system = ObjectSystem(["a"], lambda _name, _node: Collector().start(), events={"write": Collector.write})
+
+    assert "not read yet" in compare(system, length=14, rounds=2)
+
+
+def example(place):
+    module, _, name = place.partition(":")
+    system = getattr(import_module(f"examples.{module}"), name)
+    return system if isinstance(system, ObjectSystem) else system.system
+
+
+@pytest.mark.parametrize("place", ["mutex:mutexes", "small_raft:raft", "async_lock:mended_locks"])
+def test_an_example(place):
+    compare(example(place))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("place", "library"),
+    [
+        ("small_raft:careless", "json"),
+        ("async_lock:locks", "asyncio"),
+        ("http_payments:payments", "aiohttp"),
+        ("pysyncobj.store:stores", "pysyncobj"),
+    ],
+)
+def test_long_runs_of_an_example(place, library):
+    pytest.importorskip(library)
+
+    compare(example(place), length=40, rounds=3)
+
+
+@pytest.mark.slow
+def test_services_on_libraries():
+    for name in ("aiohttp", "httpx", "kademlia", "starlette", "uvicorn", "websockets"):
+        pytest.importorskip(name)
+    from tests.unit.objects.web_services import PAIRS, locks
+
+    for pair in PAIRS:
+        compare(locks(pair, is_broken=False), length=14)

@@ -1,0 +1,242 @@
+"""Live nodes go forward in a closed world, and their states can be read. `tests/differential` compares their steps."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import random
+import socket
+import time
+import tracemalloc
+import weakref
+from collections import defaultdict
+from contextlib import closing
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+
+import pytest
+
+from checker import Deliver, Local, ObjectSystem, UsageError
+from checker.objects.memory.messages import unpack
+from checker.objects.world.guard import BlockingCallError
+
+total = 0
+
+
+@dataclass
+class Order:
+    items: list
+
+
+class Shop:
+    def __init__(self, node):
+        self.node, self.orders, self.count, self.stock = node, [], 0, defaultdict(int)
+
+    def on_message(self, _sender, order):
+        order.items.append("seen")
+        self.orders.append(order)
+
+    def order(self):
+        self.orders.append(Order(["tea"]))
+        self.node.send("b", self.orders[-1])
+
+    def pick(self):
+        if self.node.choose(["a", "a, b", "c"]) == "c":
+            return False
+        self.count = self.node.choose([1, 2])
+        return None
+
+    def every_third(self):
+        self.count += 1
+        return self.count % 3 == 0
+
+    def add(self):
+        global total
+        total += 1
+        self.node.sleep(5)
+        Path("total").write_text(str(total))
+
+    def connect(self):
+        socket.socket().connect(("127.0.0.1", 9))
+
+    def take_order(self):
+        return self.orders.pop().items
+
+    def surroundings(self):
+        return total, Path("total").read_text(), time.time() - 1e9
+
+
+def shops():
+    events = {name: getattr(Shop, name) for name in ("order", "pick", "every_third", "add", "connect")}
+    return ObjectSystem(["a", "b"], lambda _name, node: Shop(node), Shop.on_message, events=events)
+
+
+@pytest.fixture
+def system():
+    return shops()
+
+
+@pytest.fixture
+def live(system):
+    with closing(system.live()) as nodes:
+        nodes.begin(0)
+        yield nodes
+
+
+def take(live, event, actor="a", chooser="", run=0):
+    return live.take([(run, actor, Local(event) if isinstance(event, str) else event, chooser)])[0]
+
+
+def test_sender_and_receivers_share_no_object(system, live):
+    sent = take(live, "order")
+    (send,) = sent.sends
+
+    take(live, Deliver("a", send.message), "b")
+    received = take(live, Deliver("a", send.message), "b").state
+
+    assert [order.items for order in received.orders] == [["tea", "seen"], ["tea", "seen"]]
+    assert sent.state.orders[0].items == ["tea"]
+    assert unpack(send.message) == Order(["tea"])
+    assert system.describe_message(send.message).startswith("Order")
+
+
+@pytest.mark.parametrize("choice", ["a, 1", "a, 2", "'a, b', 2"])
+def test_a_text_selects_its_outcome(system, live, choice):
+    choices = [step.choice for step in system.step("a", system.initial("a"), Local("pick"))]
+
+    assert choice in choices
+    assert take(live, "pick", chooser=choice).choice == choice
+
+
+def test_an_event_is_possible_if_one_of_its_options_is(system, live):
+    numbers = random.Random(0)
+
+    drawn = {take(live, "pick", chooser=numbers).choice for _ in range(40)}
+
+    assert drawn == {step.choice for step in system.step("a", system.initial("a"), Local("pick"))}
+
+
+def test_an_event_that_changes_its_node_and_returns_false_is_taken_back_and_named(system, live):
+    state = live.begin(0)["a"]
+
+    answers = [take(live, "every_third") for _ in range(40)]
+
+    assert answers == [None] * 40
+    assert state.count == 0
+    assert "every_third returned False after it had changed its node" in system.not_explored()
+
+
+def test_a_method_that_a_property_calls_changes_nothing(live):
+    state = take(live, "order").state
+
+    assert state.take_order() == ["tea"]
+    assert state.stock["tea"] == 0
+    assert isinstance(state, Shop)
+    assert vars(take(live, "order").state)["orders"] == [Order(["tea"])] * 2
+
+
+def test_each_node_of_each_run_has_its_own_variables_files_and_clock(system, live):
+    live.begin(1)
+    take(live, "add")
+    twice, other_node, other_run = take(live, "add"), take(live, "add", "b"), take(live, "add", run=1)
+
+    assert system.read(twice.state, Shop.surroundings) == (2, "2", 10)
+    assert other_node.state.surroundings() == other_run.state.surroundings() == (1, "1", 5)
+    assert total == 0
+
+
+def test_an_earlier_state_has_only_what_was_read_in_time(live):
+    earlier = take(live, "order").state
+    orders = earlier.orders
+
+    take(live, "order")
+
+    assert earlier.orders is orders and len(orders) == 1
+    with pytest.raises(UsageError, match="after the node had taken another event"):
+        _ = earlier.count
+
+
+def test_a_refused_call_is_the_answer(live):
+    answer = take(live, "connect")
+
+    assert isinstance(answer, BlockingCallError) and "opens a connection" in str(answer)
+
+
+@lru_cache(maxsize=4)
+def remembered(number):
+    return number
+
+
+@pytest.mark.parametrize(("ignore", "is_live"), [([], False), (["remembered"], True)])
+def test_a_cache_with_a_size_needs_steps_unless_it_is_ignored(ignore, is_live):
+    system = ObjectSystem(["a"], lambda _name, _node: remembered(1), ignore=ignore)
+
+    assert (system.live() is not None) == is_live
+
+
+class Cleaner:
+    """Has finalizers of each kind, which write a file. Only the garbage collector can find its garbage."""
+
+    def __init__(self):
+        self.itself = self
+
+    def __del__(self):
+        Path("by_del").touch()
+
+    def litter(self):
+        garbage = Cleaner()
+        garbage.steps = garbage.clean_up()
+        next(garbage.steps)
+        weakref.finalize(garbage, Path("by_finalize").touch)
+        self.reference = weakref.ref(garbage, lambda _reference: Path("by_callback").touch())
+
+    def clean_up(self):
+        try:
+            yield
+        finally:
+            Path("by_generator").touch()
+
+    async def wait(self):
+        try:
+            await asyncio.sleep(1)
+        finally:
+            Path("by_task").touch()
+
+
+@pytest.mark.parametrize("is_closed", [True, False])
+def test_no_finalizer_reaches_the_real_disk(tmp_path, monkeypatch, is_closed):
+    monkeypatch.chdir(tmp_path)
+    events = {"litter": Cleaner.litter, "wait": Cleaner.wait}
+    live = ObjectSystem(["a"], lambda _name, _node: Cleaner(), events=events).live()
+    gc.collect(1)  # the runs begin in the young generations, which are quick to collect
+
+    for _ in range(2):
+        live.begin(0)
+        for event in ("litter", "wait", "restart", "litter", "wait"):
+            assert take(live, event).state is not None
+            gc.collect(1)
+    if is_closed:
+        live.close()
+    del live
+    gc.collect()
+
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["litter", "wait"])
+def test_memory_stays_flat_over_many_runs(kind):
+    events = {kind: getattr(Cleaner, kind)}
+    sizes = []
+    with closing(ObjectSystem(["a"], lambda _name, _node: Cleaner(), events=events).live()) as live:
+        tracemalloc.start()
+        for _ in range(3):
+            for _ in range(500):
+                live.begin(0)
+                take(live, kind)
+            gc.collect()
+            sizes.append(tracemalloc.get_traced_memory()[0])
+        tracemalloc.stop()
+
+    assert sizes[2] - sizes[1] < 500 * 16
