@@ -87,7 +87,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Find the portable suite, draw the runs that break a property, and show the warnings of checks that pass."""
     import pytest  # not needed by the command
 
-    in_suite = [arg for arg in config.args if Path(arg).parts[:1] == ("portable",)]
+    in_suite = _paths_in_suite(config)
     if in_suite and not Path("portable").exists() and find_hiding_package([]) is None:
         from checker.errors import UsageError
         from scenarios.commands.loading import place_of
@@ -95,7 +95,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
         try:
             if system := config.getoption("--scenario-system") or project_system():
-                config.args[:] = [str(place_of(arg, system)) if arg in in_suite else arg for arg in config.args]
+                wanted = dict.fromkeys((*config.args, *in_suite))
+                config.args[:] = [str(place_of(arg, system)) if arg in in_suite else arg for arg in wanted]
         except UsageError as error:
             raise pytest.UsageError(str(error)) from error
 
@@ -112,6 +113,13 @@ def pytest_configure(config: pytest.Config) -> None:
                 _describe_failure(report, call.excinfo.value, config)
 
     config.pluginmanager.register(FailedTests(), "raftframe_failed_tests")
+
+
+def _paths_in_suite(config: pytest.Config) -> list[str]:
+    """Return the parts of the portable suite that are to run. pytest drops those of `testpaths`: they are no files."""
+    is_chosen = bool(config.getoption("file_or_dir")) or config.invocation_params.dir != config.rootpath
+    paths = config.args if is_chosen else config.getini("testpaths")
+    return [path for path in paths if Path(path).parts[:1] == ("portable",)]
 
 
 def _is_ours(module: str) -> bool:

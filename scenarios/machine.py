@@ -24,6 +24,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 from checker.errors import UsageError
 from scenarios.language.diagnostics import render
+from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.raft.reader import written_command
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.next_events import next_events
@@ -156,7 +157,10 @@ class ClusterMachine(RuleBasedStateMachine):
 
     def _take(self, pick: int, group: str) -> None:
         events = next_events(self.cluster, with_effects=False)
-        lines = [event.line for event in events if _GROUPS.get(event.verb, "event") == group]
+        instance = self._script.instance
+        budgets = {**instance.vocabulary.budgets, **NETWORK_BUDGETS, "isolate": "drops"}  # a cut link loses messages
+        allowed = (event for event in events if budgets.get(event.verb) not in instance.header.without)
+        lines = [event.line for event in allowed if _GROUPS.get(event.verb, "event") == group]
         if lines:
             self.execute(f"try {lines[pick % len(lines)]}")
 

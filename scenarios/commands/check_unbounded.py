@@ -14,6 +14,8 @@ from checker.model.system import Bounds, System
 from checker.search.phases import CLOCK_BUDGETS, RECOVERS
 from scenarios.commands.check_options import BoundsAndLimits, CheckOptions
 from scenarios.commands.common import pairs
+from scenarios.language.settings import project_without
+from scenarios.language.vocabulary import NETWORK_BUDGETS
 
 if TYPE_CHECKING:
     from checker.engine.watchdog import SearchProgress
@@ -150,10 +152,11 @@ def explore_unbounded(options: CheckOptions, system: System, **more: Any) -> Rep
     """Search *system* from its beginning. *more* are further arguments of `check`."""
     system = open_system(options, system)
     arguments = {"system": system, "properties": open_properties(options, system), "network": options.network}
-    return _search(options, arguments, more)
+    return _search(options, arguments, more, project_without(options.app, options.reference))
 
 
-def _search(options: CheckOptions, arguments: dict[str, Any], more: dict[str, Any]) -> Report:
+def _search(options: CheckOptions, arguments: dict[str, Any], more: dict[str, Any], shared: Sequence[str]) -> Report:
+    """Search as *options* say. *shared* are the budgets that the project's settings rule out."""
     from checker.explore import Limits, Unbounded, check  # slow to import, as most of what follows
     from checker.model.state_space import FAULTS
 
@@ -165,6 +168,12 @@ def _search(options: CheckOptions, arguments: dict[str, Any], more: dict[str, An
     for name in options.without:
         if name not in budgets:
             raise UsageError(f"--without {name}: no event has this budget; {did_you_mean(name, budgets)}")
+    for name in shared:
+        if name not in (*budgets, *NETWORK_BUDGETS.values()):
+            raise UsageError(
+                f"[tool.raftframe]: without: no event has the budget {name!r}; {did_you_mean(name, budgets)}"
+            )
+    ruled_out = {name: 0 for name in budgets if name in (*shared, *options.without)}
     if options.engine == "local" and options.ray_address is not None:
         raise UsageError("--ray-address is for --engine ray")
     strategy = Unbounded(
@@ -174,7 +183,7 @@ def _search(options: CheckOptions, arguments: dict[str, Any], more: dict[str, An
         ray=options.ray_address or options.engine == "ray",
     )
     chosen = {
-        "bounds": Bounds(given.budgets if options.bounds else dict.fromkeys(options.without, 0)),
+        "bounds": Bounds(given.budgets if options.bounds else ruled_out),
         "strategy": options.strategy() if options.bounds else strategy,
         "limits": Limits(**given.limits),
         "goal": options.goal_predicate(),
@@ -220,7 +229,7 @@ def explore_from_scenario(options: CheckOptions, **more: Any) -> Report:
         except ActionError as error:
             raise UsageError(f"{options.start_file}: {error}") from error
         arguments["properties"] = options.properties(arguments["properties"], also_known=(RECOVERS,))
-        return _search(options, arguments, more)
+        return _search(options, arguments, more, run.setup.header.without)
 
 
 def scenario_after_scenario(options: CheckOptions, failure: Counterexample, place: Path) -> str:

@@ -77,7 +77,10 @@ def _files(subject: str) -> Iterator[tuple[str, str]]:
 
 def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:
     """Return a scenario below `tests` that needs no `[tool.raftframe]`."""
-    values = {"invariant" if key == "invariants" else key: table[key] for key in table.keys() - {"paths", "commands"}}
+    values = {
+        "invariant" if key == "invariants" else key: table[key]
+        for key in table.keys() - {"paths", "commands", "without"}
+    }
     lines = [f"{key}: {one if isinstance(one, str) else ', '.join(one)}\n" for key, one in sorted(values.items())]
     title, _, rest = text.partition("\n")
     return f"{title}\n{re.sub(r'[a-z_]+[.]py:', lambda file: f'../{file[0]}', ''.join(lines))}{rest}"

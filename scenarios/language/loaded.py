@@ -42,6 +42,7 @@ class Header:
     system: str | None = None
     is_system_replaced: bool = False  # by `--system`
     network: str | None = None
+    without: tuple[str, ...] = ()  # of the settings: budgets whose events happen only if a line asks for them
     temporal: tuple[str, ...] = ()
     fairness: tuple[tuple[str, str], ...] = ()
     tags: tuple[str, ...] = ()

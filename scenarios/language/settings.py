@@ -23,6 +23,7 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
     "invariants": (list, '["shop.py:ships_once"]'),
     "options": (list, '["prevote=on"]'),
     "network": (str, '"fifo"'),
+    "without": (list, '["drops", "power_failures"]'),
     "commands": (list, '["ship book"]'),
     "paths": (list, '["tests"]'),
 }
@@ -41,6 +42,7 @@ class Settings:
     invariants: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
     network: str | None = None
+    without: tuple[str, ...] = ()
     commands: tuple[str, ...] = ()
     paths: tuple[str, ...] = ()
 
@@ -150,8 +152,18 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
         system=header.system or system,
         invariants=(*(settings.seen_from(folder, one) for one in added), *header.invariants),
         options=tuple(options.items()),
+        without=settings.without,
         network=header.network or (settings.network if system and not is_shipped else None),
     )
+
+
+def project_without(app: str, system: str | None) -> tuple[str, ...]:
+    """Return the budgets that the project rules out, if a command line with *app* and *system* is about its subject."""
+    settings = settings_of(Path.cwd())
+    if settings is None or (system is None) != (settings.system is None):
+        return ()
+    header = Header(app=None if (app, settings.app) == ("bank", None) else app, system=system)
+    return settings.without if settings.is_about(header, Path.cwd()) else ()
 
 
 def project_system() -> str | None:

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from checker.explore import Counterexample, Unbounded, check
-from checker.model.state_space import Disconnect, Drop, Duplication, EventFilter, LocalEvent
+from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, LocalEvent
 from checker.model.system import Bounds
 from checker.search.phases.report import SampledReport
 from scenarios.language import tree
@@ -34,7 +34,9 @@ def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     others = ("time", "depth", "steps", "states", *run.instance.vocabulary.limits)
     budgets = {kind.budget for kind in system.local_kinds}
     bounds = {name: count for name, count in plan.limits.items() if name in budgets or name not in others}
-    return arguments | {"allow": EventFilter(local), "bounds": Bounds(bounds)}
+    known = {*budgets, *FAULTS[run.setup.network]}  # the file may have another network than the settings
+    ruled_out = {name: 0 for name in run.setup.header.without if name in known}
+    return arguments | {"allow": EventFilter(local), "bounds": Bounds(ruled_out | bounds)}
 
 
 def budgets_spent(violated: Counterexample) -> list[str]:

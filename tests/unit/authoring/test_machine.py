@@ -148,3 +148,18 @@ def test_a_rule_of_the_user_can_execute_a_check(run, tmp_path):
 def test_a_mistake_in_the_machine_is_named(run, attributes, message):
     with pytest.raises(UsageError, match=message):
         run(phases=[Phase.generate], **attributes)
+
+
+def test_the_faults_that_the_settings_rule_out_never_happen(run, tmp_path):
+    def verbs_taken(without):
+        (tmp_path / "pyproject.toml").write_text(f"[tool.raftframe]\nwithout = {without}")
+        lines = []
+        run(
+            examples=8,
+            commands=TAKES,
+            execute=lambda self, line: (lines.append(line), ClusterMachine.execute(self, line)),
+        )
+        return {line.removeprefix("try ").split()[0] for line in lines} & {"crash", "isolate", "drop"}
+
+    assert verbs_taken([]) >= {"crash", "isolate"}
+    assert verbs_taken(["crashes", "drops"]) == set()

@@ -80,9 +80,10 @@ def test_pytest_and_a_search_pass_in_a_new_project(subject, has_pyproject):
         Path("pyproject.toml").write_text("[project]\nname = 'mine'\n")
     invoke("init", "--for", subject)
 
-    done = subprocess.run([Path(sys.executable).with_name("pytest"), "-q"], capture_output=True, text=True)
+    done = subprocess.run([Path(sys.executable).with_name("pytest"), "-q", "-rs"], capture_output=True, text=True)
 
     assert done.returncode == 0, done.stdout
+    assert ("requires prevote" in done.stdout) == (subject == "raft" and not has_pyproject)
     assert invoke("check", "--limit", "time=3")[0] == 0
 
 
@@ -283,3 +284,40 @@ def test_help_points_only_to_pages_that_it_can_print():
     assert "docs/" not in texts and {"ci", "recordings"} <= words
     assert [word for word in words if invoke("help", word)[0] != 0] == []
     assert invoke("help", "tutorial")[1].startswith("# Tutorial")
+
+
+FORGETFUL = """
+from pathlib import Path
+from checker import ObjectSystem
+
+class Counter:
+    def __init__(self): self.count, self.lost = 0, Path("count").exists()
+    def add(self): self.count += Path("count").write_text("1")
+
+counters = ObjectSystem(["ann"], lambda _name, node: Counter(), events={"add": Counter.add})
+
+def nothing_is_lost(nodes):
+    assert not nodes["ann"].lost
+"""
+
+
+@pytest.mark.parametrize(("without", "code"), [('["drops"]', 1), ('["restarts", "power_failures"]', 0)])
+@pytest.mark.parametrize("way", ["check --limit time=1", "check a.scenario --limit time=1", "run b.scenario"])
+def test_searches_leave_out_the_faults_that_the_table_rules_out(without, code, way, monkeypatch):
+    monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
+    write_table(f'system = "forgetful.py:counters"\ninvariants = ["forgetful.py:nothing_is_lost"]\nwithout = {without}')
+    Path("forgetful.py").write_text(FORGETFUL)
+    Path("a.scenario").write_text("scenario: a\n\nadd ann\n")
+    Path("b.scenario").write_text("scenario: a\n\nadd ann\nexplore\n  limit time 1s\n")
+
+    found, output = invoke(*way.split())
+
+    assert found == code, output
+    assert invoke("check", "--bound", "add=1", "--bound", "restarts=1")[0] == 1
+
+
+def test_a_misspelt_fault_of_the_table_is_an_error():
+    write_table('without = ["crashs"]')
+
+    with pytest.raises(UsageError, match="did you mean 'crashes'"):
+        invoke("check")
