@@ -93,6 +93,8 @@ def notes(report: Report) -> Iterator[str]:
         checked = [*report.properties, *[RECOVERS] * bool(report.sampling and report.sampling.recoveries)]
         for title, names in {"checked": checked, **coverage(report)}.items():
             yield from _wrapped(title, names)
+        unnamed = [one for one in report.missed if report.sampling is not None or one.sort == "place"]
+        yield from _wrapped("left out", _left_out(unnamed))
         if report.sampling is not None:
             yield from _wrapped("options that are off", [one.option for one in report.missed if one.option])
         if report.search_reused:
@@ -144,7 +146,6 @@ def coverage(report: Report) -> dict[str, list[str]]:
         "delivered": [*types] if len(types) <= MOST_TYPES else [*types[:MOST_TYPES], "..."],
         "possible in the proof, but found in no run": [*report.unconfirmed],
         "never exercised": [f"{one.name} ({remedy(one)})" for one in missed],
-        "left out": [one.name for one in report.missed if one.sort == "place"],
     }
 
 
@@ -162,13 +163,19 @@ def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]
         "only sampled": [f"{sampling.runs:,} deeper runs{where}", *sizes, f"seed {sampling.seed}"],
         "recovered": recovered,
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
-        "left out": [
-            *(f"{one.name} ({_WHY[one.why]})" for one in events if not _was_tried(one)),
-            *(f"{one.name} ({one.advice})" for one in report.missed if one.why is Why.OFF and not one.option),
-            *(one.name for one in report.missed if one.sort == "place"),
-        ],
         "rules that never occurred": [*sampling.never_marked],
     }
+
+
+def left_out(missed: Iterable[Missed]) -> Iterator[str]:
+    """Yield a line with those of *missed* that the search could not take, each with the reason, if there are any."""
+    if names := _left_out(missed):
+        yield f"left out: {', '.join(names)}"
+
+
+def _left_out(missed: Iterable[Missed]) -> list[str]:
+    untried = (one for one in missed if not _was_tried(one) and not one.option)
+    return [f"{one.name} ({one.advice or _WHY[one.why]})" for one in untried]
 
 
 def _was_tried(missed: Missed) -> bool:
@@ -197,7 +204,7 @@ def warnings(report: Report) -> tuple[str, ...]:
     """Return the reasons why the verdict says less than it seems to."""
     found = [*gaps(report, vacuous=False)]
     if report.verdict != "fail":
-        found += [*_events_that_never_happened(report), *gaps(report, vacuous=True), *unused(report)]
+        found += [*never_happened(report), *gaps(report, vacuous=True), *unused(report)]
     found += (report.not_explored or "").splitlines()
     if report.unmet_sometimes:
         found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
@@ -219,7 +226,7 @@ def _gap(gap: Gap) -> str:
     )
 
 
-def _events_that_never_happened(report: Report) -> Iterator[str]:
+def never_happened(report: Report) -> Iterator[str]:
     """Yield the warnings about events that were allowed. Only a search of every run can call one impossible."""
     if report.never_enabled:
         names = ", ".join(report.never_enabled)

@@ -289,6 +289,9 @@ def _print_result(instance: InstanceResult) -> None:
     click.echo(f"{instance.verdict.upper():9} {name}{reason}")
     for line in instance.shown:
         click.echo(f"  | {line}")
+    for search in instance.explorations:
+        for note in search.notes:
+            click.echo(f"  search in line {search.line}: {note}")
     for warning in instance.warnings:
         click.echo(render(warning))
     for failure in () if instance.ok else instance.failures:

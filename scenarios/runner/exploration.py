@@ -7,7 +7,7 @@ events.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from itertools import count
@@ -24,6 +24,8 @@ from checker.model.properties import Invariant, Predicate, Property, whole_state
 from checker.model.state_space import EventFilter, GlobalState, make_state
 from checker.model.system import ActorId, Bounds, State, expect_events
 from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo, TemporalProperty
+from checker.search import wording
+from checker.search.facts import Missed, Why
 from checker.traces.files import write_file
 from checker.traces.lines import event_line, loop_text
 from scenarios.language import terms, tree
@@ -37,6 +39,7 @@ from scenarios.runner.cluster.values import shown
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import Conditions
 from scenarios.runner.counterexample import CounterexampleFile, counterexample_of, replayable_events_of
+from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
 from scenarios.runner.endless_file import endless_counterexample
 from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
 from scenarios.runner.results import Exploration, ExploredRun, report_name
@@ -90,6 +93,20 @@ class Plan:
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
         """Finish the plan after all *options* were read. Raise ActionError if they do not go together."""
 
+    def restarting(self) -> set[str]:
+        """Return the crashed servers that the search may restart, if the system's states do not say who is down."""
+        down = () if "crash" in self.run.setup.kinds else self.run.cluster.down
+        return {name for name in down if ("restart", name) in self.local}
+
+    def stopped(self) -> set[str]:
+        """Return the servers that take no step in the search."""
+        down = () if "crash" in self.run.setup.kinds else self.run.cluster.down
+        return {*self.run.cluster.pauses.paused, *down} - self.restarting()
+
+    def blocked_links(self) -> set[Link]:
+        """Return the links on which nothing arrives in the search."""
+        return self.blocked | {(source, name) for name in self.stopped() for source in self.run.cluster.names}
+
     def view(self) -> Callable[[ActorId, State], Hashable]:
         """Return what conditions see of a state. The checker evaluates each distinct combination of views once."""
         return whole_state
@@ -121,6 +138,13 @@ class Plan:
                 movable.append(each)
         return movable
 
+    def held(self) -> list[Missed]:
+        """Return the messages that the search cannot deliver, for its report."""
+        movable = self.messages()
+        stuck = (each for each in self.run.cluster.messages.live if each not in movable)
+        links = dict.fromkeys(f"waiting messages from {each.source} to {each.target}" for each in stuck)
+        return [Missed(name=name, sort="place", why=Why.NOT_ALLOWED) for name in links]
+
     def used(self) -> Mapping[str, int]:
         """Return how often the budgets of numbered events were spent."""
         numbered = {kind.budget for kind in self.run.setup.kinds.values() if kind.numbered}
@@ -128,11 +152,11 @@ class Plan:
 
     def start(self) -> GlobalState:
         """Return the cluster as a global state. All messages are on the wire, except those that cannot move."""
-        cluster, actors = self.run.cluster, self.run.setup.actors
+        cluster, actors, down = self.run.cluster, self.run.setup.actors, self.restarting()
         return make_state(
             cluster.system,
             network=cluster.setup.network,
-            states={actors[name]: state for name, state in cluster.servers.items()},
+            states={actors[name]: Down(one) if name in down else one for name, one in cluster.servers.items()},
             in_flight=[(actors[each.source], actors[each.target], each.message) for each in self.messages()],
             used=self.used(),
             monitors=cluster.watch.memory,
@@ -142,14 +166,19 @@ class Plan:
         """Return the system and the arguments of `check` that define the space and its properties."""
         setup, actors = self.run.setup, self.run.setup.actors
         local = [(kind, actors[name]) for kind, name in sorted(self.local)]
+        system, properties = setup.system, [*self.properties, *self.temporal]
+        if self.restarting():  # the conditions of the block know `Down` themselves
+            system = WithCrashed(system, is_reliable=setup.network_rules.has_connections)
+            own = [one for one in properties if one.name in self.lines or one.name in self.endings]
+            properties = [*seeing_through(one for one in properties if one not in own), *own]
         return {
-            "system": setup.system,
-            "properties": [*self.properties, *self.temporal],
+            "system": system,
+            "properties": properties,
             "fairness": dict(setup.header.fairness) if self.temporal and setup.header.fairness else None,
             "bounds": self.bounds(),
             "network": setup.network,
             "initial": self.start(),
-            "blocked": [(actors[source], actors[target]) for source, target in sorted(self.blocked)],
+            "blocked": [(actors[source], actors[target]) for source, target in sorted(self.blocked_links())],
             "allow": EventFilter(local, *(kind in self.kinds for kind in ("deliver", "drop", "duplicate"))),
             "sometimes": self.sometimes,
             "prune": self.prune,
@@ -206,14 +235,16 @@ class Plan:
         """
         run, setup = self.run, self.run.setup
         paused, own_fields = tuple(run.cluster.pauses.paused), run.cluster.own_fields
-        stay_down = {} if "crash" in setup.kinds else dict(run.cluster.down)
+        crashed = {} if "crash" in setup.kinds else dict(run.cluster.down)
         is_down = lru_cache(maxsize=None)(setup.is_down)
         _expect_only_servers(run, condition)
 
         def on(views: Mapping[ActorId, State]) -> Conditions:
-            servers = {str(actor): view for actor, view in views.items()}
+            servers = {str(actor): unwrapped(view) for actor, view in views.items()}
             down = {name: "crashed" for name, view in servers.items() if is_down(name, view)}
-            return run.conditions_on(ClusterState(setup, servers, down | stay_down, paused, own_fields))
+            restarted = {name for name in self.restarting() if not isinstance(views[setup.actors[name]], Down)}
+            down |= {name: how for name, how in crashed.items() if name not in restarted}
+            return run.conditions_on(ClusterState(setup, servers, down, paused, own_fields))
 
         return on
 
@@ -249,16 +280,23 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         run.warn(f"this search does not check {names}: {_ONLY_ENDINGS}", statement)
     if plan.prune and not report.pruned:
         run.warn("`prune` cut nothing: no state was like that", statement)
-    for gap in report.vacuous:
-        run.warn(gap, statement)
-    if report.not_explored is not None:
-        run.warn(report.not_explored, statement)
+    for text in warnings_of(report):
+        run.warn(text, statement)
     if {*run.instance.vocabulary.limits} & plan.limits.keys():  # else runs end only where the block lets them
         for gap in report.not_covered:
             run.warn(gap, statement)
     if report.complete:  # beyond a limit, the condition may still hold: then the verdict is unknown
         for condition in report.unmet_sometimes:
             run.fail("vacuous", f"this never held in {report.states:,} states: {condition}", statement)
+
+
+def warnings_of(report: Report) -> Iterator[str]:
+    """Yield the warnings of a search that has found nothing, with and without bounds.
+
+    Commands and options that it has not exercised are none: other lines of the scenario may do that.
+    """
+    if not report.violations:
+        yield from (*wording.never_happened(report), *report.vacuous, *(report.not_explored or "").splitlines())
 
 
 def reach(run: AnyRun, statement: tree.Reach) -> None:
@@ -297,7 +335,7 @@ def note_search(
             complete=complete,
             cut_by=None if complete else cut,
             sometimes={condition: result.count > 0 for condition, result in report.sometimes.items()},
-            notes=tuple(plan.notes),
+            notes=(*plan.notes, *wording.left_out((*report.missed, *plan.held()))),
             has_failed=bool(report.violations),
         )
     )
@@ -454,9 +492,8 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
     plan.complete(options)
     for line in watched:
         _watch(run, plan, line)
-    stopped = {*cluster.pauses.paused, *(() if "crash" in run.setup.kinds else cluster.down)}
+    stopped = plan.stopped()
     plan.local = {(kind, name) for kind, name in plan.local if name not in stopped}
-    plan.blocked |= {(source, name) for name in stopped for source in cluster.names}
     if run.setup.network_rules.is_ordered:  # new messages would overtake one that is held
         plan.blocked |= {(each.source, each.target) for each in cluster.messages.live if each.held_by}
     return plan

@@ -23,12 +23,14 @@ _FAULTS: Final[Mapping[type, str]] = {Drop: "drops", Duplication: "duplicates", 
 
 def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     """Return the arguments of `check` with which every event may happen. The block's limits bound single budgets."""
-    run, arguments = plan.run, plan.arguments()
+    run, cluster = plan.run, plan.run.cluster
+    if "restart" in run.setup.kinds and "crash" not in run.setup.kinds:
+        plan.local |= {("restart", name) for name in cluster.down}
+    arguments = plan.arguments()
     plan.notes.clear()  # they are about the default budgets of `vary`
     opened = getattr(plan, "with_every_event", None)
     arguments |= {} if opened is None else opened(arguments)
-    system, cluster = arguments["system"], run.cluster
-    stopped = {*cluster.pauses.paused, *(() if "crash" in run.setup.kinds else cluster.down)}
+    system, stopped = arguments["system"], plan.stopped()
     running = [actor for name, actor in run.setup.actors.items() if name not in stopped]
     local = [(kind.name, actor) for kind in system.local_kinds for actor in running] if stopped else None
     others = ("time", "depth", "steps", "states", *run.instance.vocabulary.limits)
@@ -77,7 +79,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)
     for violated in report.violations:
         exploration.fail_with(run, statement, plan, violated, *_ways_to_leave_out(plan, violated))
-    for gap in () if report.violations else (*report.vacuous, *(report.not_explored or "").splitlines()):
-        run.warn(gap, statement)
+    for text in exploration.warnings_of(report):
+        run.warn(text, statement)
     for condition in report.unmet_sometimes if not report.violations else ():
         run.fail("vacuous", f"this never held in {report.sampling.runs:,} sampled runs: {condition}", statement)

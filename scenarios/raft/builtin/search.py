@@ -163,7 +163,7 @@ class BuiltInPlan(Plan):
             self.cluster.parts.system(),
             self.start(),
             cast(list[ScenarioProperty], self.temporal),
-            cut={(source, target) for source, target in self.blocked if source != target},
+            cut={(source, target) for source, target in self.blocked_links() if source != target},
             servers=[name for name in self.cluster.names if self.cluster.is_running(name)],
             log=self.limits.get("log"),
             limits=self.cuts(),
