@@ -8,11 +8,11 @@ import inspect
 import os
 import tempfile
 from collections.abc import Callable, Iterable, Mapping
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
@@ -22,6 +22,7 @@ from checker.objects.runtimes.aio.stand_ins import redirect_loops
 from checker.objects.runtimes.base import Action, Runtime
 from checker.objects.runtimes.plain import PlainRuntime
 from checker.objects.steps.control import Control
+from checker.objects.steps.methods import handler_for
 from checker.objects.world import disk
 from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.addresses import AddressBook
@@ -58,12 +59,28 @@ class UserProgram:
     timers_in_order: bool
     interleave: str
 
+    def for_class(self, kind: type) -> UserProgram:
+        """Return the program with the handlers that objects of the class *kind* have."""
+
+        def refuse(_object: object, sender: ActorId, _message: object) -> None:
+            raise TypeError(
+                f"{sender} has sent a message, and {kind.__name__} has no method {self.on_message.__name__}"
+            )
+
+        return evolve(
+            self,
+            on_message=handler_for(kind, self.on_message) or refuse,
+            on_disconnect=handler_for(kind, self.on_disconnect),
+            on_command=handler_for(kind, self.on_command),
+            events={name: handler_for(kind, act) or _impossible for name, act in self.events.items()},
+        )
+
 
 class NodeDriver:
     """Runs the program of one system on any of its nodes. `begin` and `handle` must be called within `controlled`."""
 
     def __init__(self, actors: Iterable[ActorId], program: UserProgram) -> None:
-        self.program = program
+        self.program, self._program_for = program, lru_cache(256)(program.for_class)
         self._order = {actor: place for place, actor in enumerate(actors)}
         folders = [Path.cwd(), Path(tempfile.gettempdir()), Path(os.path.expanduser("~"))]  # noqa: PTH111  # never raises
         self._folder = str(folders[0])
@@ -204,13 +221,14 @@ class NodeDriver:
         return self.control.context.run(self.runtime.handle, node, self._action(node, event, unpack), name) is not False
 
     def _action(self, node: Node, event: Event, unpack: Callable[[Any], Any]) -> Action:
-        memory, program = node.memory, self.program
+        memory = node.memory
+        program = self._program_for(type(memory.object))
         if isinstance(event, Deliver):
             if type(event.message) in (Datagram, Segment):
                 return partial(memory.sockets.receive, event.source, event.message)
             return partial(_always_possible, program.on_message, memory.object, event.source, unpack(event.message))
         if isinstance(event, Disconnected):
-            return partial(self._disconnect, memory, event.peer)
+            return partial(self._disconnect, program, memory, event.peer)
         if isinstance(event, ClientCommand):
             command = program.on_command
             return _impossible if command is None else partial(_always_possible, command, memory.object, event.text)
@@ -224,12 +242,12 @@ class NodeDriver:
             return partial(jump, node)
         return self.runtime.pending_events(node).get(event.kind, _impossible)
 
-    def _disconnect(self, memory: NodeMemory, peer: ActorId) -> Any:
+    def _disconnect(self, program: UserProgram, memory: NodeMemory, peer: ActorId) -> Any:
         """Tell the sockets of the node and its object that the connection to *peer* was lost."""
         concerns = memory.sockets is not None and memory.sockets.lose_peer(peer)
-        if self.program.on_disconnect is None:
+        if program.on_disconnect is None:
             return concerns
-        return _always_possible(self.program.on_disconnect, memory.object, peer)
+        return _always_possible(program.on_disconnect, memory.object, peer)
 
 
 def _always_possible(handler: Callable[..., Any], *given: Any) -> Any:
@@ -238,5 +256,5 @@ def _always_possible(handler: Callable[..., Any], *given: Any) -> Any:
     return result if result is not None and asyncio.iscoroutine(result) else None
 
 
-def _impossible() -> bool:
+def _impossible(*_given: object) -> bool:
     return False
