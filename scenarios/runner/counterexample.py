@@ -7,6 +7,7 @@ afterwards.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -137,16 +138,21 @@ class CounterexampleFile:
         """Yield one line for each event, with the number of its step and its effect as a comment."""
         cluster = self.setup.new_cluster("sim", "counterexample", self.properties)
         replayer = self.setup.replayer_class(cluster)
+        is_strict = self.setup.has_strict_counterexamples
+        departure = min(self.trace().departures, default=math.inf) if is_strict else 0
         for place, event in enumerate(self.events):
             before, known = _fields(cluster), cluster.step_count
             replayer.execute(event)
             number = f"{cluster.step_count:>2}" if cluster.step_count > known else ""  # a flush takes no step
-            line, remark = self._line(place, event), _remark(self.setup, before, _fields(cluster))
+            line, remark = (
+                self._line(place, event, is_certain=known < departure),
+                _remark(self.setup, before, _fields(cluster)),
+            )
             yield f"{line:<{COMMENT_COLUMN - 2}}  # {number:2}  {remark}".rstrip(" #")
 
-    def _line(self, _place: int, event: ReplayableEvent) -> str:
-        """Return the line of *event*, without its comment."""
-        return str(event) if self.setup.has_strict_counterexamples else f"try {event}"
+    def _line(self, _place: int, event: ReplayableEvent, *, is_certain: bool) -> str:
+        """Return the line of *event*, without its comment. An event that *is_certain* happens in mended code too."""
+        return str(event) if is_certain else f"try {event}"
 
     def _expectation(self) -> str:
         statement, broken = f"expect {self.violation.property}", self.violation

@@ -53,7 +53,7 @@ class Dialect(Setup):
     changing_classes: ClassVar[tuple[type, ...]] = ()
     """The classes of the dialect whose objects change during a run, beside those of the runner and their subclasses."""
     has_strict_counterexamples: ClassVar[bool] = False
-    """Whether the lines of a counterexample go without `try`. With it, mended code passes even if it acts otherwise."""
+    """Whether the lines of a counterexample go without `try`, up to the first step that departs from the reference."""
 
     @classmethod
     def vocabulary_of(cls, system: System) -> Vocabulary:

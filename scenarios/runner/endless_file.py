@@ -36,7 +36,7 @@ class EndlessFile(CounterexampleFile):
         block = ["try repeat forever", *steps[self.loop :]] if self.loop < len(steps) else []
         return "\n".join([*self._header(), "", *steps[: self.loop], *block, *self._last_lines()]) + "\n"
 
-    def _line(self, place: int, event: ReplayableEvent) -> str:
+    def _line(self, place: int, event: ReplayableEvent, *, is_certain: bool) -> str:
         line = str(event) if event.verb in _CERTAIN else f"try {event}"
         return line if place < self.loop else "  " + self.setup.in_every_round(line)
 

@@ -70,7 +70,7 @@ def test_the_written_scenario_fails_with_the_bug_and_passes_without(call, words)
     assert Path("found.scenario").exists(), errors
     assert call("run", "found.scenario")[0] == 1
     code, output, _ = call("run", "found.scenario", "--mutant", "none")
-    assert code == 0 or "FAILED deliver" in output, "the standard rules may not send a message that the bug sends"
+    assert code == 0, output + Path("found.scenario").read_text()
 
 
 def test_a_pass_exits_with_0_and_says_what_was_sampled(call):
