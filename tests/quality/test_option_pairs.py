@@ -17,7 +17,7 @@ from checker.raft.unbounded.cluster import open_cluster, promised_properties
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingInParts
 
-RUNS = int(os.environ.get("PAIR_RUNS", "3"))
+RUNS = int(os.environ.get("PAIR_RUNS", "20"))
 SEED = int(os.environ.get("PAIR_SEED", "0"))
 SETTINGS = {
     "noop": {"noop": False},
