@@ -268,7 +268,8 @@ class Feature:
 
     `budgets` are the least bounds that lead to it, or None if no bounds do. `option` is the option that would switch it
     on, and `flag` is any other advice. If it `is_expected`, because the user has asked for it, a report warns without.
-    A feature without signs is left out of the search.
+    A feature without signs is left out of the search. If the property `disables` cannot fail without it, a report does
+    not list that property as checked.
     """
 
     name: str
@@ -277,11 +278,15 @@ class Feature:
     is_expected: bool = False
     budgets: Mapping[str, int] | None = field(factory=dict, kw_only=True, hash=False)
     option: str = field(default="", kw_only=True)
+    disables: str = field(default="", kw_only=True)
 
 
 @runtime_checkable
 class SupportsFeatures(Protocol):
-    """Optional: names the commands and options that a report lists as exercised or not."""
+    """Optional: names the commands and options that a report lists as exercised or not.
+
+    A system whose `features` are something else calls this method `features_to_report`.
+    """
 
     def features(self, bounds: Bounds, properties: Sequence[Any]) -> Iterable[Feature]:
         """Return the features for a search of *properties* within *bounds*."""

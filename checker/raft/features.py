@@ -13,11 +13,10 @@ from attrs import frozen
 from checker.model.properties import Invariant, Property
 from checker.model.reachable_code import origin_of
 from checker.model.system import Bounds, Feature
+from checker.raft.view import RaftReader
 from raftframe import Options
 from raftframe.checked_app import CheckedApp
 from raftframe.marks import Mark
-
-_WITHOUT_BOUNDS: Final = "a search without --bound, or a scenario"
 
 
 @frozen
@@ -62,6 +61,7 @@ class RaftFeature:
     marks: the marks that show the built-in Raft using it.
     budgets: the least bounds that lead to such a mark; None if no bounds do. *also* is what else it takes.
     is_portable: a `RaftAdapter` can declare it.
+    timers: the events that exercise it in an adapter, if it has none of its own.
     refines: the feature that it needs. A report does not name a refinement while it is off.
     """
 
@@ -70,6 +70,7 @@ class RaftFeature:
     budgets: Mapping[str, int] | None
     also: str = ""
     is_portable: bool = False
+    timers: tuple[str, ...] = ()
     refines: str | None = None
 
 
@@ -77,12 +78,15 @@ _ONE_COMMAND: Final = {"timeouts": 1, "commands": 1}
 _READ: Final = "a --command that only reads"
 _CHANGE: Final = (Mark.ACCEPTED_CHANGE,)
 FEATURES: Final[Mapping[str, RaftFeature]] = {
-    "prevote": RaftFeature("prevote", (Mark.BECAME_PRECANDIDATE,), {"timeouts": 1}, is_portable=True),
+    "prevote": RaftFeature(
+        "prevote", (Mark.BECAME_PRECANDIDATE,), {"timeouts": 1}, is_portable=True, timers=("timeout",)
+    ),
     "check_quorum": RaftFeature(
         "check_quorum",
         (Mark.KEPT_QUORUM, Mark.LOST_QUORUM, Mark.STUCK_TO_LEADER),
         {"timeouts": 2, "leases": 1},
         is_portable=True,
+        timers=("expire", "heartbeat"),
     ),
     "transfer": RaftFeature("transfer", (Mark.BEGAN_TRANSFER,), {"timeouts": 1, "transfers": 1}, is_portable=True),
     "forget_leader": RaftFeature("forget_leader", (Mark.FORGOT_LEADER,), {"timeouts": 1, "forgets": 1}),
@@ -119,42 +123,46 @@ def features_with(options: Options) -> frozenset[str]:
     return frozenset(name for name, feature in FEATURES.items() if getattr(options, feature.option))
 
 
-def option_features(options: Options, bounds: Bounds) -> Iterator[Feature]:
+def option_features(options: Options) -> Iterator[Feature]:
     """Yield each option of the built-in Raft, for a report."""
-    for feature in FEATURES.values():
-        name = feature.option
-        if name == feature.refines:
+    for row in FEATURES.values():
+        name = f"option {row.option}"
+        if row.option == row.refines:
             continue  # the option has a row of its own
-        if getattr(options, name):
-            flag = _WITHOUT_BOUNDS if feature.budgets is None else _flags(feature.budgets, bounds, feature.also)
-            yield Feature(f"option {name}", frozenset(feature.marks), flag, is_expected=True)
-        elif feature.refines is None:
-            yield Feature(f"option {name}", frozenset(), f"--option {name}=on")
+        if getattr(options, row.option):
+            yield Feature(name, frozenset(row.marks), row.also, is_expected=True, budgets=row.budgets)
+        elif row.refines is None:
+            yield Feature(name, frozenset(), option=row.option)
 
 
-def request_features(texts: Mapping[str, str], bounds: Bounds) -> Iterator[Feature]:
+def declared_features(reader: RaftReader) -> Iterator[Feature]:
+    """Yield each feature of a Raft without marks, for a report. One of its events exercises it."""
+    for name, row in FEATURES.items():
+        if name in reader.features:
+            events = [event for event in EVENTS if EVENTS[event].feature == name] or row.timers
+            kinds = {kind: event.name for kind, event in reader.events.items() if event.name in events}
+            budgets = {"timeouts": 1, **{EVENTS[event].budget: 1 for event in kinds.values()}, **(row.budgets or {})}
+            yield Feature(f"feature {name}", frozenset(kinds), is_expected=True, budgets=budgets)
+
+
+def request_features(texts: Mapping[str, str]) -> Iterator[Feature]:
     """Yield a feature for each request. *texts* has their operations, by the kind of their events."""
-    flag = _flags(_ONE_COMMAND, bounds)
-    return (Feature(f"command {text}", frozenset({kind}), flag, is_expected=True) for kind, text in texts.items())
+    for kind, text in texts.items():
+        yield Feature(f"command {text}", frozenset({kind}), is_expected=True, budgets=_ONE_COMMAND)
 
 
 def command_features(
     operations: Sequence[Hashable], app: object, bounds: Bounds, properties: Sequence[Property]
 ) -> Iterator[Feature]:
     """Yield the *operations* that a client sends in turn. They are expected if the user checks an application."""
-    flag = _flags(_ONE_COMMAND, bounds)
     views = (one.view for one in properties if isinstance(one, Invariant))
     is_own = origin_of(type(app.app if isinstance(app, CheckedApp) else app).__module__) == "foreign"
     is_own = is_own or any(getattr(view, "__module__", None) == "checker.raft.application" for view in views)
     texts = [str(one) for one in operations]
     sent = texts[: max(1, bounds.of("commands"))]
     for text in dict.fromkeys(sent):
-        yield Feature(f"command {text}", frozenset({"command"}), flag, is_expected=is_own and text == texts[0])
+        is_expected = is_own and text == texts[0]
+        yield Feature(f"command {text}", frozenset({"command"}), is_expected=is_expected, budgets=_ONE_COMMAND)
     if len({*texts}) > 1 and bounds.of("commands"):
         every_order = "--command for each, or requests=[...]"
         yield Feature(f"any other order of the commands {', '.join(texts)}", frozenset(), every_order, is_own)
-
-
-def _flags(wanted: Mapping[str, int], bounds: Bounds, also: str = "") -> str:
-    flags = " ".join(f"--bound {name}={amount}" for name, amount in wanted.items() if bounds.of(name) < amount)
-    return " and ".join(filter(None, (flags, also))) or "larger bounds"

@@ -2,24 +2,28 @@
 
 Three properties need a history. A crashed leader still led its term, a forgotten vote was still given, and a lost entry
 was still committed. These properties are monitors, or read the state of one.
+
+A property that calls `view_of` holds for any Raft. One that calls `server_of` reads the disks or the progress of the
+built-in Raft. `adapter/properties.py` observes votes and commits without these.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import combinations
-from typing import Any
+from typing import Any, TypeAlias
 
 from attrs import field, frozen
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.raft.system import RaftServer
+from checker.raft.view import LEADER, has_majority, view_of
 from raftframe import Configuration, Entry, Log, Role, ServerState
 from raftframe.ids import Index, Term
 from raftframe.membership import latest_configuration
 from raftframe.messages import RequestVote, RequestVoteResponse
-from raftframe.quorum import is_joint_quorum, jointly_committed_index
+from raftframe.quorum import jointly_committed_index
 from raftframe.server_state import LeaderData, Progress
 from raftframe.sessions import Sessions
 from raftframe.values import key_of, text_of
@@ -74,12 +78,8 @@ one_vote_per_term = Monitor("one_vote_per_term", (), _vote_given, _remember_vote
 def _became_leader(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Term, ActorId] | None:
     if step.state is before:
         return None
-    then, now = server_of(before).state, server_of(step.state).state
-    if now is None or not isinstance(now.data, LeaderData):
-        return None
-    if then is not None and then.role is Role.LEADER and then.term == now.term:
-        return None
-    return now.term, actor
+    then, now = view_of(before), view_of(step.state)
+    return (now.term, actor) if now.role == LEADER and (then.role, then.term) != (LEADER, now.term) else None
 
 
 def _remember_leader(leaders: tuple[tuple[Term, ActorId], ...], leadership: tuple[Term, ActorId]) -> MonitorMove:
@@ -94,6 +94,10 @@ election_safety = Monitor("election_safety", (), _became_leader, _remember_leade
 
 
 # State machine safety (§5.4.3), and what was ever committed
+
+
+Commit: TypeAlias = tuple[Index, Entry, Term, Iterable[Configuration]]
+"""An entry with its index, the term in which it was first committed, and the configurations that may have done so."""
 
 
 @frozen
@@ -111,6 +115,12 @@ class Committed:
         """The latest committed configuration, or the one in effect for the last entry."""
         latest = latest_configuration(self.log, self.log.last_index)
         return self.configurations[-1] if latest is None else latest[1]
+
+    def behind(self, last: Index) -> Iterator[Commit]:
+        """Yield the known commits behind the index *last*."""
+        base = self.log.base_index
+        for place in range(max(0, last - base), len(self.log)):
+            yield base + place + 1, self.log.entries[place], self.terms[place], (self.configurations[place],)
 
 
 @frozen
@@ -197,7 +207,7 @@ def _entries_of_both(one: Log, other: Log) -> Iterable[tuple[Index, Entry, Entry
     return ((index, one.at(index), other.at(index)) for index in range(first, last + 1))
 
 
-def _may_hold(log: Log, index: Index, entry: Entry) -> bool:
+def may_hold(log: Log, index: Index, entry: Entry) -> bool:
     """Return whether *log* has *entry* at *index*, as far as it shows. Of a snapshot only the last term is visible."""
     return log.at(index) == entry if index in log else index < log.base_index or log.has(index, entry.term)
 
@@ -209,21 +219,25 @@ state_machine_safety = Monitor("state_machine_safety", Committed(), _committed_m
 
 
 def _led_log(actor: ActorId, state: State) -> tuple[Term, Log] | None:
-    server = server_of(state).state
-    return (server.term, server.log) if server is not None and server.role is Role.LEADER else None
+    view = view_of(state)
+    return (view.term, view.log) if view.role == LEADER else None
+
+
+def missing_at_leader(actor: ActorId, term: Term, log: Log, commits: Iterable[Commit]) -> Reason:
+    """Return which of *commits* the leader of *term* should have in its *log*, and lacks."""
+    for index, entry, committed_in, _ in commits:
+        if committed_in < term and not may_hold(log, index, entry):
+            return (
+                f"{actor} leads term {term} without {_named(entry)} at index {index}, committed in term {committed_in}"
+            )
+    return None
 
 
 def _leaders_are_complete(views: Mapping[ActorId, tuple[Term, Log] | None], committed: Committed) -> Reason:
     for actor, led in views.items():
-        if led is None:
-            continue
-        term, log = led
-        base = committed.log.base_index
-        for index in range(max(base, _equal_up_to(log, committed.log)) + 1, committed.log.last_index + 1):
-            entry, committed_in = committed.log.at(index), committed.terms[index - base - 1]
-            if committed_in < term and not _may_hold(log, index, entry):
-                missing = f"{_named(entry)} at index {index}, committed in term {committed_in}"
-                return f"{actor} leads term {term} without {missing}"
+        reason = led and missing_at_leader(actor, *led, committed.behind(_equal_up_to(led[1], committed.log)))
+        if reason:
+            return reason
     return None
 
 
@@ -238,20 +252,22 @@ def _stored_log(actor: ActorId, state: State) -> Log:
     return server_of(state).disk.synced.log
 
 
+def missing_at_majority(logs: Mapping[ActorId, Log], commits: Iterable[Commit], *latest: Configuration) -> Reason:
+    """Return which of *commits* is on no majority, neither of its own configurations nor of the *latest* ones."""
+    for index, entry, _, configurations in commits:
+        holders = [str(actor) for actor, log in logs.items() if may_hold(log, index, entry)]
+        if not any(has_majority(holders, configuration) for configuration in (*configurations, *latest)):
+            where = f"only on {', '.join(holders)}" if holders else "on no server"
+            return f"{_named(entry)} at index {index} is committed, but stored {where}"
+    return None
+
+
 def _committed_is_on_majority(views: Mapping[ActorId, Log], committed: Committed) -> Reason:
-    base = committed.log.base_index
     if not committed.configurations:
         return None
     latest = committed.configuration
     equal = {str(actor): _equal_up_to(log, committed.log) for actor, log in views.items()}
-    for index in range(max(base, jointly_committed_index(equal, latest.electorates)) + 1, committed.log.last_index + 1):
-        entry = committed.log.at(index)
-        holders = [str(actor) for actor, log in views.items() if _may_hold(log, index, entry)]
-        in_effect = (committed.configurations[index - base - 1], latest)
-        if not any(is_joint_quorum(holders, configuration.electorates) for configuration in in_effect):
-            where = f"only on {', '.join(holders)}" if holders else "on no server"
-            return f"{_named(entry)} at index {index} is committed, but stored {where}"
-    return None
+    return missing_at_majority(views, committed.behind(jointly_committed_index(equal, latest.electorates)), latest)
 
 
 commit_on_majority = Invariant(
@@ -263,7 +279,7 @@ commit_on_majority = Invariant(
 
 
 def _log(actor: ActorId, state: State) -> Log:
-    return server_of(state).durable.log
+    return view_of(state).log
 
 
 def _logs_match(views: Mapping[ActorId, Log], _history: Any) -> Reason:
@@ -387,10 +403,10 @@ applied_is_stored = Invariant("applied_is_stored", _stored_as_believed, _applied
 def _appends_only(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
     if step.state is before:
         return None
-    then, now = server_of(before).state, server_of(step.state).state
-    if then is None or now is None or then.durable is now.durable or then.term != now.term:
+    then, now = view_of(before), view_of(step.state)
+    if then.role != LEADER or now.role != LEADER or then.term != now.term:
         return None
-    if then.role is not Role.LEADER or now.role is not Role.LEADER or now.log.starts_with(then.log):
+    if then.log is now.log or now.log.starts_with(then.log):
         return None
     return f"{actor} leads term {now.term} and changed its own log from {then.log.terms} to {now.log.terms}"
 

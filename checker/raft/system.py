@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import Final
 
 from attrs import evolve, field, frozen
@@ -91,6 +92,11 @@ class RaftServer:
     receipts: tuple[StorageCompleted, ...] = ()
 
     @property
+    def is_up(self) -> bool:
+        """True if the server is running."""
+        return self.state is not None
+
+    @cached_property
     def view(self) -> ServerView:
         """The fields that every Raft has."""
         return read_server(self.state, self.durable)
@@ -445,10 +451,10 @@ class RaftSystem:
     def features(self, bounds: Bounds, properties: Sequence[Property]) -> Iterable[Feature]:
         """Yield the commands and options that a report lists."""
         if self.requests:
-            yield from request_features({kind: request.text for kind, request in self.requests.items()}, bounds)
+            yield from request_features({kind: request.text for kind, request in self.requests.items()})
         else:
             yield from command_features(self.operations, self.states.app, bounds, properties)
-        yield from option_features(self.states.options, bounds)
+        yield from option_features(self.states.options)
 
     # For drivers that steer a cluster by hand
 

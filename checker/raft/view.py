@@ -119,17 +119,19 @@ def reader_of(system: object) -> RaftReader | None:
 def view_of(state: Any) -> ServerView:  # Any: a `RaftServer` or an `AdaptedServer`
     """Return the fields of a server of any Raft. Properties call this, because they are made without a system."""
     view: ServerView = state.view
-    return view if getattr(state, "is_up", True) else evolve(view, role=DOWN)
+    return view if state.is_up or not view.is_up else evolve(view, role=DOWN)
 
 
 def configuration_of(view: ServerView, names: tuple[str, ...]) -> Configuration:
     """Return the configuration in *view*. Without members, all *names* vote."""
-    return _configuration(view.members or names, view.outgoing, view.learners)
+    return configuration_with(view.members or names, view.outgoing, view.learners)
 
 
 @lru_cache(maxsize=4096)
-def _configuration(voters: tuple[str, ...], outgoing: tuple[str, ...], learners: tuple[str, ...]) -> Configuration:
-    """A voter that is about to become a learner may be listed as both. It still votes."""
+def configuration_with(
+    voters: tuple[str, ...], outgoing: tuple[str, ...] = (), learners: tuple[str, ...] = ()
+) -> Configuration:
+    """Return a configuration. A voter that is about to become a learner may be listed as both, and still votes."""
     return Configuration(voters, outgoing, tuple({*learners} - {*voters, *outgoing}))
 
 

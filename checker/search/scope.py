@@ -8,7 +8,6 @@ import traceback
 import warnings
 from collections.abc import Iterator, Set
 from functools import partial
-from typing import cast
 
 from attrs import evolve
 
@@ -16,7 +15,7 @@ from checker.errors import EmptyPassWarning
 from checker.model.properties import Property
 from checker.model.reachable_code import origin_of
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
-from checker.model.system import EventKind, Feature, SupportsFeatures
+from checker.model.system import EventKind, Feature
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
@@ -31,10 +30,10 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     space, checked = problem.space, problem.properties
     given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
     temporal = () if problem.liveness is None else problem.liveness.properties
-    names = (*(one.name for one in given if one.name not in checked.silent), *(one.name for one in temporal))
-    system = space.system  # an adapted Raft has a set of names as its `features`
-    has_features = isinstance(system, SupportsFeatures) and callable(system.features)
-    features = (*cast(SupportsFeatures, system).features(space.bounds, given),) if has_features else ()
+    list_features = getattr(space.system, "features_to_report", None) or getattr(space.system, "features", None)
+    features: tuple[Feature, ...] = (*list_features(space.bounds, given),) if callable(list_features) else ()
+    unchecked = {*checked.silent, *(feature.disables for feature in features)}
+    names = (*(one.name for one in given if one.name not in unchecked), *(one.name for one in temporal))
     seen = {*report.happened, *(mark for mark, count in report.marks.items() if count)}
     unused = [feature for feature in features if seen.isdisjoint(feature.signs)]
     named_by_features = {sign for feature in unused for sign in feature.signs}

@@ -9,9 +9,10 @@ from typing import Any, ClassVar, cast
 from attrs import evolve, frozen
 
 from checker.model.properties import Property
-from checker.model.system import Disconnected, Message, State, System
+from checker.model.system import State, System
 from checker.raft.adapter import RaftAdapter
-from checker.raft.adapter.properties import may_hold, server_of, state_machine_safety
+from checker.raft.adapter.properties import server_of, state_machine_safety
+from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
@@ -23,7 +24,7 @@ from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft.conditions import RaftConditions
 from scenarios.raft.dialect import RaftDialect
 from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.cluster.values import MISSING, Plain
+from scenarios.runner.cluster.values import Plain
 from scenarios.runner.dialect import Handlers
 
 
@@ -104,37 +105,24 @@ class AdaptedRaft(RaftDialect):
         view = server_of(state).view
         if field == "applied" and view.applied is None:
             return view.commit
-        return super().field(name, state, {"voted_for": "vote", "config": "members"}.get(field, field))
+        if field == "config":
+            return (view.members, view.outgoing) if view.outgoing else view.members
+        return super().field(name, state, "vote" if field == "voted_for" else field)
 
     def event_line(self, kind: str, name: str) -> str:
-        order, _, server = kind.rpartition(" ")
-        if server not in self.actors:
+        event = self.reader.events.get(kind)
+        if event is None or not event.servers:
             return super().event_line(kind, name)
-        return f"transfer {name} -> {server}" if order == "transfer to" else f"reconfigure {kind} to {name}"
+        if event.name == "transfer":
+            return f"transfer {name} -> {event.servers[0]}"
+        if event.name == "change_voters":
+            others = " ".join(server for server in self.reader.names if server not in event.servers)
+            kind = f"add {' '.join(event.servers)}{f' remove {others}' * bool(others)} joint auto"
+        return f"reconfigure {kind} to {name}"
 
     def choosing_line(self, kind: str, name: str) -> str:
         """Write `event`, because Raft's own verbs let the seed select an outcome."""
         return f"event {name_in_line(kind)} {self.name_in_line(name)}"
-
-    def is_down(self, name: str, state: State) -> bool:
-        return not server_of(state).is_up
-
-    def message_type(self, message: Message) -> str:
-        return (
-            super().message_type(message)
-            if isinstance(message, Disconnected)
-            else self.system.read_message(message).type
-        )
-
-    def message_field(self, message: Message, name: str) -> Plain:
-        if isinstance(message, Disconnected):
-            return MISSING
-        value = getattr(self.system.read_message(message), name, None)
-        return super().message_field(message, name) if value is None else value
-
-    def answer_of(self, message: Message) -> str | None:
-        grant = None if isinstance(message, Disconnected) else self.system.read_message(message).grant
-        return None if grant is None else "grant" if grant else "reject"
 
     def _facet(self, cluster: Cluster, name: str, facet: str) -> Iterator[str]:
         if facet != "log":

@@ -16,7 +16,7 @@ NAME: Final = "portable"
 FOLDER: Final = Path(__file__).resolve().parents[1] / "library" / NAME
 TOPICS: Final = (
     *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients"),
-    *("prevote", "snapshots", "reads", "transfer", "membership", "learners"),
+    *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint"),
 )
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "skip": "skipped"}
 

@@ -228,17 +228,34 @@ def transfer(run: AdaptedRun, statement: raft.Transfer) -> None:
 
 
 def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
-    """Ask the leader to add or remove one server, or to make it a learner."""
-    resolver = run.resolver(statement)
-    changes = [f"{change.action} {name}" for change in statement.changes for name in resolver.servers(change.servers)]
-    if len(changes) != 1 or changes[0] not in run.setup.kinds or statement.style or statement.outcome:
-        raise ActionError("an adapter changes one of its servers at a time: write `reconfigure add s4 to s1`")
-    leaders = (
-        run.cluster.leaders(run.cluster.names) if statement.target is None else [resolver.server(statement.target)]
-    )
+    """Ask the leader to add, remove or demote one server, or to change several voters in a joint configuration."""
+    cluster, resolver = run.cluster, run.resolver(statement)
+    changes = [(change.action, name) for change in statement.changes for name in resolver.servers(change.servers)]
+    if statement.style == "direct" or statement.leave == "explicit" or statement.outcome:
+        raise ActionError("an adapter knows only `reconfigure add s4 remove s3 [joint] to s1`, without an outcome")
+    leaders = cluster.leaders(cluster.names) if statement.target is None else [resolver.server(statement.target)]
     if not leaders:
         raise NothingToActOn("nobody leads")
-    _order(run, leaders[0], changes[0])
+    kind = " ".join(changes[0])
+    if len(changes) > 1 or statement.style:
+        kind = _joint_change(cluster, leaders[0], changes)
+    elif kind not in run.setup.kinds:
+        raise ActionError(f"this Raft cannot `{kind}`; write `requires: membership`, or `requires: learners`")
+    _order(run, leaders[0], kind)
+
+
+def _joint_change(cluster: AdaptedCluster, leader: str, changes: Collection[tuple[str, str]]) -> str:
+    """Return the kind of the event that applies *changes* to the voters of *leader*."""
+    if "joint" not in cluster.system.features:
+        raise ActionError("this Raft changes one of its servers at a time; write `requires: joint`")
+    if any(action == "learner" for action, _ in changes):
+        raise ActionError("a joint change adds and removes voters; make the learner in a line of its own")
+    voters = {*cluster.system.reader.voters(cluster.view(leader)).voters}
+    wanted = [name for name in cluster.names if ("add", name) in changes or name in voters]
+    wanted = [name for name in wanted if ("remove", name) not in changes]
+    if not wanted or {*wanted} == voters:
+        raise NothingToActOn(f"{leader} has these voters already" if wanted else "no voter would be left")
+    return f"voters {' '.join(wanted)}"
 
 
 def disk(run: AdaptedRun, statement: raft.Disk) -> None:

@@ -31,6 +31,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "transfer": "a leader hands its leadership to another server",
     "membership": "servers join and leave a running cluster, one at a time",
     "learners": "members without a vote",
+    "joint": "several voters change at once, through a joint configuration",
 }
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
@@ -184,10 +185,10 @@ _VERBS: Final = {
     "members, snapshots": (
         Verb("transfer n -> m", raft.Transfer, "transfer s1 -> s2", "transfer leadership", feature="transfer"),
         Verb(
-            "reconfigure add|remove|learner n [to m]",
+            "reconfigure add|remove|learner n ... [joint] [to m]",
             raft.Reconfigure,
             "reconfigure remove s3 to s1",
-            "ask the leader to add or remove one server, or to make it a learner",
+            "ask the leader to add or remove a server, or to make it a learner; several make a joint change",
             feature="membership",
         ),
     ),

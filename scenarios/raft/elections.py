@@ -7,6 +7,7 @@ from typing import Final
 
 from raftframe import Log
 from raftframe.effects import Timer
+from raftframe.quorum import is_quorum
 from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.setup import ANSWERS_WITH_VOTES, ASKS_FOR_VOTES
 from scenarios.runner.cluster.messages import Envelope
@@ -90,6 +91,6 @@ def likely_winners(cluster: RaftCluster) -> list[str]:
         heard = [other for other in running if not {(name, other), (other, name)} & cluster.cut]
         log: Log = cluster.read(name, "log")
         has_vote = name not in cluster.read(name, "learners")
-        return has_vote, 2 * len(heard) > len(cluster.names), log.last_term, log.last_index
+        return has_vote, is_quorum(heard, cluster.names), log.last_term, log.last_index
 
     return sorted((name for name in running if not cluster.leads(name)), key=chances, reverse=True)

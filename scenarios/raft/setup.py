@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Mapping, Sequence
+from functools import cached_property
 from typing import ClassVar, Final
 
-from checker.model.system import Message, State
+from checker.model.system import Disconnected, Message, State
+from checker.raft.view import RaftReader, reader_of
 from checker.traces.trace import FieldChange
 from raftframe import Command, Log
 from raftframe.api import AppAPI
@@ -27,8 +29,6 @@ class RaftSetup(Setup):
     """A system whose actors are the servers of Raft.
 
     `field` must know `role`, `term`, `voted_for`, `commit`, `applied`, `leader`, and `log` as a `raftframe.Log`.
-    `message_type` returns the names of the Raft paper, and `message_field` knows `term`, `entries`, `index` and
-    `commit`.
     """
 
     traced_fields: ClassVar[Mapping[str, str]] = {
@@ -58,9 +58,31 @@ class RaftSetup(Setup):
             field
         ]
 
+    @cached_property
+    def reader(self) -> RaftReader:
+        """The reader of the system."""
+        reader = reader_of(self.system)
+        assert reader is not None, "the dialects of Raft are for systems with a reader"
+        return reader
+
+    def is_down(self, name: str, state: State) -> bool:
+        return not self.reader.server(state).is_up
+
+    def message_type(self, message: Message) -> str:
+        """Return the name that the Raft paper has for the type of *message*."""
+        return super().message_type(message) if isinstance(message, Disconnected) else self.reader.message(message).type
+
+    def message_field(self, message: Message, name: str) -> Plain:
+        """Return the field *name* of the message's view, or else of the message itself, or MISSING."""
+        if isinstance(message, Disconnected):
+            return MISSING
+        value = getattr(self.reader.message(message), name, None)
+        return super().message_field(message, name) if value is None else value
+
     def answer_of(self, message: Message) -> str | None:
         """Return `grant` or `reject` if *message* is such a response, and else None."""
-        return None
+        grant = None if isinstance(message, Disconnected) else self.reader.message(message).grant
+        return None if grant is None else "grant" if grant else "reject"
 
     def is_of_type(self, message: Message, text: str, wanted: str) -> bool:
         """Check whether *message* has the type *wanted*. A `Heartbeat` is an AppendEntries without entries."""

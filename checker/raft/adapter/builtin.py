@@ -2,27 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Collection, Hashable, Sequence
 from typing import Any, Final
 
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
 from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.timers import joined
+from checker.raft.builtin_reader import read_message
+from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, features_with
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import effects as fx
 from raftframe import events as ev
-from raftframe import messages as msg
 from raftframe.api.app import Applied
 from raftframe.entries import NOOP
-from raftframe.membership import Change
+from raftframe.membership import Change, ChangeStyle
 
-_FEATURES: Final = {  # by the name of their option
-    **{name: name for name in ("prevote", "check_quorum", "snapshots", "transfer", "membership")},
-    "linearizable_reads": "reads",
-}
-_NUMBERED: Final = ("command", "read", "transfer", "add", "remove", "demote")
+_NUMBERED: Final = tuple(name for name, event in EVENTS.items() if event.number)
 
 
 class NumberList:
@@ -51,14 +48,15 @@ class _Cluster:
 
     states_per_step = 96  # as for any system; with it, scenarios share their steps
 
-    def __init__(self, states: StandardStateMap, names: Sequence[str]) -> None:
+    def __init__(self, states: StandardStateMap, names: Sequence[str], features: Collection[str]) -> None:
         self._raft = RaftSystem(states, servers=len(names))
         self.actors: tuple[ActorId, ...] = tuple(names)
         has_expiry = bool(states.options.check_quorum or states.options.transfer)
-        plain = ("timeout", "heartbeat", "compact", "crash", "restart", *["expire"] * has_expiry)
+        events = [name for name, event in EVENTS.items() if event.feature in (None, *features)]
+        plain = [EventKind(name, name, name in _NUMBERED) for name in events if name != "expire" or has_expiry]
         deferred = [EventKind(name) for name in (STORE, RECEIPT, APPLY) if states.options.async_storage]
         deferred += [kind for kind in self._raft.local_kinds if kind.name == FAIL_WRITE]
-        self.local_kinds = (*(EventKind(name, name, name in _NUMBERED) for name in (*plain, *_NUMBERED)), *deferred)
+        self.local_kinds = (*plain, *deferred)
 
     def initial(self, actor: ActorId) -> RaftServer:
         return self._raft.initial(actor)
@@ -68,7 +66,7 @@ class _Cluster:
         if not isinstance(event, Local):
             return self._raft.step(actor, state, event)
         if event.kind in _NUMBERED:
-            return self._raft.handle(state, self._request(event))
+            return self._raft.handle(state, self._request(state, event))
         if event.kind != "expire":
             return self._raft.step(actor, state, event)
         if state.state is not None and state.state.role is Role.LEADER:
@@ -82,10 +80,15 @@ class _Cluster:
         timeout = self._raft.step(actor, state if beat is None else beat.state, Local("timeout"))
         return timeout if beat is None or timeout is None else joined(beat, timeout)
 
-    def _request(self, event: Local) -> ev.Event:
+    def _request(self, state: RaftServer, event: Local) -> ev.Event:
         if event.kind in ("command", "read"):
             operation = event.number if event.kind == "command" else "read"
             return self._raft.states.event_for(Command(f"{event.kind} {event.number}", 1, operation))
+        if event.kind == "change_voters":
+            wanted = {str(name) for position, name in enumerate(self.actors) if event.number >> position & 1}
+            voters = {*(state.view.members or ())}
+            change = Change(tuple(sorted(wanted - voters)), removed=tuple(sorted(voters - wanted)))
+            return ev.Reconfigure("operator", 1, change, ChangeStyle.IMPLICIT)
         server = str(self.actors[event.number])
         if event.kind == "transfer":
             return ev.TransferLeadership(server)
@@ -104,7 +107,8 @@ def _server(server: RaftServer) -> dict[str, object]:
         "applied": state.applied_index,
         "log": [(entry.term, _command(entry.command)) for entry in state.log],
         "snapshot": (state.log.base_index, state.log.base_term),
-        "members": (*state.configuration.voters, *state.configuration.outgoing),
+        "members": state.configuration.voters,
+        "outgoing_voters": state.configuration.outgoing,
         "learners": state.configuration.learners,
         "data": state.app_state,
     }
@@ -112,25 +116,6 @@ def _server(server: RaftServer) -> dict[str, object]:
 
 def _command(command: object) -> str | None:
     return None if command is NOOP else command.client if isinstance(command, Command) else f"members {command}"
-
-
-def _message(message: msg.Message) -> dict[str, object]:
-    fields: dict[str, object] = {"type": type(message).__name__, "term": message.term}
-    match message:
-        case msg.RequestVote() | msg.PreVote():
-            fields.update(index=message.last_log_index, log_term=message.last_log_term)
-        case msg.RequestVoteResponse() | msg.PreVoteResponse():
-            fields.update(grant=message.granted)
-        case msg.AppendEntries():
-            fields.update(index=message.previous_index, log_term=message.previous_term, commit=message.commit_index)
-            fields.update(entries=[entry.term for entry in message.entries])
-        case msg.AppendEntriesResponse():
-            fields.update(index=message.index, grant=message.success)
-        case msg.InstallSnapshot():
-            fields.update(index=message.index, log_term=message.last_term)
-        case msg.InstallSnapshotResponse():
-            fields.update(index=message.index, grant=message.installed)
-    return fields
 
 
 def _reply(reply: fx.Reply) -> dict[str, object] | None:
@@ -143,12 +128,15 @@ def _reply(reply: fx.Reply) -> dict[str, object] | None:
 def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> RaftAdapter:
     """Return raftframe's Raft with *options*. The methods of *mixin*, such as a mutant, replace its rules."""
     states = StandardStateMap(NumberList(), options or Options(), mixin=mixin)
-    features = [feature for option, feature in _FEATURES.items() if getattr(states.options, option)]
-    if states.options.catch_up and "membership" in features:
-        features.remove("membership")  # the suite adds voters at once, which this option refuses
-    features += ["learners"] * ("membership" in features)
+    features = [feature for feature in PORTABLE_FEATURES if feature in features_with(states.options)]
+    if states.options.catch_up:  # the suite adds voters at once, which this option refuses
+        features = [feature for feature in features if FEATURES[feature].option != "membership"]
     return RaftAdapter(
-        lambda names: _Cluster(states, names), server=_server, message=_message, reply=_reply, features=features
+        lambda names: _Cluster(states, names, features),
+        server=_server,
+        message=read_message,
+        reply=_reply,
+        features=features,
     )
 
 

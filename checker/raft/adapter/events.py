@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import combinations
 from typing import Final
 
 from checker.errors import did_you_mean
-from checker.model.system import EventKind, System
+from checker.model.system import EventKind, Feature, System
 from checker.raft.adapter.views import AdapterError
 from checker.raft.features import EVENTS
 from checker.raft.view import EventView
@@ -17,6 +17,7 @@ _OTHER_NAMES: Final = {  # the first one that the system has is taken
     "heartbeat": ("heartbeat_timeout", "tick", "timer"),
 }
 _NEEDED: Final = ("timeout", "heartbeat", "command")
+POWER_FAILURE: Final = "power_failure"  # it can stand for `restart`
 FAIL_WRITE: Final = "fail write"  # a system with this event has the feature disk_faults
 
 
@@ -83,5 +84,19 @@ def adapted_kinds(system: System, events: Mapping[str, str], meanings: Mapping[s
             yield EventKind("timer", is_expected=False)
         is_expected = kind != "expire" or kind in events
         yield EventKind(kind, row.budget, bool(row.number and not row.words), is_expected=is_expected)
-    taken = {*events.values(), *meanings, *EVENTS, "timer", "power_failure"}  # the last can be `restart`
+    taken = {*events.values(), *meanings, *EVENTS, "timer", POWER_FAILURE}
     yield from (kind for kind in system.local_kinds if kind.name not in taken)
+
+
+def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[EventKind]) -> Iterator[Feature]:
+    """Yield each event of *system* that no kind of the adapter takes, with the way to get it."""
+    own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in (*EVENTS, "timer")]
+    taken = {*events.values(), find_timer(system, events), *own}
+    for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
+        feature = EVENTS[name].feature if name in EVENTS and name not in events else None
+        if feature is not None:
+            yield Feature(f"event {name}", frozenset(), f"features=[{feature!r}], or another name", is_expected=True)
+        elif name in ("restart", POWER_FAILURE):  # an `ObjectSystem` has both, and the user has chosen
+            yield Feature(f"event {name}", frozenset(), f"events={{'restart': {name!r}}}")
+        else:
+            yield Feature(f"event {name}", frozenset(), "another name: the adapter uses this one", is_expected=True)

@@ -1,13 +1,14 @@
-"""Raft's safety properties (figure 3 of the paper) and linearizability, over the views of an adapter.
+"""Raft's safety properties (figure 3 of the paper) and linearizability for an adapter.
 
-They have the names of their twins in `checker/raft/properties.py`, and share with them what needs no disk.
+The checks are those of `checker/raft/properties.py`. An adapter shows no disk and no entries of configurations, so this
+module observes votes in messages, and the voters of each commit in the views.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
-from typing import Any
+from typing import Any, Final
 
 from attrs import evolve, frozen
 
@@ -15,8 +16,10 @@ from checker.model.properties import Invariant, Monitor, MonitorMove, Property, 
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as builtin
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
-from checker.raft.view import LEADER, REQUEST_VOTE, VOTE
-from raftframe import Entry, Log
+from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
+from checker.raft.view import CANDIDATE, LEADER, REQUEST_VOTE, VOTE, configuration_with
+from raftframe import Configuration, Entry, Log
+from raftframe.old_pickles import fills_missing_fields
 
 
 def server_of(state: State) -> AdaptedServer:
@@ -30,41 +33,50 @@ def is_crash(event: Event) -> bool:
     return isinstance(event, Local) and event.kind in ("crash", "restart")
 
 
-def may_hold(log: Log, index: int, entry: Entry) -> bool:
-    """Check whether *log* has *entry* at *index*, as far as it shows. Of a snapshot only the last term is visible."""
-    return log.at(index) == entry if index in log else index < log.base_index or log.has(index, entry.term)
+# Votes (§5.2)
 
 
-# Elections (§5.2)
-
-
-def _became_leader(actor: ActorId, before: State, _event: Event, step: Step) -> tuple[int, ActorId] | None:
-    then, now = server_of(before), server_of(step.state)
-    is_new = now.role == LEADER and (then.role, then.view.term) != (LEADER, now.view.term)
-    return (now.view.term, actor) if is_new else None
-
-
-def _vote_told(reader: Reader, actor: ActorId, _before: State, _event: Event, step: Step) -> tuple[Any, ...] | None:
-    """Return the vote that *step* reveals in a message. A vote that nobody has heard of may be forgotten."""
+def _vote_told(reader: Reader, actor: ActorId, before: State, _event: Event, step: Step) -> tuple[Any, ...] | None:
+    """Return the vote that *step* reveals in a message, and whether the voter was standing in that term."""
     for send in step.sends:
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE or (message.type == VOTE and message.grant):
+            then = server_of(before).view
             term = server_of(step.state).view.term if message.term is None else message.term
-            return actor, term, send.target if message.type == VOTE else actor
+            stands = message.type == VOTE and then.role in (CANDIDATE, LEADER) and then.term == term
+            return actor, term, send.target if message.type == VOTE else actor, stands
     return None
+
+
+def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) -> MonitorMove:
+    """A candidate may ask for votes before it has stored its own. If it crashes then, that vote was never given."""
+    voter, term, candidate, stands = told
+    given = votes if stands else tuple(vote for vote in votes if vote != (voter, term, voter))
+    return builtin.one_vote_per_term.advance(given, (voter, term, candidate))
 
 
 # What was ever committed (§5.4)
 
 
+@fills_missing_fields
 @frozen
 class _Commit:
-    """An entry, and the term in which it was first committed. One of *electorates* has committed it; () means all."""
+    """An entry, and the term in which it was first committed.
+
+    The voters before or after that step have committed it. *electorates* has them, () meaning all, unless they are
+    *joint* configurations.
+    """
 
     index: int
     entry: Entry
     term: int
     electorates: tuple[tuple[str, ...], ...]
+    joint: tuple[Configuration, ...] = ()
+
+    def configurations(self, names: Iterable[ActorId]) -> Iterator[Configuration]:
+        """Yield the configurations that may have committed the entry, in a cluster of *names*."""
+        yield from (configuration_with(voters or tuple(map(str, names))) for voters in self.electorates)
+        yield from self.joint
 
 
 def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
@@ -74,9 +86,12 @@ def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> 
         return None
     log = then.log if now.log.base_index > then.log.base_index and _continues(then.log, now.log) else None
     compacted = () if log is None else _entries(log, now.log.base_index)
-    electorates = tuple(dict.fromkeys((then.members or (), now.members or ())))
+    electorates = tuple(dict.fromkeys(view.members or () for view in (then, now) if not view.outgoing))
+    joint = tuple(
+        dict.fromkeys(configuration_with(one.members or (), one.outgoing) for one in (then, now) if one.outgoing)
+    )
     entries = (*compacted, *_entries(now.log, now.commit))
-    commits = tuple(_Commit(index, entry, now.term, electorates) for index, entry in entries)
+    commits = tuple(_Commit(index, entry, now.term, electorates, joint) for index, entry in entries)
     return actor, commits, (now.log.base_index, now.log.base_term)
 
 
@@ -110,55 +125,30 @@ def _remember_commits(known: tuple[_Commit, ...], news: tuple[Any, ...]) -> Moni
 state_machine_safety = Monitor("state_machine_safety", (), _committed_more, _remember_commits)
 
 
-def _led_log(_actor: ActorId, state: State) -> tuple[int, Log] | None:
-    server = server_of(state)
-    return (server.view.term, server.view.log) if server.role == LEADER else None
+def _each(commits: tuple[_Commit, ...], names: Iterable[ActorId]) -> Iterator[Commit]:
+    return ((one.index, one.entry, one.term, one.configurations(names)) for one in commits)
 
 
 def _leaders_are_complete(views: Mapping[ActorId, tuple[int, Log] | None], commits: tuple[_Commit, ...]) -> Reason:
-    for actor, led in views.items():
-        for commit in commits:
-            if led is not None and commit.term < led[0] and not may_hold(led[1], commit.index, commit.entry):
-                missing = f"an entry of term {commit.entry.term} at index {commit.index}"
-                return f"{actor} leads term {led[0]} without {missing}, committed in term {commit.term}"
-    return None
+    reasons = (missing_at_leader(actor, *led, _each(commits, views)) for actor, led in views.items() if led)
+    return next(filter(None, reasons), None)
 
 
-def _log(_actor: ActorId, state: State) -> Log:
-    return server_of(state).view.log
+def _commits_are_on_majority(logs: Mapping[ActorId, Log], commits: tuple[_Commit, ...]) -> Reason:
+    return missing_at_majority(logs, _each(commits, logs), *commits[-1].configurations(logs)) if commits else None
 
 
-def _commits_are_on_majority(views: Mapping[ActorId, Log], commits: tuple[_Commit, ...]) -> Reason:
-    for commit in commits:
-        holders = {str(actor) for actor, log in views.items() if may_hold(log, commit.index, commit.entry)}
-        electorates = (voters or tuple(map(str, views)) for voters in (*commit.electorates, *commits[-1].electorates))
-        if not any(2 * len(holders.intersection(voters)) > len(voters) for voters in electorates):
-            where = f"only on {', '.join(sorted(holders))}" if holders else "on no server"
-            return f"an entry of term {commit.entry.term} at index {commit.index} is committed, but stored {where}"
-    return None
+@frozen
+class _Replica:
+    """Unlike in the built-in Raft, the order of a dict does not count: it may be that of a map in another language."""
+
+    index: int
+    app_state: object
 
 
-def _replica(_actor: ActorId, state: State) -> tuple[int, object] | None:
+def _replica(_actor: ActorId, state: State) -> _Replica | None:
     view = server_of(state).view
-    return None if view.applied is None or view.data is None else (view.applied, view.data)
-
-
-def _replicas_agree(views: Mapping[ActorId, tuple[int, object] | None], _history: Any) -> Reason:
-    known: dict[int, tuple[ActorId, object]] = {}
-    for actor, replica in views.items():
-        if replica is not None:
-            other, theirs = known.setdefault(replica[0], (actor, replica[1]))
-            if theirs != replica[1]:
-                what = f"{other} and {actor} have applied the entries up to {replica[0]}"
-                return f"{what}, and have different states: {theirs!r} and {replica[1]!r}"
-    return None
-
-
-def _appends_only(actor: ActorId, before: State, _event: Event, step: Step) -> Reason:
-    then, now = _led_log(actor, before), _led_log(actor, step.state)
-    if then is None or now is None or then[0] != now[0] or now[1].starts_with(then[1]):
-        return None
-    return f"{actor} leads term {now[0]} and changed its own log from {then[1].terms} to {now[1].terms}"
+    return _Replica(view.applied, view.data) if view.applied and view.data is not None else None
 
 
 def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
@@ -210,17 +200,34 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
     return MonitorMove(seen)
 
 
+_SERVERS: Final = {"servers": "two servers or more"}
+_APPLIED: Final = {"applied": "`applied` in server="}
+NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
+    **dict.fromkeys(("election_safety", "one_vote_per_term", "log_matching"), _SERVERS),
+    "applied_states_match": {**_SERVERS, **_APPLIED, "data": "`data` in server="},
+    "linearizable": {"reply applied": "reply=, or `applied` in server="},
+    "current_term": {"message.term": "`term` in message="},
+    "one_vote": {"vote": "`vote` in server="},
+    "election_restriction": {"message.log_term message.index": "`log_term` in message="},
+    "consistency_check": {"message.index": "`index` in message="},
+    "follower_commit": {"message.commit": "`commit` in message="},
+    "applying": _APPLIED,
+    "persistence": {"persistence": "an event `restart`"},
+}
+"""A property or rule cannot fail unless the Raft has, of each key, one of the words. The values say so to users."""
+
+
 def safety_properties(reader: Reader) -> tuple[Property, ...]:
     """Return the properties that every Raft must have. *reader* reads its messages."""
     return (
-        evolve(builtin.election_safety, observe=_became_leader),
-        evolve(builtin.one_vote_per_term, observe=partial(_vote_told, reader)),
-        StepRule("leader_append_only", _appends_only),
-        evolve(builtin.log_matching, view=_log),
-        Invariant("leader_completeness", _leaders_are_complete, _led_log, state_machine_safety),
+        builtin.election_safety,
+        Monitor("one_vote_per_term", (), partial(_vote_told, reader), _remember_vote),
+        builtin.leader_append_only,
+        builtin.log_matching,
+        evolve(builtin.leader_completeness, check=_leaders_are_complete, monitor=state_machine_safety),
         state_machine_safety,
-        Invariant("commit_on_majority", _commits_are_on_majority, _log, state_machine_safety),
+        Invariant("commit_on_majority", _commits_are_on_majority, builtin.log_matching.view, state_machine_safety),
         StepRule("monotonic_term", _term_never_falls),
-        Invariant("applied_states_match", _replicas_agree, _replica),
+        evolve(builtin.applied_states_match, view=_replica),
         Monitor("linearizable", _Seen(), _client_news, _follow_clients),
     )

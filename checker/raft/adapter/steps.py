@@ -35,7 +35,7 @@ class Stepper:
     ) -> None:
         self.system, self.reader, self.events = system, reader, events
         self.timer = find_timer(system, events)
-        self._features, self._has_replies = features, has_replies
+        self._features, self.has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self.names = tuple(self._actors)
@@ -275,7 +275,7 @@ class Stepper:
         """Return the adapter's step for *step* of the user's system, after which the server shows *view*."""
         outputs = [self.reader.answer(output) or output for output in step.outputs]
         waiting = server.waiting
-        if not self._has_replies:
+        if not self.has_replies:
             if isinstance(event, Local) and event.kind == "command":
                 waiting += ((event.number, view.log.last_index, view.log.last_term),)
             done = view.commit if view.applied is None else view.applied

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from importlib import import_module
 from typing import Any, Final
@@ -19,6 +19,7 @@ from checker.model.system import (
     Bounds,
     Event,
     EventKind,
+    Feature,
     Message,
     State,
     Step,
@@ -31,13 +32,13 @@ from checker.model.system import (
 )
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
-from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, find_events
-from checker.raft.adapter.properties import safety_properties, server_of
+from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
+from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.trial import run_trial
+from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import AdaptedServer, AdapterError, AdapterReader, Reader, ReadFields
-from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES
+from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, declared_features
 from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
 from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
@@ -93,7 +94,7 @@ class RaftAdapter:
         self._check_arguments()
         self._sizes: dict[int, RaftAdapter] = {}  # shared by all sizes of this Raft
         self._original = self
-        self._worked: frozenset[str] | None = None  # in the trial
+        self._trial: TrialResult | None = None
         self._module = _calling_modules()
 
     def _check_arguments(self) -> None:
@@ -185,18 +186,19 @@ class RaftAdapter:
 
     def validate(self) -> None:
         """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
+        self._tried()
+
+    def _tried(self) -> TrialResult:
         original = self._original
-        if original._worked is None:
+        if original._trial is None:
             with OUTPUT.discarded():
-                original._worked = run_trial(original.with_servers(3).stepper, self.features)
+                original._trial = run_trial(original.with_servers(3).stepper, self.features)
+        return original._trial
 
     @cached_property
     def background_kinds(self) -> tuple[str, ...]:
         """The events in which a server does its own work. Few Rafts need `timer` for that, and trying it is slow."""
-        self.validate()
-        return tuple(
-            kind for kind in self.stepper.free_kinds if kind != "timer" or kind in (self._original._worked or ())
-        )
+        return tuple(kind for kind in self.stepper.free_kinds if kind != "timer" or kind in self._tried().worked)
 
     # --- properties ---------------------------------------------------------------------------------------------------
 
@@ -241,6 +243,18 @@ class RaftAdapter:
         self.validate()
         if isinstance(self.system, SupportsNetworkValidation):
             self.system.validate_network(network, bounds)
+
+    def features_to_report(self, _bounds: Bounds, properties: Sequence[Property]) -> Iterator[Feature]:
+        """Yield the declared features, the events that are left out, and those of *properties* that cannot fail."""
+        yield from declared_features(self.reader)
+        yield from events_left_out(self.system, self.stepper.events, self.local_kinds)
+        has = {*self._tried().shown, *self.features, *["reply"] * self.stepper.has_replies}
+        has |= {"servers"} if len(self.actors) > 1 else set()
+        for one in properties:
+            lacking = [text for needs, text in NEEDS.get(one.name, {}).items() if has.isdisjoint(needs.split())]
+            if lacking and any(one is own for own in (*self.properties, *self.rules)):
+                reason = f"cannot fail without {' and '.join(lacking)}"
+                yield Feature(f"property {one.name}", frozenset(), reason, disables=one.name)
 
     def not_explored(self) -> str | None:
         """Return what the user's system has left out."""

@@ -12,6 +12,8 @@ from contextlib import suppress
 from operator import attrgetter
 from typing import Final
 
+from attrs import fields, frozen
+
 from checker.errors import UsageError
 from checker.model.description import show
 from checker.model.step_runner import describe_error
@@ -26,8 +28,16 @@ MOST_MESSAGES: Final = 2_000
 MOST_ROUNDS: Final = 8
 
 
-def run_trial(stepper: Stepper, features: Collection[str]) -> frozenset[str]:
-    """Return the events without a budget that did something. Raise AdapterError if the views do not fit the run."""
+@frozen
+class TrialResult:
+    """The events without a budget that did something, and the fields that had a value: `vote`, `message.term` ..."""
+
+    worked: frozenset[str]
+    shown: frozenset[str]
+
+
+def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
+    """Return what the run has shown of the Raft. Raise AdapterError if the views do not fit the run."""
     trial = _Trial(stepper, features)
     trial.check_start()
     with suppress(_RaftRaised):
@@ -42,7 +52,7 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> frozenset[str]:
             trial.check_second_election()
         if "persistence" in features:
             trial.check_restart()
-    return frozenset(trial.worked)
+    return TrialResult(frozenset(trial.worked), frozenset(trial.shown))
 
 
 class _RaftRaised(Exception):
@@ -64,6 +74,7 @@ class _Trial:
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
         self.answers: list[Confirmation] = []
         self.worked: set[str] = set()
+        self.shown: set[str] = set()
         self.cut_off, self.has_elected = "", False
 
     # --- the run ------------------------------------------------------------------------------------------------------
@@ -88,6 +99,9 @@ class _Trial:
             self.wire += [(name, str(send.target), send.message) for send in step.sends]
             self.sent += [(self.stepper.reader.message(s.message), before.view, self.view(name)) for s in step.sends]
             self.answers += [output for output in step.outputs if isinstance(output, Confirmation)]
+            self.shown.update(_shown(self.view(name)))
+            for send in step.sends:
+                self.shown.update(f"message.{field}" for field in _shown(self.stepper.reader.message(send.message)))
         return bool(steps)
 
     def works(self, name: str, kind: str) -> bool:
@@ -352,6 +366,10 @@ class _Trial:
             f"{name} has lost its term and its whole log in a restart. Let it store them in files, or if this Raft "
             f'keeps nothing on disk, write events={{"restart": None}}',
         )
+
+
+def _shown(view: ServerView | MessageView) -> list[str]:
+    return [field.name for field in fields(type(view)) if getattr(view, field.name) is not None]
 
 
 def _listed(names: Collection[object]) -> str:

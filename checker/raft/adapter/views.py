@@ -253,8 +253,8 @@ class Reader:
             return MessageView(OTHER)
         content = message.data if isinstance(message, (Segment, Datagram)) else unpack(message)
         fields = _Fields("message", self._message, content, MESSAGE_FIELDS)
-        if fields.given is None:
-            return MessageView(OTHER)
+        if fields.given is None or isinstance(fields.given, MessageView):
+            return fields.given or MessageView(OTHER)
         kind = fields.get("type")
         if kind is None:
             is_object = self._message is None and not isinstance(content, Mapping)
@@ -294,6 +294,8 @@ class Reader:
             data = pack(fields.get("data"))
         except TypeError as error:
             raise fields.wrong("`data` that cannot be copied", "give plain lists, dicts and numbers") from error
+        if fields.get("outgoing_voters") and not fields.get("members"):
+            raise fields.wrong("`outgoing_voters` without `members`", "give the new voters as `members`")
         return ServerView(
             ROLES[name],
             fields.term("term", fields.need("term")),

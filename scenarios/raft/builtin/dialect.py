@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import Any, ClassVar, cast
+from typing import Any, ClassVar
 
 from checker.errors import UsageError
 from checker.machine import require_unix
 from checker.model.properties import Property
 from checker.model.system import Message, State
 from checker.raft.properties import RAFT_PROPERTIES
-from checker.raft.system import RaftServer, RaftSystem
+from checker.raft.system import RaftSystem
 from raftframe import ServerState
-from raftframe import messages as msg
 from raftframe.server_state import CandidateData, LeaderData, PreCandidateData
 from scenarios.language.loaded import Header, Instance
 from scenarios.raft.builtin.cluster import BuiltInCluster
@@ -23,7 +22,7 @@ from scenarios.raft.builtin.simulated import SimCluster
 from scenarios.raft.builtin.verbs import disks, membership, orders, snapshots, whitebox
 from scenarios.raft.dialect import RaftDialect
 from scenarios.runner.cluster.controlled import Cluster
-from scenarios.runner.cluster.values import MISSING, Plain
+from scenarios.runner.cluster.values import Plain
 from scenarios.runner.dialect import Handlers, Overrides
 
 
@@ -98,9 +97,6 @@ class BuiltInRaft(RaftDialect):
                 return durable.snapshot.last_index if durable.snapshot is not None else 0
         return None if state.state is None else _in_memory(state.state, field)
 
-    def is_down(self, name: str, state: State) -> bool:
-        return cast(RaftServer, state).state is None
-
     def comparable(self, servers: Mapping[str, Any], acting: Collection[str]) -> Sequence[State]:
         """Return the servers with low terms: rules only compare terms, so they may grow as long as their order is kept.
 
@@ -135,46 +131,7 @@ class BuiltInRaft(RaftDialect):
     # Messages
 
     def message_type(self, message: Message) -> str:
-        return type(message).__name__
-
-    def message_field(self, message: Any, name: str) -> Plain:  # Any: one of raftframe.messages
-        """Return the number called *name* in a pattern, or MISSING if *message* has none.
-
-        `index` is the last log index of a RequestVote or PreVote, the previous index of an AppendEntries, the index of
-        its response, and the last index of a snapshot.
-        """
-        match name, message:
-            case "term", _:
-                return message.term
-            case "entries", msg.AppendEntries():
-                return len(message.entries)
-            case "commit", msg.AppendEntries():
-                return message.commit_index
-            case "index", msg.AppendEntries():
-                return message.previous_index
-            case "index", msg.RequestVote() | msg.PreVote():
-                return message.last_log_index
-            case (
-                "index",
-                msg.AppendEntriesResponse()
-                | msg.ReadIndexResponse()
-                | msg.InstallSnapshot()
-                | msg.InstallSnapshotResponse(),
-            ):
-                return message.index
-        return MISSING
-
-    def answer_of(self, message: Message) -> str | None:
-        match message:
-            case (
-                msg.RequestVoteResponse(granted=yes)
-                | msg.PreVoteResponse(granted=yes)
-                | msg.AppendEntriesResponse(success=yes)
-                | msg.ReadIndexResponse(success=yes)
-                | msg.InstallSnapshotResponse(installed=yes)
-            ):
-                return "grant" if yes else "reject"
-        return None
+        return type(message).__name__  # faster than the reader, and every pattern asks
 
 
 def _in_memory(state: ServerState, field: str) -> Plain:

@@ -227,6 +227,20 @@ def test_a_mutant_is_killed_by_more_than_a_rule_of_figure_2(run, name):
     assert set(failures_of(mutated)[KILLERS[name]]) - {*RULES, "setup"}
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "killer", "check"),
+    [
+        ("commits_by_the_new_half", "new_voters_alone_commit_nothing", "state_machine_safety"),
+        ("counts_the_union", "old_voters_alone_elect_nobody", "majority_of_votes"),
+    ],
+)
+def test_both_majorities_of_a_joint_configuration_are_checked(run, name, killer, check):
+    mutated = adapt(Options(membership=True), mixin=find_mutant(name).rules)
+
+    assert check in failures_of(run(mutated, [FOLDER / "joint" / f"{killer}.scenario"]))[f"joint/{killer}"]
+
+
 def test_a_system_of_a_fixed_size_skips_scenarios_of_other_sizes(run):
     adapter = RaftAdapter(small_raft.cluster(("a", "b", "c")), server=small_raft.server)
 

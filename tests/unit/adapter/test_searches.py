@@ -204,3 +204,52 @@ def test_another_process_repeats_the_steps_of_an_adapter(monkeypatch, module):
 
     assert (report.verdict, report.not_compared) == ("pass", None)
     assert report.steps_compared > 0
+
+
+def search(raft, **budgets):
+    return check(raft, properties=raft.properties, bounds=Bounds(budgets))
+
+
+def test_a_feature_that_was_never_exercised_is_a_warning():
+    raft = adapt(Options(snapshots=True, transfer=True)).with_servers(2)
+
+    report = search(raft, timeouts=1, transfers=1)
+
+    assert report.exercised == ("feature transfer",)
+    assert report.warnings == ("feature snapshots was never exercised; try --bound snapshots=1 --bound commands=1",)
+
+
+@pytest.mark.parametrize(
+    ("name", "given", "advice"),
+    [
+        ("compact", {}, "features=['snapshots'], or another name"),
+        ("add", {}, "features=['membership'], or another name"),
+        ("timeout", {"timeout": "tick"}, "another name: the adapter uses this one"),
+        ("timer", {}, "another name: the adapter uses this one"),
+    ],
+)
+def test_an_event_that_the_adapter_leaves_out_is_a_warning(name, given, advice):
+    def cluster(names):
+        events = {"tick": small_raft.Server.tick, "command": small_raft.Server.propose, name: small_raft.Server.save}
+        return ObjectSystem(
+            names, lambda me, node: small_raft.Server(me, names, node.send), small_raft.Server.receive, events=events
+        )
+
+    report = search(RaftAdapter(cluster, server=small_raft.server, events=given, servers=2), timeouts=1)
+
+    assert [text for text in report.warnings if f"event {name}" in text and advice in text]
+
+
+@pytest.mark.parametrize(
+    ("raft", "unchecked"),
+    [
+        (adapt().with_servers(2), set()),
+        (small_raft.raft.with_servers(2), {"applied_states_match", "linearizable"}),
+        (adapt().with_servers(1), {"applied_states_match", "election_safety", "one_vote_per_term", "log_matching"}),
+    ],
+)
+def test_a_property_that_cannot_fail_is_not_listed_as_checked(raft, unchecked):
+    report = search(raft, timeouts=1, commands=1)
+
+    assert {one.name for one in raft.properties} - {*report.properties} == unchecked
+    assert {name.split()[1] for name in report.not_exercised if name.startswith("property ")} == unchecked

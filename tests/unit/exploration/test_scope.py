@@ -142,12 +142,12 @@ def test_raft_warns_about_commands_and_options_that_were_asked_for(system, budge
     assert all(map(str.startswith, report.warnings, warned))
 
 
-@pytest.mark.parametrize("name", [one.name.split()[1] for one in option_features(Options(), Bounds())])
+@pytest.mark.parametrize("name", [one.name.split()[1] for one in option_features(Options())])
 def test_the_flags_for_an_option_exercise_it(name: str) -> None:
     needs = {"lease_reads": {"check_quorum": True, "linearizable_reads": True}}.get(name, {})
     options = Options(**{name: True, **needs})
-    (feature,) = (one for one in option_features(options, Bounds()) if one.name == f"option {name}")
-    budgets = {word.split("=")[0]: int(word[-1]) for word in feature.flag.split() if "=" in word}
+    (feature,) = (one for one in option_features(options) if one.name == f"option {name}")
+    budgets = feature.budgets
     system = RaftSystem(
         StandardStateMap(RecordingApp(), options),
         servers=2 + (name == "reject_hint"),
@@ -163,7 +163,7 @@ def test_the_flags_for_an_option_exercise_it(name: str) -> None:
     if budgets:
         assert [one.reason for one in check(system, properties=[marked], bounds=Bounds(budgets)).violations] == ["seen"]
     else:
-        assert "without --bound" in feature.flag
+        assert "without --bound" in check(system, bounds=Bounds({"timeouts": 1})).not_exercised[feature.name]
 
 
 SHOP = """
