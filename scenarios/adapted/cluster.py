@@ -22,7 +22,7 @@ from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import Confirmation
-from checker.raft.view import FOLLOWER, ServerView, has_majority
+from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, VOTE_TYPES, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
 from raftframe.effects import Timer
@@ -66,6 +66,8 @@ class AdaptedCluster(RaftCluster):
         self._said: set[tuple[str, object, object]] = set()
         self._resent: set[int] = set()  # the numbers of the copies that `resend` has made
         self._timeouts = 0
+        self.restarted_leaders: set[str] = set()  # these lead on after a restart
+        self._led: set[str] = set()  # these have heard a leader since they last stood or started
 
     # Reading the cluster
 
@@ -130,6 +132,30 @@ class AdaptedCluster(RaftCluster):
                 return leader
         return None
 
+    def followed_leader(self) -> str | None:
+        """Return the leader that a majority follows, whatever the other servers do."""
+        for leader in self.leaders(self.names)[:1]:
+            following = FOLLOWER, self.view(leader).term
+            peers = [
+                one
+                for one in self.peers_of(leader, self.names)
+                if (self.view(one).role, self.view(one).term) == following
+            ]
+            return leader if self.has_majority(leader, peers) else None
+        return None
+
+    def keeps_term(self, name: str, kind: str) -> bool:
+        """Check whether an event of *kind* would do something at *name*, but leave its term as it is."""
+        if not self.can(name, kind):
+            return False
+        steps = (one.step for one in self.outcomes(name, Local(kind)) if not one.violations)
+        return all(server_of(step.state).view.term == self.view(name).term for step in steps)
+
+    def has_more_to_ask(self, name: str) -> bool:
+        """Check whether *name* asks one voter after the other, and needs its timer to go on from a silent one."""
+        stands = self.system.stepper.asks_in_turn and self.view(name).role == CANDIDATE
+        return stands and self.keeps_term(name, "timeout")
+
     def has_work(self, leader: str, group: Collection[str]) -> bool:
         """Check whether further heartbeats of *leader* could bring a server in *group* up to date."""
         mine, peers = self.view(leader), self.peers_of(leader, group)
@@ -187,6 +213,24 @@ class AdaptedCluster(RaftCluster):
             if self.can(name, "expire"):
                 self.work(name, "expire")
 
+    def forget_leader(self, servers: Iterable[str], *, may_stand: bool) -> None:
+        """Let *servers* stop sticking to a leader, and keep their terms.
+
+        The followers of some Rafts do so only by standing themselves. With *may_stand*, their terms may rise for that.
+        Their requests are lost.
+        """
+        for name in servers:
+            sticks = self.system.trial.sticks and name in self._led and self.can(name, "timeout")
+            if sticks and (may_stand or self.keeps_term(name, "timeout")):
+                known = {envelope.number for envelope in self.messages.live}
+                self.fire(name, Timer.ELECTION)
+                self.flush(name)
+                for envelope in () if self.setup.network_rules.has_connections else list(self.messages.live):
+                    if envelope.number not in known:
+                        self.drop(envelope)
+            elif self.keeps_term(name, "expire"):
+                self.work(name, "expire")
+
     def next_own_event(self) -> Scheduled | None:
         if any(self.may_move(envelope) for envelope in self.messages.live):
             return None
@@ -212,7 +256,7 @@ class AdaptedCluster(RaftCluster):
         """Fire the election timer of one of *lonely*. They take turns, and the likeliest winner has every other one."""
         self._timeouts += 1
         name = lonely[0 if self._timeouts % 2 else self._timeouts // 2 % len(lonely)]
-        self.expire(other for other in lonely if other != name)
+        self.forget_leader((other for other in lonely if other != name), may_stand=False)
         self.fire(name, Timer.ELECTION)
 
     # Actions
@@ -246,6 +290,7 @@ class AdaptedCluster(RaftCluster):
         if server_of(step.state).view != server_of(before).view or not said <= self._said:
             self.idle_rounds = 0
         self._said |= said
+        self._note_role(name, step, [view.type for _, _, view in said])
         replies = []
         for output in step.outputs:
             if isinstance(output, Confirmation) and (output.kind, output.number) in self._numbers:
@@ -256,6 +301,17 @@ class AdaptedCluster(RaftCluster):
                 answer = f"ok {value}" if output.kind == READ else "ok"
                 replies.append(fx.Reply(operation.client, operation.serial, fx.Done(answer)))
         return replies
+
+    def _note_role(self, name: str, step: Step, said: Collection[str]) -> None:
+        role, is_new = server_of(step.state).role, "restarted" in step.marks
+        if role != LEADER:
+            self.restarted_leaders.discard(name)
+        elif is_new:
+            self.restarted_leaders.add(name)
+        if role != FOLLOWER or is_new:
+            self._led.discard(name)
+        elif any(kind not in VOTE_TYPES for kind in said):  # it answers a leader
+            self._led.add(name)
 
     def resend(self, envelope: Envelope, choice: str | None = None) -> None:
         """Deliver *envelope*, or a copy of it if it was handled or lost."""

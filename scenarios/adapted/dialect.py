@@ -9,15 +9,17 @@ from typing import Any, ClassVar, cast
 from attrs import evolve, frozen
 
 from checker.model.properties import Property
-from checker.model.system import State, System
+from checker.model.system import Message, State, System
+from checker.objects.steps.runner import START
 from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.properties import server_of, state_machine_safety
 from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
 from scenarios.adapted.replay import AdaptedReplayer
-from scenarios.adapted.vocabulary import ADAPTED_RAFT, Has
+from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has
 from scenarios.language import terms
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
@@ -79,7 +81,11 @@ class AdaptedRaft(RaftDialect):
         known = system.reader.events  # Raft's events have verbs of their own
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
         return evolve(
-            ADAPTED_RAFT, default_servers=len(own.actors), events=(*events,), budgets=own.budgets, built=system.features
+            ADAPTED_RAFT,
+            default_servers=len(own.actors),
+            events=(*events,),
+            budgets=own.budgets,
+            built=system.features.union(CONDITIONS),
         )
 
     @property
@@ -90,7 +96,21 @@ class AdaptedRaft(RaftDialect):
 
     def problem_in(self, mode: str) -> str | None:
         reason = super().problem_in(mode)
-        return reason and f"{reason}; give RaftAdapter a function of the names" if mode == "sim" else reason
+        if reason is not None:
+            return f"{reason}; give RaftAdapter a function of the names" if mode == "sim" else reason
+        needs = {*self.needs, *["single_server"] * (len(self.actors) == 1)}
+        for habit in self.system.habits:
+            if HABITS[habit].usual in needs:
+                return f"the adapter declares the habit {habit}"
+        if "slow_disks" in needs and not self.system.trial.worked - {"timer", START}:
+            return "requires slow_disks, and this system writes nothing in the background"
+        return None
+
+    def is_of_type(self, message: Message, text: str, wanted: str) -> bool:
+        """A `Heartbeat` is an AppendEntries without entries only if the Raft has no type of its own for it."""
+        if wanted.startswith("Heartbeat") and any("heartbeat" in kind.lower() for kind in self.system.trial.types):
+            return self.message_type(message) == wanted
+        return super().is_of_type(message, text, wanted)
 
     def new_cluster(self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None) -> Cluster:
         cluster = AdaptedCluster(self, title=title, properties=properties)

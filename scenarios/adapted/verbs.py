@@ -9,10 +9,10 @@ from typing import Final, TypeAlias
 
 from checker.model.system import Disconnected
 from checker.raft.adapter.events import FAIL_WRITE
-from checker.raft.view import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
+from checker.raft.view import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
 from raftframe.effects import Timer
 from scenarios.adapted import vocabulary as adapted
-from scenarios.adapted.cluster import READ, AdaptedCluster
+from scenarios.adapted.cluster import PATIENCE, READ, AdaptedCluster
 from scenarios.language import tree
 from scenarios.language.terms import Selectors
 from scenarios.raft import tree as raft
@@ -32,6 +32,8 @@ REFUSALS: Final = 3
 """The elections that a refused server must lose. It may lose the first ones only because its term is old."""
 MOST_IDLE_ROUNDS: Final = 12
 """The heartbeats without progress after which `exchange` gives up on a server that lags behind."""
+MOST_ROUNDS_OF_WAITING: Final = 50
+"""The heartbeats for which a client waits for its leader. Some Rafts count them to tell an election timeout."""
 
 
 def _move(
@@ -72,10 +74,32 @@ def _stand(
         return any(is_wanted(other) for other in behind if (other.source, other.target) == ends)
 
     _move(cluster, (), lambda envelope: isinstance(envelope.message, Disconnected) and fits(envelope), lambda: False)
-    cluster.expire(voter for voter in voters if not cluster.leads(voter))
-    cluster.fire(name, Timer.ELECTION)
-    cluster.flush(name)
-    _move(cluster, (name, *voters), fits, done)
+    cluster.forget_leader([voter for voter in voters if not cluster.leads(voter)], may_stand=VOTE in types)
+    for _ in cluster.names:
+        cluster.fire(name, Timer.ELECTION)
+        cluster.flush(name)
+        _move(cluster, (name, *voters), fits, done)
+        if done() or not cluster.has_more_to_ask(name):
+            return
+
+
+def _steps_down(cluster: AdaptedCluster, name: str, voters: Collection[str]) -> bool:
+    """Let a server that leads on after a restart hear of a later term, if a voter has one. Check that it then yields.
+
+    Raise NothingToActOn if it leads without a restart.
+    """
+    if cluster.leads(name) and name not in cluster.restarted_leaders:
+        raise NothingToActOn(f"{name} leads already, term {cluster.view(name).term}")
+    later = [voter for voter in voters if cluster.view(voter).term > cluster.view(name).term]
+
+    def fits(envelope: Envelope) -> bool:
+        return {envelope.source, envelope.target} in [{name, voter} for voter in later]
+
+    for _ in range(REFUSALS):
+        if later and cluster.leads(name):
+            cluster.beat([name])
+            _move(cluster, (name, *later), fits, lambda: not cluster.leads(name))
+    return not cluster.leads(name)
 
 
 def _voters(run: AdaptedRun, name: str, named: Selectors) -> list[str]:
@@ -104,9 +128,9 @@ def elect(run: AdaptedRun, statement: adapted.ElectBy) -> None:
     if not names:
         raise NothingToActOn("no server can stand for election: each leads, is paused or is down")
     for name in names:
-        if cluster.leads(name):
-            raise NothingToActOn(f"{name} leads already, term {cluster.view(name).term}")
         voters = _voters(run, name, statement.voters)
+        if not _steps_down(cluster, name, voters):
+            continue
         if not statement.refused and not _is_elected(cluster, name, voters, MOST_ELECTIONS):
             view = cluster.view(name)
             raise NothingToActOn(
@@ -120,9 +144,10 @@ def campaign(run: AdaptedRun, statement: adapted.Campaign) -> None:
     """Make the server a candidate of a new term. If it needs pre-votes for that, deliver them."""
     cluster = run.cluster
     (name,) = acting(run, statement, (statement.server,), not_running(run))
-    if cluster.leads(name):
-        raise NothingToActOn(f"{name} leads already, term {cluster.view(name).term}")
-    term, voters = cluster.view(name).term, _voters(run, name, statement.voters)
+    voters = _voters(run, name, statement.voters)
+    if not _steps_down(cluster, name, voters):
+        return
+    term = cluster.view(name).term
 
     def stands() -> bool:
         return cluster.leads(name) or (cluster.view(name).role == CANDIDATE and cluster.view(name).term > term)
@@ -159,8 +184,17 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
     group = run.resolver(statement).servers(statement.servers) if statement.servers else cluster.names
     done: Callable[[], bool] = (lambda: False) if statement.until is None else run.test(statement.until)
     cluster.idle_rounds = 0
+
+    def fits(envelope: Envelope) -> bool:
+        return envelope.source in group and envelope.target in group
+
     for rounds in range(MOST_STEPS):
-        _move(cluster, group, lambda envelope: envelope.source in group and envelope.target in group, done)
+        _move(cluster, group, fits, done)
+        for name in [*group] * len(cluster.names):
+            if cluster.has_more_to_ask(name) and not done():
+                cluster.fire(name, Timer.ELECTION)
+                cluster.flush(name)
+                _move(cluster, group, fits, done)
         leaders = cluster.leaders(group)
         is_needed = not rounds or statement.until is not None or any(cluster.has_work(one, group) for one in leaders)
         if done() or not leaders or not is_needed or cluster.idle_rounds >= MOST_IDLE_ROUNDS:
@@ -189,6 +223,31 @@ def resend(run: AdaptedRun, statement: adapted.Resend) -> None:
 # Clients and operators
 
 
+def _await_leader(cluster: AdaptedCluster) -> str:
+    cluster.run_until(lambda: cluster.stable_leader() is not None, milliseconds=FOREVER_MS)
+    leader = cluster.followed_leader()
+    if leader is None:
+        raise NothingToActOn(f"no leader has a majority behind it after {FOREVER_MS / 1000:g} s")
+    return leader
+
+
+def _await_acceptance(cluster: AdaptedCluster, name: str, *, follows: bool) -> str:
+    """Let time pass while the leader *name* takes no command, and return it, or with *follows* its successor.
+
+    A leader may wait until an entry of its term is committed, or until it has given up a transfer (dissertation §3.10).
+    """
+    for rounds in range(1, MOST_ROUNDS_OF_WAITING):
+        if not cluster.leads(name) or cluster.accepts(name, "write"):
+            break
+        cluster.beat([name])
+        _move(cluster, cluster.names, lambda _envelope: True, lambda: False)
+        is_waiting = cluster.leads(name) and not cluster.accepts(name, "write")
+        if is_waiting and rounds % PATIENCE == 0 and "expire" in cluster.system.stepper.events:
+            cluster.expire([name])
+        name = _await_leader(cluster) if follows else name
+    return name
+
+
 def client(run: AdaptedRun, statement: raft.Client) -> None:
     """Give a command or a read to the chosen server. Without one, run until there is a stable leader first."""
     cluster, text = run.cluster, run.resolver().text(statement.words)
@@ -199,11 +258,10 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
     if statement.target is not None:
         (name,) = acting(run, statement, (statement.target,), not_running(run))
     else:
-        cluster.run_until(lambda: cluster.stable_leader() is not None, milliseconds=FOREVER_MS)
-        name = cluster.stable_leader() or ""
-        if not name:
-            raise NothingToActOn(f"no leader has a majority behind it after {FOREVER_MS / 1000:g} s")
+        name = _await_leader(cluster)
     is_refusal_wanted = statement.outcome is not None and statement.outcome.word != "ok"
+    if text != READ and not is_refusal_wanted and (statement.target is None or statement.outcome is not None):
+        name = _await_acceptance(cluster, name, follows=statement.target is None)
     if not (cluster.accepts(name, text) or statement.via or is_refusal_wanted or text == READ):
         raise NothingToActOn(f"{name} takes no command: it is {cluster.view(name).role}")
     operation = cluster.clients.begin(statement.client, text, text, statement.name, statement.via)

@@ -33,6 +33,15 @@ FEATURES: Final[Mapping[str, str]] = {
     "learners": "members without a vote",
     "joint": "several voters change at once, through a joint configuration",
 }
+CONDITIONS: Final[Mapping[str, str]] = {
+    "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
+    "follower_after_restart": "a restarted leader is a follower",
+    "majority_commits": "a commit needs a majority",
+    "one_vote_per_term": "a server has one vote in each term",
+    "single_server": "a single voter can lead and commit",
+    "repeated_responses": "a second copy of a response reaches the Raft",
+}
+"""Further words for `requires:`. An adapter's trial shows the first, and its habits deny the others."""
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
      | selector+ "lacks" NAME+        -> lacks
@@ -211,8 +220,8 @@ ADAPTED_RAFT: Final = evolve(
     invariants=(*ANY_RAFT.invariants, *RULE_NAMES),
     facets=("state", "log", "messages", "clients"),
     headers=(*ANY_RAFT.headers, "section", "source"),
-    features=FEATURES,
-    built=frozenset(FEATURES),
+    features={**FEATURES, **CONDITIONS},
+    built=frozenset({*FEATURES, *CONDITIONS}),
     conditions={
         **ANY_RAFT.conditions,
         ("s1 has x y", "s1 has committed x", "s1 has applied x", "s1 lacks x"): "where the commands of clients are",

@@ -88,7 +88,7 @@ class RaftSetup(Setup):
         """Check whether *message* has the type *wanted*. A `Heartbeat` is an AppendEntries without entries."""
         kind = self.message_type(message)
         if wanted == "Heartbeat" and kind == "AppendEntries":
-            return not self.message_field(message, "entries")
+            return bool(self.message_field(message, "entries") == 0)
         return kind == wanted or (wanted, kind) == ("HeartbeatResponse", "AppendEntriesResponse")
 
     def has_word(self, message: Message, text: str, word: str) -> bool:

@@ -12,11 +12,13 @@ from typing import Final
 
 from attrs import frozen
 
+from checker.errors import UsageError
 from checker.model.properties import Reason
+from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.raft.adapter.properties import is_crash, server_of
 from checker.raft.adapter.steps import Stepper, support_after
-from checker.raft.adapter.views import AdaptedServer
+from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError
 from checker.raft.view import (
     APPEND,
     APPENDED,
@@ -107,9 +109,13 @@ def _one_vote(move: ServerStep) -> Reason:
 
 
 def _election_restriction(move: ServerStep) -> Reason:
-    """A voter may be stricter than the paper, and a candidate more modest."""
-    message, log = move.received, move.before.log
-    if message.type == REQUEST_VOTE and move.grants(VOTE) and message.log_term is not None:
+    """A voter may be stricter than the paper, and a candidate more modest. A voter may repeat its vote unchecked."""
+    message, before, log = move.received, move.before, move.before.log
+    if before.vote is None:  # the adapter may not show it; an entry of this term shows that the election is over
+        repeats = log.last_term == message.term
+    else:
+        repeats = before.vote == move.source and message.term in (None, before.term)
+    if message.type == REQUEST_VOTE and move.grants(VOTE) and message.log_term is not None and not repeats:
         index = log.last_index if message.index is None else message.index
         if (message.log_term, index) < (log.last_term, log.last_index):
             return "granted its vote to a candidate with an older log (§5.4.1)"
@@ -202,7 +208,7 @@ def _leader_commit(move: ServerStep) -> Reason:
         return f"committed index {after.commit}, beyond the end of its log (§5.3)"
     support = support_after(move.stepper.reader, move.server, move.event)
     holders = {name for name, index in support if index >= after.commit}
-    if not move.is_majority(holders):
+    if not move.is_majority(holders) and "own_commit_quorum" not in move.stepper.features:
         who = f"only {', '.join(sorted(holders))} has" if holders else "no follower has"
         return f"committed index {after.commit}, which {who} acknowledged in term {after.term} (§5.3)"
     term = after.log.term_at(max(after.commit, after.log.base_index))
@@ -225,16 +231,32 @@ def _applying(move: ServerStep) -> Reason:
     )
 
 
+def _leads_by_its_own_vote(move: ServerStep) -> bool:
+    """Check whether the server tells others that it has won, and would not have without its own vote."""
+    if move.before.role != CANDIDATE or move.after.role != LEADER or not any(move.sent(APPEND)):
+        return False
+    others = {name for name, _ in support_after(move.stepper.reader, move.server, move.event)}
+    return not has_majority(others - {move.name}, configuration_of(move.before, move.stepper.names))
+
+
 def _persistence(move: ServerStep) -> Reason:
-    """A server may keep in memory what it has told nobody. A leader may send entries before it stores them."""
+    """A server may keep in memory what it has told nobody. A leader may send entries before it stores them, and a
+    candidate may ask for votes before it stores its own, as long as it does not count it.
+    """
     after = move.after
     current = (None, after.term)  # a server that stores in the background may send what it said in an earlier term
-    votes = [move.name for _, request in move.sent(REQUEST_VOTE) if request.term in current]
+    votes = [move.name] if _leads_by_its_own_vote(move) else []
     votes += [target for target, vote in move.sent(VOTE) if vote.grant and vote.term in current]
     acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant and view.term in current]
     if "restart" not in move.stepper.events or not (votes or any(acknowledged)):
         return None
-    for stored in move.stepper.stored(move.name, server_of(move.step.state)):
+    try:
+        restarted = move.stepper.stored(move.name, server_of(move.step.state))
+    except Exception as error:
+        if isinstance(error, UsageError) and not isinstance(error, ImpossibleValueError):
+            raise
+        return f"could not restart after this step: {describe_error(error)}"
+    for stored in restarted:
         if stored.term < after.term:
             return f"spoke in term {after.term}, and a restart takes it back to term {stored.term} (figure 2)"
         if votes and stored.term == after.term and stored.vote != after.vote:

@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Mapping
+from collections import deque
+from collections.abc import Collection, Mapping, Sequence
 from functools import cached_property
+from typing import cast
 
 from attrs import evolve
 
 from checker.model.system import Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
 from checker.raft.adapter.events import adapted_events, find_timer, number_of
-from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS, TIMEOUTS_OF_SILENCE, Test, joined, sequences
-from checker.raft.adapter.views import AdaptedServer, AdapterError, Confirmation, Reader
+from checker.raft.adapter.timers import (
+    LEAST_TICKS,
+    MOST_TICKS,
+    MOST_TIMEOUTS,
+    TIMEOUTS_OF_SILENCE,
+    Test,
+    joined,
+    sequences,
+)
+from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader, impossible_value
 from checker.raft.view import (
     APPENDED,
     CANDIDATE,
@@ -28,14 +38,17 @@ from checker.raft.view import (
 
 
 class Stepper:
-    """Runs *system*. *events* has its names for the events of Raft. With *has_replies*, it answers commands itself."""
+    """Runs *system*. *events* has its names for the events of Raft, and *features* its features and habits.
+
+    With *has_replies*, the system answers commands itself.
+    """
 
     def __init__(
         self, system: System, reader: Reader, events: Mapping[str, str], features: Collection[str], *, has_replies: bool
     ) -> None:
         self.system, self.reader, self.events = system, reader, events
         self.timer = find_timer(system, events)
-        self._features, self.has_replies = features, has_replies
+        self.features, self.has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self.names = tuple(self._actors)
@@ -76,7 +89,13 @@ class Stepper:
             steps = self._own(name, server.state, Disconnected(self._actors[str(event.peer)]))
         else:
             steps = self._local(name, server, event)
-        return tuple(self.adapted(server, event, step, self.reader.server(step.state)) for step in steps)
+        return tuple(self._checked(server, event, step) for step in steps)
+
+    def _checked(self, server: AdaptedServer, event: Event, step: Step) -> Step:
+        """Return the adapter's step. Read its messages now, so that an impossible value fails the step that sent it."""
+        for send in step.sends:
+            self.reader.message(send.message)
+        return self.adapted(server, event, step, self.reader.server(step.state))
 
     def _own(self, name: str, state: State, event: Event) -> Steps:
         return as_steps(self.system.step(self._actors[name], state, event))
@@ -109,14 +128,60 @@ class Stepper:
         return event.name == "transfer" and event.servers == (name,)
 
     @cached_property
+    def _first_elections(self) -> list[tuple[int, Step, Step]]:
+        """The sequences of timer events with which a new server stands."""
+        actor, kind = self.system.actors[0], self.events["timeout"]
+        most = MOST_TIMEOUTS if kind in ("timeout", "election_timeout") and kind != self.timer else MOST_TICKS
+        return list(sequences(self.system, actor, self.system.initial(actor), kind, self._campaigns, most))
+
+    @cached_property
     def _patience(self) -> int:
         """The number of timer events after which nothing but an election is to be expected."""
-        actor = self.system.actors[0]
-        found = sequences(
-            self.system, actor, self.system.initial(actor), self.events["timeout"], self._campaigns, MOST_TICKS
-        )
-        ticks = next((length for length, _, _ in found), MOST_TICKS)
+        ticks = next((length for length, _, _ in self._first_elections), 0)
         return min(MOST_TICKS, max(LEAST_TICKS, TIMEOUTS_OF_SILENCE * ticks))
+
+    @cached_property
+    def _most_timeouts(self) -> int:
+        """The number of events `timeout` after which a server is taken never to stand, as one that is no voter."""
+        if self.events["timeout"] == self.timer:
+            return MOST_TICKS
+        is_whole_timeout = any(length == 1 for length, _, _ in self._first_elections)
+        return TIMEOUTS_OF_SILENCE if is_whole_timeout else self._patience
+
+    @cached_property
+    def asks_in_turn(self) -> bool:
+        """True if a candidate asks one voter after the other. Its timer then ends the wait for each."""
+        asked = ({send.target for send in last.sends} for _, _, last in self._first_elections)
+        return any(0 < len(voters) < len(self.names) - 1 for voters in asked)
+
+    @cached_property
+    def beats_in_turn(self) -> bool:
+        """True if a leader goes on to the next follower when one has answered. Its timer then ends the wait for each.
+
+        A first leader shows that: one heartbeat reaches everybody, although it leaves for only some.
+        """
+        servers, leader = {name: self.initial(name) for name in self.names}, self.names[0]
+        self._spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
+        beats = self._until(leader, servers[leader].state, self.events["heartbeat"], self._beats)[:1]
+        at_once = {send.target for beat in beats for send in self._sends(beat)}
+        steps = [self._checked(servers[leader], Local("heartbeat"), beat) for beat in beats]
+        return len(self._spread(servers, leader, steps) - {leader}) > len(at_once)
+
+    def _spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
+        """Take the first of *steps* at *name*, and deliver all that follows. Return the servers that got a message."""
+        wire: deque[tuple[str, Send]] = deque()
+        reached = set()
+        for _ in range(MOST_TICKS):
+            for step in steps[:1]:
+                servers[name] = cast(AdaptedServer, step.state)
+                wire += [(name, send) for send in step.sends]
+            if not wire:
+                break
+            source, send = wire.popleft()
+            name = str(send.target)
+            reached.add(name)
+            steps = self.step(name, servers[name], Deliver(source, send.message))
+        return reached
 
     def _sequences(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> list[tuple[Step, Step]]:
         found = sequences(self.system, self._actors[name], state, kind, happens, most or self._patience)
@@ -127,10 +192,19 @@ class Stepper:
         return tuple(joined(idle, last) for idle, last in self._sequences(name, state, kind, happens, most))
 
     def _timeout(self, name: str, server: AdaptedServer) -> Steps:
-        """Return the start of an election. A candidate that starts no further one may ask for its votes again."""
+        """Return the start of an election, or the victory of a candidate that has waited for more votes than it needs.
+
+        A candidate that starts no further election may ask for its votes again.
+        """
+
+        def goes_on(state: State, step: Step) -> bool:
+            is_over = self._campaigns(state, step) or self.reader.server(step.state).role == LEADER
+            return is_over or (self._asks_for_votes(state, step) and self.asks_in_turn)
+
         kind = self.events["timeout"]
-        elections = self._until(name, server.state, kind, self._campaigns, MOST_TICKS)
-        return elections or self._until(name, server.state, kind, self._asks_for_votes)
+        elections = self._until(name, server.state, kind, goes_on, self._most_timeouts)
+        most = min(self._most_timeouts, self._patience)
+        return elections or self._until(name, server.state, kind, self._asks_for_votes, most)
 
     def _asks_for_votes(self, _state: State, step: Step) -> bool:
         return any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
@@ -168,6 +242,8 @@ class Stepper:
             more = self._until(name, steps[0].state, kind, self._beats)
             if len(more) != 1 or not more[0].sends or reached & {send.target for send in more[0].sends}:
                 break
+            if self.beats_in_turn:
+                break
             steps = (joined(steps[0], more[0]),)
         return steps
 
@@ -197,7 +273,7 @@ class Stepper:
         if server.role == FOLLOWER:
             found = self._sequences(name, server.state, self.timer, self._campaigns, MOST_TICKS)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
-        if server.role != LEADER or "check_quorum" not in self._features:
+        if server.role != LEADER or "check_quorum" not in self.features:
             return ()
         return self._until(
             name, server.state, self.timer, lambda _, step: self.reader.server(step.state).role != LEADER
@@ -268,7 +344,8 @@ class Stepper:
         for send in step.sends:
             if send.target not in self.reader.names:
                 actors = ", ".join(map(repr, self.reader.names))
-                raise AdapterError(f"a server sends to {send.target!r}; send to one of the actors: {actors}")
+                fact = f"a server sends to {send.target!r}"
+                raise impossible_value(fact, f"{fact}; send to one of the actors: {actors}")
         return tuple([Send(self.reader.names[send.target], send.message) for send in step.sends])
 
     def adapted(self, server: AdaptedServer, event: Event, step: Step, view: ServerView) -> Step:

@@ -33,11 +33,19 @@ from checker.model.system import (
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
+from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.trial import TrialResult, run_trial
-from checker.raft.adapter.views import AdaptedServer, AdapterError, AdapterReader, Reader, ReadFields
+from checker.raft.adapter.views import (
+    AdaptedServer,
+    AdapterError,
+    AdapterReader,
+    ImpossibleValueError,
+    Reader,
+    ReadFields,
+)
 from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, declared_features
 from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
@@ -53,8 +61,8 @@ class RaftAdapter:
     gets the number of servers that it needs; a search gets *servers*.
 
     server(state) returns a dict: `role`, `term`, `commit` and `log`, a list of pairs (term, command). It may add
-    `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, `learners`, and `data` (the
-    state of the application).
+    `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, `learners`,
+    `outgoing_voters` (the old ones of a joint configuration), and `data` (the state of the application).
     message(message) returns a dict: `type`, and as far as the message has them `term`, `index`, `log_term`, `entries`,
     `commit` and `grant`. It returns None for a message that is no part of Raft.
     reply(output) returns `{"command": n}` if a client learns that command n has succeeded, `{"read": n, "value": v}` if
@@ -64,10 +72,12 @@ class RaftAdapter:
 
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
-    check_quorum, snapshots, reads, transfer, membership and learners. *network* is the worst one that the
-    implementation is made for. *first_index* is the index of the first entry of a log.
+    check_quorum, snapshots, reads, transfer, membership, learners and joint. *network* is the worst one that the
+    implementation is made for. *first_index* is the index of the first entry of a log. *habits* are departures from the
+    paper that are on purpose: leads_after_restart, own_commit_quorum, several_votes, no_single_server and calls.
 
-    Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used.
+    Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used. With
+    *trial* False, that test refuses nothing.
     """
 
     IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot of an object leaves it as it is
@@ -87,10 +97,13 @@ class RaftAdapter:
         network: str = "unordered",
         first_index: int = 1,
         servers: int = 3,
+        habits: Iterable[str] = (),
+        trial: bool = True,
     ) -> None:
         self._given, self._events, self._servers = system, events or {}, servers
         self._readers, self._first_index = (server, message, reply), first_index
         self._declared, self.network = frozenset(as_tuple("features", features)), network
+        self.habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
         self._check_arguments()
         self._sizes: dict[int, RaftAdapter] = {}  # shared by all sizes of this Raft
         self._original = self
@@ -108,6 +121,7 @@ class RaftAdapter:
         choices: tuple[tuple[str, Iterable[object], Iterable[object]], ...] = (
             ("event", self._events, EVENTS),
             ("feature", sorted(self._declared, key=str), PORTABLE_FEATURES),
+            ("habit", self.habits, HABITS),
             ("network", [self.network], NETWORKS),
             ("first_index", [self._first_index], (0, 1)),
         )
@@ -152,7 +166,7 @@ class RaftAdapter:
         events = find_events(self.system, self._events, self._declared)
         reader = Reader(self.system, *self._readers, self._first_index)
         has_replies = self._readers[2] is not None or "reads" in self._declared
-        return Stepper(self.system, reader, events, self._declared, has_replies=has_replies)
+        return Stepper(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
 
     @cached_property
     def features(self) -> frozenset[str]:
@@ -186,9 +200,12 @@ class RaftAdapter:
 
     def validate(self) -> None:
         """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
-        self._tried()
+        if self.trial.error is not None and self._heeds_trial:
+            raise self.trial.error
 
-    def _tried(self) -> TrialResult:
+    @property
+    def trial(self) -> TrialResult:
+        """What the run without faults has shown."""
         original = self._original
         if original._trial is None:
             with OUTPUT.discarded():
@@ -198,19 +215,24 @@ class RaftAdapter:
     @cached_property
     def background_kinds(self) -> tuple[str, ...]:
         """The events in which a server does its own work. Few Rafts need `timer` for that, and trying it is slow."""
-        return tuple(kind for kind in self.stepper.free_kinds if kind != "timer" or kind in self._tried().worked)
+        self.validate()
+        return tuple(kind for kind in self.stepper.free_kinds if kind != "timer" or kind in self.trial.worked)
 
     # --- properties ---------------------------------------------------------------------------------------------------
 
     @cached_property
     def properties(self) -> tuple[Property, ...]:
         """Raft's safety properties, and that its clients see a linearizable history."""
-        return safety_properties(self.stepper.reader)
+        return tuple(one for one in safety_properties(self.stepper.reader) if one.name not in self._unchecked)
 
     @cached_property
     def rules(self) -> tuple[StepRule, ...]:
         """Figure 2 of the Raft paper. Traces mark the steps that depart from it; as properties, they end a search."""
-        return tuple(StepRule(name, Figure2(self.stepper, name)) for name in RULES)
+        return tuple(StepRule(name, Figure2(self.stepper, name)) for name in RULES if name not in self._unchecked)
+
+    @property
+    def _unchecked(self) -> set[str]:
+        return {name for habit in self.habits for name in HABITS[habit].unchecked}
 
     def departure(self, actor: ActorId, before: State, event: Event, step: Step) -> Departure | None:
         """Return how *step* departs from figure 2, or None."""
@@ -236,7 +258,10 @@ class RaftAdapter:
 
     def step(self, actor: ActorId, state: State, event: Event) -> Step | Steps | None:
         """Return the reaction of *actor*. Only a leader has heartbeats and commands, and only the others time out."""
-        return as_result(self.stepper.step(str(actor), server_of(state), event))
+        try:
+            return as_result(self.stepper.step(str(actor), server_of(state), event))
+        except ImpossibleValueError as error:
+            raise ValueError(error.fact) from error.__cause__  # a finding: the adapter has passed its trial
 
     def validate_network(self, network: str, bounds: Bounds) -> None:
         """Raise UsageError if the adapter is wrong, or the system cannot use *network*. Every search begins so."""
@@ -245,14 +270,17 @@ class RaftAdapter:
             self.system.validate_network(network, bounds)
 
     def features_to_report(self, _bounds: Bounds, properties: Sequence[Property]) -> Iterator[Feature]:
-        """Yield the declared features, the events that are left out, and those of *properties* that cannot fail."""
+        """Yield the declared features and habits, the events left out, and the *properties* that cannot fail."""
         yield from declared_features(self.reader)
         yield from events_left_out(self.system, self.stepper.events, self.local_kinds)
-        has = {*self._tried().shown, *self.features, *["reply"] * self.stepper.has_replies}
+        for habit in self.habits:
+            unchecked = "".join(f", without {name}" for name in HABITS[habit].unchecked)
+            yield Feature(f"declared habit {habit}", frozenset(), f"{HABITS[habit].text}{unchecked}")
+        has = {*self.trial.shown, *self.features, *["reply"] * self.stepper.has_replies}
         has |= {"servers"} if len(self.actors) > 1 else set()
         for one in properties:
             lacking = [text for needs, text in NEEDS.get(one.name, {}).items() if has.isdisjoint(needs.split())]
-            if lacking and any(one is own for own in (*self.properties, *self.rules)):
+            if lacking and self.trial.is_whole and any(one is own for own in (*self.properties, *self.rules)):
                 reason = f"cannot fail without {' and '.join(lacking)}"
                 yield Feature(f"property {one.name}", frozenset(), reason, disables=one.name)
 
@@ -303,7 +331,9 @@ class RaftAdapter:
             "commit": str(view.commit),
             "applied": None if view.applied is None else str(view.applied),
             "snapshot": f"{log.base_index}/{log.base_term}" if log.base_index else None,
-            "config": f"[{' '.join(view.members or ())}]" if "membership" in self._declared else None,
+            "config": f"[{' | '.join(' '.join(half) for half in (view.members, view.outgoing) if half)}]"
+            if "membership" in self._declared
+            else None,
             "learners": f"[{' '.join(view.learners)}]" if "learners" in self._declared else None,
             "app": None if view.data is None else show(view.data),
         }

@@ -13,6 +13,7 @@ from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
 
 MOST_TICKS: Final = 1_000  # until an election
+MOST_TIMEOUTS: Final = 200  # the same for an event whose name says that it is a whole timeout
 LEAST_TICKS: Final = 50  # until anything else; a leader may have a timer for each follower
 TIMEOUTS_OF_SILENCE: Final = 4  # a leader that has not sent for so long is taken to have nothing to send
 

@@ -1,14 +1,14 @@
 """Tests an adapter on a run without faults: an election, two commands, a restart, and a second election.
 
-Even a Raft with bugs gets through this run. So if the views do not show it, the adapter is most likely to blame, and
-the error says which of its parts.
+Even a Raft with bugs elects a leader and commits in this run. If the views do not show that, the adapter is to blame,
+and the error says which of its parts. A later step that a bug of the Raft can spoil refuses nothing: the suite has a
+file for it.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection
-from contextlib import suppress
 from operator import attrgetter
 from typing import Final
 
@@ -20,9 +20,8 @@ from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Local, Message
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.timers import MOST_TICKS
-from checker.raft.adapter.views import AdapterError, Confirmation
-from checker.raft.view import APPEND, APPENDED, FOLLOWER, LEADER, PRE_VOTE, REQUEST_VOTE, VOTE, MessageView, ServerView
+from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
+from checker.raft.view import APPEND, APPENDED, LEADER, PRE_VOTE, REQUEST_VOTE, VOTE, MessageView, ServerView
 
 MOST_MESSAGES: Final = 2_000
 MOST_ROUNDS: Final = 8
@@ -30,33 +29,40 @@ MOST_ROUNDS: Final = 8
 
 @frozen
 class TrialResult:
-    """The events without a budget that did something, and the fields that had a value: `vote`, `message.term` ..."""
+    """What a run without faults has shown of a Raft.
+
+    worked: the events without a budget that did something.
+    shown: the fields that had a value, such as `vote` and `message.term`.
+    types: the types of the messages.
+    sticks: a follower ignores candidates until it stands itself.
+    is_whole: the run has reached its end. *error* is the mistake of the adapter that has ended it, if any.
+    """
 
     worked: frozenset[str]
     shown: frozenset[str]
+    types: frozenset[str]
+    sticks: bool
+    is_whole: bool
+    error: AdapterError | None
 
 
 def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
-    """Return what the run has shown of the Raft. Raise AdapterError if the views do not fit the run."""
+    """Return what the run has shown. Raise AdapterError if the servers cannot even be made and read."""
     trial = _Trial(stepper, features)
-    trial.check_start()
-    with suppress(_RaftRaised):
-        trial.check_election()
-        trial.check_commands()
-        if len(trial.servers) > 1:
-            trial.check_messages()
-        trial.check_features()
-        if "learners" in features and len(trial.servers) > 1:
-            trial.check_learners()
-        if len(trial.servers) > 2:
-            trial.check_second_election()
-        if "persistence" in features:
-            trial.check_restart()
-    return TrialResult(frozenset(trial.worked), frozenset(trial.shown))
+    is_whole, error = False, None
+    try:
+        trial.run()
+        is_whole = True
+    except AdapterError as mistake:
+        error = mistake
+    except _RaftRaised:
+        pass
+    types = frozenset(view.type for view, _, _ in trial.sent)
+    return TrialResult(frozenset(trial.worked), frozenset(trial.shown), types, trial.sticks, is_whole, error)
 
 
 class _RaftRaised(Exception):
-    """A server raised after the first election. That is a finding: the search or the scenario reports it."""
+    """A server went wrong after the first election. That is a finding: the search or the scenario reports it."""
 
 
 class _Trial:
@@ -75,9 +81,27 @@ class _Trial:
         self.answers: list[Confirmation] = []
         self.worked: set[str] = set()
         self.shown: set[str] = set()
-        self.cut_off, self.has_elected = "", False
+        self.cut_off, self.has_elected, self.was_joint, self.sticks = "", False, False, False
+        self.has_read_all = False  # from then on, only the Raft can be wrong
 
     # --- the run ------------------------------------------------------------------------------------------------------
+
+    def run(self) -> None:
+        self.check_start()
+        self.check_election()
+        self.check_commands()
+        if len(self.servers) > 1:
+            self.check_messages()
+        self.check_features()
+        if "learners" in self.features and len(self.servers) > 1:
+            self.check_learners()
+        if "joint" in self.features and len(self.servers) > 2:
+            self.check_joint_change()
+        self.has_read_all = True
+        if len(self.servers) > 2:
+            self.sticks = not self.elects_again(voters_stand=False) and self.elects_again(voters_stand=True)
+        if "persistence" in self.features:
+            self.check_restart()
 
     def view(self, name: str) -> ServerView:
         return self.servers[name].view
@@ -86,6 +110,10 @@ class _Trial:
         before = self.servers[name]
         try:
             steps = self.stepper.step(name, before, event)
+        except ImpossibleValueError as error:
+            if self.has_read_all:
+                raise _RaftRaised from error
+            raise
         except UsageError:
             raise
         except Exception as error:
@@ -100,6 +128,7 @@ class _Trial:
             self.sent += [(self.stepper.reader.message(s.message), before.view, self.view(name)) for s in step.sends]
             self.answers += [output for output in step.outputs if isinstance(output, Confirmation)]
             self.shown.update(_shown(self.view(name)))
+            self.was_joint |= bool(self.view(name).outgoing)
             for send in step.sends:
                 self.shown.update(f"message.{field}" for field in _shown(self.stepper.reader.message(send.message)))
         return bool(steps)
@@ -118,6 +147,8 @@ class _Trial:
                     self.take(target, Deliver(source, message))
             elif not any(self.works(name, kind) for name in self.servers for kind in self.stepper.free_kinds):
                 return
+        if self.has_read_all:
+            raise _RaftRaised
         raise self.wrong(f"the servers are still sending after {MOST_MESSAGES} messages, without any timer")
 
     def beat_until(self, leader: str, holds: Callable[[], bool]) -> bool:
@@ -138,7 +169,8 @@ class _Trial:
         last = "".join(f"\n  {text}" for text in [*dict.fromkeys(str(view) for view, _, _ in self.sent)][-6:])
         messages = f"\nthe last messages:{last}" if last else ""
         headline = f"the adapter, or else the Raft itself, fails a run without faults: {what}"
-        return AdapterError(f"{headline}\nthe servers:{''.join(rows)}{messages}")
+        way_out = "if the adapter is right, write trial=False: scenarios and searches then show the Raft's bug"
+        return AdapterError(f"{headline}\nthe servers:{''.join(rows)}{messages}\n{way_out}")
 
     def expect(self, holds: object, otherwise: str) -> None:
         if not holds:
@@ -156,7 +188,7 @@ class _Trial:
         event, term = self.stepper.events["timeout"], self.view("s1").term
         self.expect(
             self.take("s1", Local("timeout")) or self.view("s1").role == LEADER,
-            f"s1 starts no election on the event {event!r}, even after {MOST_TICKS} of them. The event must let the "
+            f"s1 starts no election on the event {event!r}, however often it is repeated. The event must let the "
             f"election timer fire; `role` and `term` in server= must then show a candidate in a later term",
         )
         self.settle()
@@ -223,19 +255,24 @@ class _Trial:
 
         self.expect(is_everywhere("log.last_index"), "the followers do not get the entries of s1")
         for name in ("commit", "applied"):
-            if getattr(self.view("s1"), name) is not None and not is_everywhere(name):
+            # If only a follower lags, the field is read rightly, and the Raft is wrong.
+            if not (
+                getattr(self.view("s1"), name) is None or is_everywhere(name) or getattr(self.view("s1"), name) == last
+            ):
                 hint = {
                     last - 1: "if the first entry of a log has the index 0, write first_index=0",
                     last + 1: "`log` lacks an entry at its beginning, or first_index is wrong",
                 }.get(getattr(self.view("s1"), name), f"`{name}` in server= is the index of the last such entry")
                 raise self.wrong(f"every log has {last} entries, but `{name}` is not that of the last one; {hint}")
-        logs = [self.view(name).log for name in self.servers]
+        views = [*map(self.view, self.servers)]
+        logs = [view.log for view in views]
         self.expect(
             all(log.starts_with(logs[0]) for log in logs),
             "the logs differ; a command in `log` must be the same on every server, without callbacks or local marks",
         )
         self.expect(
-            len({self.view(name).data for name in self.servers}) == 1,
+            len({view.data for view in views if (view.commit, view.applied) == (views[0].commit, views[0].applied)})
+            == 1,
             "`data` differs between servers that have applied the same entries; give only the replicated state",
         )
 
@@ -323,16 +360,32 @@ class _Trial:
         name, everybody = [*self.servers][-1], tuple(sorted(self.servers))
         self.take("s1", Local(f"learner {name}"))
         self.expect(
-            self.beat_until("s1", lambda: all(self.view(one).learners == (name,) for one in self.servers))
+            self.beat_until("s1", lambda: self.view("s1").learners == (name,))
             and name not in (self.view("s1").members or ()),
             f"after the event 'demote' for {name}, `learners` in server= must list it, and `members` only the voters",
         )
         self._await_commit()
         self.take("s1", Local(f"add {name}"))
         self.expect(
-            self.beat_until("s1", lambda: all(self.view(one).members == everybody for one in self.servers)),
+            self.beat_until("s1", lambda: self.view("s1").members == everybody),
             f"the event 'add' must make the learner {name} a voter again",
         )
+        self._await_commit()
+
+    def check_joint_change(self) -> None:
+        """Remove the last server in a joint change, and add it again."""
+        name, others = [*self.servers][-1], [*self.servers][:-1]
+        self.take("s1", Local(f"voters {' '.join(others)}"))
+        self.expect(
+            self.beat_until("s1", lambda: self.view("s1").members == tuple(sorted(others))),
+            f"after the event 'change_voters' with the number {2 ** len(others) - 1:#b}, `members` in server= must be "
+            f"{', '.join(others)}: the number has a bit for each new voter, the lowest one for the first actor",
+        )
+        self._await_commit()
+        self.expect(
+            self.was_joint, "a joint change has happened, but `outgoing_voters` in server= never showed the old voters"
+        )
+        self.take("s1", Local(f"add {name}"))
         self._await_commit()
 
     def _await_commit(self) -> None:
@@ -340,20 +393,26 @@ class _Trial:
             "s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.servers)
         )
 
-    def check_second_election(self) -> None:
-        self.cut_off = "s1"
+    def elects_again(self, *, voters_stand: bool) -> bool:
+        """Check whether s2 is elected when s1 is gone. The others wait, or stand once themselves and are not heard."""
+        self.cut_off, voters = "s1", [*self.servers][2:]
+        for name in voters if voters_stand else ():
+            self.take(name, Local("timeout"))
+            self.wire.clear()
         for _ in range(MOST_ROUNDS):
-            for name in [*self.servers][2:] if self.stepper.expires else ():
-                self.take(name, Local("expire"))
+            for name in voters if self.stepper.expires else ():
+                self.expire_silently(name)
             self.take("s2", Local("timeout"))
             self.settle()
             if self.view("s2").role == LEADER:
-                return
-        self.expect(
-            self.view("s3").role != FOLLOWER or self.view("s3").term >= self.view("s2").term > self.view("s1").term,
-            "s1 is gone, but s3 ignores the candidate s2. If a follower sticks to its leader, give the system an event "
-            "'expire', in which so much time passes that the follower forgets its leader",
-        )
+                return True
+        return False
+
+    def expire_silently(self, name: str) -> None:
+        before, wire = self.servers[name], self.wire.copy()
+        self.take(name, Local("expire"))
+        if self.view(name).term != before.view.term:
+            self.servers[name], self.wire = before, wire
 
     def check_restart(self) -> None:
         name = [*self.servers][-1]

@@ -65,6 +65,22 @@ class AdapterError(UsageError):
     """The adapter is wrong, not the Raft behind it. The message names the argument of `RaftAdapter` to mend."""
 
 
+class ImpossibleValueError(AdapterError):
+    """A server shows a value that no Raft has, such as a negative index. `fact` says which, and blames nobody.
+
+    In the run without faults, the adapter is to blame. Later, it is the Raft.
+    """
+
+    fact = ""
+
+
+def impossible_value(fact: str, text: str) -> ImpossibleValueError:
+    """Return the error with *text*, which tells how to mend the adapter."""
+    error = ImpossibleValueError(text)
+    error.fact = fact
+    return error
+
+
 @frozen
 class Confirmation:
     """A client learns that its command *number* is committed, or that its read *number* has returned *value*."""
@@ -142,9 +158,8 @@ class _Fields:
         try:
             self.given = thing if read is None else read(thing)
         except Exception as error:
-            raise AdapterError(
-                f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
-            ) from error
+            fact = f"the adapter's {argument}= raised {describe_error(error)} on {_named(thing)}"
+            raise impossible_value(fact, fact) from error
         given = self.given
         is_mapping = isinstance(given, (dict, Mapping))  # the test for a dict is much faster
         self.get: Callable[[str], Any] = given.get if is_mapping else lambda name: getattr(given, name, None)
@@ -164,12 +179,19 @@ class _Fields:
         if not isinstance(value, int) or isinstance(value, bool):
             raise self.wrong(f"{name} = {show(value)}", "give a whole number")
         if value + shift < 0:
-            raise self.wrong(f"{name} = {value}", "if the first entry of a log has the index 0, write first_index=0")
+            raise self.impossible(
+                f"{name} = {value}", "if the first entry of a log has the index 0, write first_index=0"
+            )
         return int(value) + shift
 
     def term(self, name: str, value: Any) -> int:
         """Return the term *value*. Some implementations have -1 before the first election; that is 0."""
         return 0 if value == -1 else self.number(name, value)
+
+    def impossible(self, what: str, way_out: str) -> ImpossibleValueError:
+        """Return the error that the fields have *what*, although it has the right type."""
+        fact = f"the {self._argument} {_named(self._thing)} has {what}"
+        return impossible_value(fact, str(self.wrong(what, way_out)))
 
     def wrong(self, what: str, way_out: str) -> AdapterError:
         """Return the error that the fields have *what*."""
@@ -320,7 +342,7 @@ class Reader:
 
     def _name(self, fields: _Fields, what: str, actor: Any) -> str:
         if str(actor) not in self._by_text:
-            raise fields.wrong(f"the {what} {show(actor)}", f"give one of the actors: {', '.join(self._by_text)}")
+            raise fields.impossible(f"the {what} {show(actor)}", f"give one of the actors: {', '.join(self._by_text)}")
         return self._by_text[str(actor)]
 
     def _log(self, fields: _Fields, log: Any, snapshot: Any) -> Log:

@@ -14,13 +14,15 @@ from attrs import evolve
 
 from checker import RaftAdapter
 from checker.raft.adapter.builtin import adapt
+from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.rules import RULES
 from checker.raft.mutants import MUTANTS, find_mutant
 from examples import small_raft
 from raftframe import Options
 from scenarios.adapted.portable import FOLDER, TOPICS
-from scenarios.adapted.vocabulary import RULE_NAMES
+from scenarios.adapted.vocabulary import CONDITIONS, RULE_NAMES
 from scenarios.runner import run_file
+from tests.unit.adapter import unusual_rafts
 
 ROOT = Path(__file__).parents[3]
 FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
@@ -113,6 +115,64 @@ def test_a_raft_with_other_habits_passes(run, program, network):
 
     assert failures_of(results) == {}
     assert passed(results) >= 100
+
+
+SKIPPED_FOR_A_HABIT = {
+    **dict.fromkeys(("repeats_its_vote", "asks_before_it_stores", "sticks", "expires_by_standing", "asks_in_turn"), ()),
+    "leads_after_restart": ("leader_restarts_as_follower",),
+    "own_commit_quorum": ("half_commits_nothing",),
+    "no_single_server": ("single_server", "single_server_restarts"),
+    "several_votes": (
+        *("candidate_concedes", "candidates_refuse_each_other", "one_vote_for_two_candidates", "split_vote"),
+        *("own_vote_survives", "vote_survives", "conceding_keeps_the_vote"),
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", SKIPPED_FOR_A_HABIT)
+def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
+    results = run(getattr(unusual_rafts, name))
+
+    skipped = tuple(file.split("/")[1] for file, result in results.items() if "habit" in result.reason)
+    assert (failures_of(results), skipped) == ({}, SKIPPED_FOR_A_HABIT[name])
+
+
+@pytest.mark.parametrize(
+    ("name", "file"),
+    [
+        ("repeats_its_vote", "messages/late_commit_index"),
+        ("asks_before_it_stores", "persistence/candidate_restarts"),
+        ("sticks", "elections/leadership_goes_round"),
+        ("expires_by_standing", "elections/refusals_are_no_votes"),
+        ("asks_in_turn", "elections/split_vote"),
+        ("leads_after_restart", "commit/figure_8"),
+    ],
+)
+def test_a_file_does_not_rely_on_what_the_paper_leaves_open(run, name, file):
+    assert run(getattr(unusual_rafts, name), [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
+
+
+def test_a_file_about_slow_disks_is_skipped_without_one(run):
+    files = [FOLDER / "persistence" / "leader_with_a_slow_disk.scenario"]
+
+    (fast,), (slow,) = (run(raft, files).values() for raft in (small_raft.raft, adapt(Options(async_storage=True))))
+
+    assert fast.reason == "requires slow_disks, and this system writes nothing in the background"
+    assert slow.verdict == "pass"
+
+
+def test_each_file_that_repeats_only_responses_or_holds_a_disk_requires_that():
+    for path in FILES:
+        text = path.read_text(encoding="utf-8")
+        resent = re.findall(r"resend (\w+)", text)
+
+        assert "repeated_responses" in text or not resent or not all("Response" in kind for kind in resent), path
+        assert re.search("slow_disks|disk_faults", text) or not re.search(r"disk \w+ hold", text), path
+
+
+def test_the_language_knows_the_opposite_of_each_habit():
+    assert {habit.usual for habit in HABITS.values()} == CONDITIONS.keys() - {"slow_disks"}
 
 
 def fetch_or_skip(example, fetch):

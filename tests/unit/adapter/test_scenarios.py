@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from examples.small_raft import Server
 from scenarios.runner import run_file
+from tests.unit.adapter.unusual_rafts import adapt
 
 
 @pytest.fixture
@@ -65,3 +67,50 @@ def test_a_search_from_a_scenario_finds_the_damage_and_marks_its_cause(run):
     assert careless.failures[0].check == "leader_completeness"
     reasons = [departure.differences[0].here for departure in careless.trace.departures.values()]
     assert reasons == ["s3 granted its vote to a candidate with an older log (§5.4.1)"]
+
+
+@pytest.mark.parametrize("target", ["", "to s1"])
+def test_a_command_waits_until_a_transfer_is_given_up(run, target):
+    text = f"elect s1\nexchange\ntransfer s1 -> s3\ndrop any to s3\nclient c1 write {target} as x => ok"
+
+    (instance,) = run(text, "checker.raft.adapter.builtin:raft").instances
+
+    assert instance.verdict == "pass", instance.failures[0]
+
+
+class OwnHeartbeats(Server):
+    def replicate(self):
+        super().replicate()
+        self.tell(self.peers[0], "heartbeat")
+
+    def on_heartbeat(self, sender):
+        self.tell(sender, "heartbeat_response")
+
+    def on_heartbeat_response(self, sender):
+        pass
+
+
+class StaysCandidate(Server):
+    def on_append(self, sender, **fields):
+        role = self.role
+        super().on_append(sender, **fields)
+        self.role = role if role == "candidate" else self.role
+
+
+own_heartbeats, stays_candidate = adapt(OwnHeartbeats), adapt(StaysCandidate)
+
+
+def test_a_pattern_for_heartbeats_selects_only_the_raft_s_own_type(run):
+    text = "elect s1\ndrop Heartbeat all\nsettle s2\nexpect HeartbeatResponse is not in-flight\n"
+
+    (instance,) = run(f"{text}expect AppendEntriesResponse is in-flight", f"{__name__}:own_heartbeats").instances
+
+    assert instance.verdict == "pass", instance.failures[0]
+
+
+def test_a_client_finds_a_leader_that_only_a_majority_follows(run):
+    text = "campaign s3\nelect s1 by s2\nclient c1 write as x => ok"
+
+    (instance,) = run(text, f"{__name__}:stays_candidate").instances
+
+    assert instance.verdict == "pass", instance.failures[0]

@@ -15,6 +15,7 @@ from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS
 from checker.raft.mutants import find_mutant
 from examples import small_raft
 from raftframe import Options
+from tests.unit.adapter import unusual_rafts
 
 
 def test_idle_ticks_are_part_of_the_timeout():
@@ -253,3 +254,32 @@ def test_a_property_that_cannot_fail_is_not_listed_as_checked(raft, unchecked):
 
     assert {one.name for one in raft.properties} - {*report.properties} == unchecked
     assert {name.split()[1] for name in report.not_exercised if name.startswith("property ")} == unchecked
+
+
+def test_a_candidate_that_asks_before_it_stores_may_vote_again_after_a_crash():
+    assert search(unusual_rafts.asks_before_it_stores.with_servers(2), timeouts=2, restarts=1).verdict == "pass"
+
+
+def test_a_report_lists_a_habit_and_the_properties_that_it_turns_off():
+    report = search(unusual_rafts.own_commit_quorum.with_servers(2), timeouts=1)
+
+    assert "commit_on_majority" not in report.properties
+    assert "without commit_on_majority" in report.not_exercised["declared habit own_commit_quorum"]
+
+
+def test_a_heartbeat_does_not_end_the_wait_for_a_follower_that_is_called_in_turn():
+    assert [raft.stepper.beats_in_turn for raft in (unusual_rafts.asks_in_turn, small_raft.raft)] == [True, False]
+
+
+def test_a_timeout_ends_with_the_victory():
+    class WinsLater(small_raft.Server):
+        def tick(self):
+            if self.role == "candidate":
+                self.role = "leader"
+            elif self.role == "follower":
+                super().tick()
+
+    raft = unusual_rafts.adapt(WinsLater)
+    stood = raft.step("s1", raft.initial("s1"), Local("timeout"))
+
+    assert raft.step("s1", stood.state, Local("timeout")).state.role == "leader"

@@ -7,6 +7,8 @@ import pytest
 from checker import AdapterError, Bounds, ObjectSystem, RaftAdapter, check
 from checker.raft.adapter.views import canonical_type
 from examples.small_raft import Server, cluster, server
+from scenarios.adapted.portable import FOLDER
+from scenarios.runner import run_file
 
 
 def servers_with(**changes):
@@ -103,3 +105,57 @@ def test_a_search_tests_the_adapter_first():
 )
 def test_common_names_of_messages_become_those_of_the_paper(given, expected):
     assert canonical_type(given) == expected
+
+
+class KeepsItsVote(Server):
+    def receive(self, sender, message):
+        if message["type"] != "request_vote" or self.vote in (None, sender):
+            super().receive(sender, message)
+
+
+class NeverLearnsTheCommit(Server):
+    def on_append(self, sender, **fields):
+        super().on_append(sender, **{**fields, "commit": 0})
+
+
+class CannotRestart(Server):
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        if self.log:
+            raise ValueError("cannot read my log")
+
+
+class CountsBelowZero(Server):
+    def on_append(self, sender, **fields):
+        super().on_append(sender, **fields)
+        if self.term > 1 and self.log:
+            self.tell(sender, "append", index=-1, log_term=0, entries=[], commit=0)
+
+
+class NeverCommits(Server):
+    def advance_commit(self):
+        pass
+
+
+under_test = None
+
+
+@pytest.mark.parametrize(
+    ("program", "trial", "file", "reason"),
+    [
+        (KeepsItsVote, True, "elections/leadership_goes_round", "was not elected"),
+        (NeverLearnsTheCommit, True, "commit/followers_learn_the_commit", "only up to 0"),
+        (CannotRestart, True, "persistence/acknowledged_entry_survives", "cannot read my log"),
+        (CountsBelowZero, True, "clients/client_finds_the_new_leader", "has index = -1"),
+        (NeverCommits, False, "commit/majority_commits", "x is pending"),
+    ],
+)
+def test_a_bug_of_the_raft_fails_a_file_and_not_the_adapter(monkeypatch, program, trial, file, reason):
+    raft = RaftAdapter(lambda names: cluster(names, program), server=server, trial=trial)
+    monkeypatch.setitem(globals(), "under_test", raft)
+
+    raft.validate()
+    (result,) = run_file(FOLDER / f"{file}.scenario", system=f"{__name__}:under_test").instances
+
+    text = str(result.failures[0].diagnostic)
+    assert reason in text and "first_index" not in text and result.trace.steps

@@ -1,0 +1,34 @@
+"""The ways in which a Raft may depart from the paper on purpose. An adapter declares them with `habits=[...]`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from attrs import frozen
+
+
+@frozen
+class Habit:
+    """A departure from the paper.
+
+    usual: the word with which a scenario requires the usual behaviour. Such a scenario is skipped.
+    unchecked: the properties and rules that do not hold for such a Raft.
+    """
+
+    text: str
+    usual: str
+    unchecked: tuple[str, ...] = ()
+
+
+HABITS: Final[Mapping[str, Habit]] = {
+    "leads_after_restart": Habit("a leader leads on after a restart", "follower_after_restart"),
+    "own_commit_quorum": Habit("fewer servers than a majority can commit", "majority_commits", ("commit_on_majority",)),
+    "several_votes": Habit(
+        "a server may vote for several candidates in a term",
+        "one_vote_per_term",
+        ("election_safety", "one_vote_per_term", "log_matching", "one_vote", "truncation"),
+    ),
+    "no_single_server": Habit("a cluster has two voters or more", "single_server"),
+    "calls": Habit("a response belongs to its request, and is taken once", "repeated_responses"),
+}

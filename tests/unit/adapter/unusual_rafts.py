@@ -1,0 +1,138 @@
+"""Variants of the small Raft that do what the paper allows, or what a public Raft does on purpose."""
+
+from checker import ObjectSystem, RaftAdapter
+from examples.small_raft import Server, cluster, server
+
+
+class RepeatsItsVote(Server):
+    """It answers a second copy of a request as it answered the first, without a look at the logs."""
+
+    def on_request_vote(self, sender, index, log_term):
+        is_again = self.vote == sender
+        self.tell(sender, "vote_reply", grant=True) if is_again else super().on_request_vote(sender, index, log_term)
+
+
+class AsksBeforeItStores(Server):
+    """A candidate stores its term only when a message arrives."""
+
+    def tick(self):
+        stored = self.file.read_text() if self.file.exists() else "[0, null, []]"
+        super().tick()
+        if self.role == "candidate":
+            self.file.write_text(stored)
+
+
+class Sticks(Server):
+    """A follower ignores candidates from the first message of a leader until it stands itself."""
+
+    is_led = False
+
+    def tick(self):
+        super().tick()
+        self.is_led = self.is_led and self.role == "follower"
+
+    def receive(self, sender, message):
+        kind, term = message["type"], message["term"]
+        if kind != "request_vote" or not self.is_led:
+            super().receive(sender, message)
+            self.is_led = self.is_led or (kind, term) == ("append", self.term)
+
+
+class AsksInTurn(Server):
+    """A candidate or leader sends to the next peer when one has answered, or with the next tick."""
+
+    def __init__(self, name, names, send):
+        super().__init__(name, names, self.post)
+        self.wire, self.queue, self.awaited = send, [], None
+
+    def post(self, peer, message):
+        if message["type"].endswith("reply"):
+            self.wire(peer, message)
+        else:
+            self.queue = [*(one for one in self.queue if one[0] != peer), (peer, message)]
+
+    def go_on(self):
+        self.awaited = None
+        if self.queue and self.role != "follower":
+            self.awaited, message = self.queue.pop(0)
+            self.wire(self.awaited, message)
+
+    def tick(self):
+        if self.role == "follower" or not self.queue:
+            super().tick()
+        self.go_on()
+
+    def propose(self, command):
+        self.log.append([self.term, command])
+        self.save()
+
+    def receive(self, sender, message):
+        super().receive(sender, message)
+        if sender == self.awaited:
+            self.go_on()
+
+
+class LeadsAfterRestart(Server):
+    def __init__(self, name, names, send):
+        super().__init__(name, names, send)
+        if self.file.with_suffix(".leads").exists():
+            self.role, self.match = "leader", dict.fromkeys(self.peers, 0)
+            self.next = dict.fromkeys(self.peers, len(self.log) + 1)
+
+    def save(self):
+        super().save()
+        mark = self.file.with_suffix(".leads")
+        mark.write_text("") if self.role == "leader" else mark.unlink(missing_ok=True)
+
+
+class CommitsWithHalf(Server):
+    """Half of four servers or more commit. They still meet every majority that elects."""
+
+    def advance_commit(self):
+        servers = len(self.peers) + 1
+        for index in range(self.commit + 1, len(self.log) + 1):
+            holders = 1 + sum(match >= index for match in self.match.values())
+            if (self.is_majority(holders) or 2 * holders == servers > 2) and self.term_at(index) == self.term:
+                self.commit = index
+
+
+class PrefersLaterNames(Server):
+    """A vote moves to a candidate with a later name in the same round. The term is the round with that name."""
+
+    def tick(self):
+        term = self.term
+        if self.role != "leader" and self.ticks >= 4:
+            self.term = (term // 10 + 1) * 10 + int(self.name[1]) - 1
+        super().tick()
+
+
+class NeedsCompany(Server):
+    def is_majority(self, count):
+        return count > 1 and super().is_majority(count)
+
+
+def adapt(program, **arguments):
+    return RaftAdapter(lambda names: cluster(names, program), server=server, **arguments)
+
+
+def _stand_unheard(one):
+    if one.role != "follower" or not one.is_led:
+        return False
+    one.role, one.term, one.vote, one.votes, one.is_led = "candidate", one.term + 1, one.name, {one.name}, False
+    return one.save()
+
+
+def _with_expire(names):
+    events = {"tick": Sticks.tick, "command": Sticks.propose, "expire": _stand_unheard}
+    return ObjectSystem(names, lambda name, node: Sticks(name, names, node.send), Sticks.receive, events=events)
+
+
+repeats_its_vote = adapt(RepeatsItsVote)
+asks_before_it_stores = adapt(AsksBeforeItStores)
+sticks = adapt(Sticks)
+expires_by_standing = RaftAdapter(_with_expire, server=server)
+asks_in_turn = adapt(AsksInTurn)
+leads_after_restart = adapt(LeadsAfterRestart, habits=["leads_after_restart"])
+own_commit_quorum = adapt(CommitsWithHalf, habits=["own_commit_quorum"])
+several_votes = adapt(PrefersLaterNames, habits=["several_votes"])
+no_single_server = adapt(NeedsCompany, habits=["no_single_server"])
