@@ -10,7 +10,7 @@ from attrs import evolve, frozen
 
 from checker.model.properties import Property
 from checker.model.system import Message, State, System
-from checker.objects.steps.runner import START
+from checker.objects.steps.driver import START
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.properties import server_of, state_machine_safety

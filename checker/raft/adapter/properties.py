@@ -17,7 +17,7 @@ from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as builtin
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
-from checker.raft.view import CANDIDATE, LEADER, REQUEST_VOTE, VOTE, configuration_with
+from checker.raft.view import REQUEST_VOTE, VOTE, configuration_with
 from raftframe import Configuration, Entry, Log
 from raftframe.old_pickles import fills_missing_fields
 
@@ -36,23 +36,27 @@ def is_crash(event: Event) -> bool:
 # Votes (§5.2)
 
 
-def _vote_told(reader: Reader, actor: ActorId, before: State, _event: Event, step: Step) -> tuple[Any, ...] | None:
-    """Return the vote that *step* reveals in a message, and whether the voter was standing in that term."""
+def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
+    """Return the vote that *step* reveals in a message, or without a candidate the earlier term that a crash restores.
+
+    A vote that nobody has heard of may be forgotten.
+    """
+    term = server_of(step.state).view.term
+    if is_crash(event) and term < server_of(before).view.term:
+        return actor, term, None
     for send in step.sends:
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE or (message.type == VOTE and message.grant):
-            then = server_of(before).view
-            term = server_of(step.state).view.term if message.term is None else message.term
-            stands = message.type == VOTE and then.role in (CANDIDATE, LEADER) and then.term == term
-            return actor, term, send.target if message.type == VOTE else actor, stands
+            return actor, term if message.term is None else message.term, send.target if message.type == VOTE else actor
     return None
 
 
 def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) -> MonitorMove:
-    """A candidate may ask for votes before it has stored its own. If it crashes then, that vote was never given."""
-    voter, term, candidate, stands = told
-    given = votes if stands else tuple(vote for vote in votes if vote != (voter, term, voter))
-    return builtin.one_vote_per_term.advance(given, (voter, term, candidate))
+    """A candidate may ask for votes while it stores its term. If a crash undoes that term, it has not voted in it."""
+    voter, term, candidate = told
+    if candidate is None:
+        return MonitorMove(tuple(vote for vote in votes if not (vote[0] == vote[2] == voter and vote[1] > term)))
+    return builtin.one_vote_per_term.advance(votes, told)
 
 
 # What was ever committed (§5.4)

@@ -317,7 +317,7 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
 
     assert done.returncode == 0, done.stderr
     assert re.search(r"^clients +7 +0 +0$", done.stdout, re.M)
-    assert re.search(r"^reads +0 +0 +7  requires reads, which this system lacks \(7\)$", done.stdout, re.M)
+    assert re.search(r"^reads +0 +0 +8  requires reads, which this system lacks \(8\)$", done.stdout, re.M)
 
 
 @pytest.mark.slow

@@ -71,7 +71,7 @@ def test_a_search_from_a_scenario_finds_the_damage_and_marks_its_cause(run):
 
 @pytest.mark.parametrize("target", ["", "to s1"])
 def test_a_command_waits_until_a_transfer_is_given_up(run, target):
-    text = f"elect s1\nexchange\ntransfer s1 -> s3\ndrop any to s3\nclient c1 write {target} as x => ok"
+    text = f"elect s1\nexchange\ntransfer s1 -> s3\nisolate s3\nclient c1 write {target} as x => ok"
 
     (instance,) = run(text, "checker.raft.adapter.builtin:raft").instances
 
@@ -101,7 +101,7 @@ own_heartbeats, stays_candidate = adapt(OwnHeartbeats), adapt(StaysCandidate)
 
 
 def test_a_pattern_for_heartbeats_selects_only_the_raft_s_own_type(run):
-    text = "elect s1\ndrop Heartbeat all\nsettle s2\nexpect HeartbeatResponse is not in-flight\n"
+    text = "elect s1\ndrop Heartbeat\nsettle s2\nexpect HeartbeatResponse is not in-flight\n"
 
     (instance,) = run(f"{text}expect AppendEntriesResponse is in-flight", f"{__name__}:own_heartbeats").instances
 

@@ -9,7 +9,7 @@ from unittest import mock
 import pytest
 
 from checker import Bounds, Deliver, Local, ObjectSystem, RaftAdapter, check, replay
-from checker.model.state_space import LocalEvent
+from checker.model.state_space import Delivery, LocalEvent
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS
 from checker.raft.mutants import find_mutant
@@ -189,8 +189,12 @@ def test_a_silent_leader_gets_fewer_ticks_than_an_election_may_take():
 def test_a_vote_that_is_not_stored_departs_only_if_its_server_crashes(crashes, is_shown):
     mutant = find_mutant("forgets_own_vote_on_restart")
     raft = adapt(mutant.options, mixin=mutant.rules)
+    stood = raft.step("s1", raft.initial("s1"), Local("timeout"))
+    request = stood.sends[0].message
+    vote = raft.step("s2", raft.initial("s2"), Deliver("s1", request)).sends[0].message
+    election = [LocalEvent("s1", "timeout"), Delivery("s1", "s2", request), Delivery("s2", "s1", vote)]
 
-    trace = replay(raft, [LocalEvent("s1", kind) for kind in ("timeout", *crashes)]).trace("a candidate")
+    trace = replay(raft, [*election, *(LocalEvent("s1", kind) for kind in crashes)]).trace("a leader")
 
     assert bool(trace.departures) == is_shown
 

@@ -147,7 +147,7 @@ under_test = None
         (NeverLearnsTheCommit, True, "commit/followers_learn_the_commit", "only up to 0"),
         (CannotRestart, True, "persistence/acknowledged_entry_survives", "cannot read my log"),
         (CountsBelowZero, True, "clients/client_finds_the_new_leader", "has index = -1"),
-        (NeverCommits, False, "commit/majority_commits", "x is pending"),
+        (NeverCommits, False, "commit/majority_commits", "committed only up to 0"),
     ],
 )
 def test_a_bug_of_the_raft_fails_a_file_and_not_the_adapter(monkeypatch, program, trial, file, reason):
