@@ -66,9 +66,9 @@ def command(word: str | None, as_json: bool) -> None:
         print_json({"format": 1, "verbs": verbs, **topics})
     else:
         click.echo(help_text(vocabulary, word), nl=False)
-        if word in vocabulary.verbs and vocabulary.verbs[word].group == _OF_ADAPTERS:
+        if word and word in vocabulary.verbs and vocabulary.verbs[word].group == _OF_ADAPTERS:
             click.echo("needs: a RaftAdapter (raftframe help your_raft)")
-        if word in adapted.verbs and adapted.verbs[word].syntax != vocabulary.verbs[word].syntax:
+        if word and word in adapted.verbs and adapted.verbs[word].syntax != vocabulary.verbs[word].syntax:
             click.echo(f"\n{_OF_ADAPTERS}:\n{help_text(adapted, word)}", nl=False)
         if word is None:
             click.echo(f"The built-in Raft: help {', '.join(RAFT_TOPICS)}. The manual: help {', '.join(pages)}.")

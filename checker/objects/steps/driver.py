@@ -80,7 +80,8 @@ class NodeDriver:
     """Runs the program of one system on any of its nodes. `begin` and `handle` must be called within `controlled`."""
 
     def __init__(self, actors: Iterable[ActorId], program: UserProgram) -> None:
-        self.program, self._program_for = program, lru_cache(256)(program.for_class)
+        self.program = program
+        self._program_for: Callable[[type], UserProgram] = lru_cache(256)(program.for_class)
         self._order = {actor: place for place, actor in enumerate(actors)}
         folders = [Path.cwd(), Path(tempfile.gettempdir()), Path(os.path.expanduser("~"))]  # noqa: PTH111  # never raises
         self._folder = str(folders[0])
