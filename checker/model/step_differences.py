@@ -33,7 +33,10 @@ def describe_fields(system: System, state: State) -> Description:
     def opened(thing: Any) -> Description:
         return describe(thing, opened=True, ignore=getattr(system, "ignored", ()))
 
-    description: Description = system.read(state, opened) if isinstance(system, SupportsReading) else opened(state)
+    if not isinstance(system, SupportsReading):
+        return opened(state)
+    # A trace describes each state after its step and before the next one, when the object has moved on.
+    description: Description = getattr(system, "read_description", system.read)(state, opened)
     return description
 
 

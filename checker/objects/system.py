@@ -289,6 +289,14 @@ class ObjectSystem:
             return read_live(state, question)
         return self.runner.read(record_of(state).histories[0], question)
 
+    def read_description(self, state: Any, describe: Callable[[Any], Any]) -> Any:
+        """Return describe(object) as `read` does, and keep it for later calls: these could cost a replay."""
+        if type(state) is LiveState:
+            return read_live(state, describe)
+        record = record_of(state)
+        record.description = record.description or self.read(state, describe)
+        return record.description
+
     def state_after(self, actor: ActorId, events: Iterable[NodeEvent]) -> NodeState:
         """Return the state of *actor* after *events*, from its beginning."""
         state = self.initial(actor)

@@ -120,6 +120,12 @@ class Snapshotter(ForeignObjects):
         self._ignored: list[tuple[int, KeyPart]] = []  # behind the number of the contents
         self._can_put_back = True
 
+    def release(self) -> None:
+        """Forget the objects of the last walk, so that they can die. A function may refer to them."""
+        self._begin(0.0)
+        self._known, self.changed, self.weak_targets = {}, None, []
+        self._functions.clear()
+
     def take(self, root: Any, now: float = 0.0, before: ObjectSnapshot | None = None) -> ObjectSnapshot:
         """Return the snapshot of *root*. Instants are told by their distance from *now*.
 

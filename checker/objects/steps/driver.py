@@ -8,12 +8,14 @@ import inspect
 import os
 import tempfile
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, Final
 
 from attrs import evolve, frozen
 
+from checker.errors import CheckerError
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.runtimes.aio.runtime import AsyncioRuntime
@@ -182,6 +184,14 @@ class NodeDriver:
         if has_changed:
             self.control.variables.forget_reading()
         return has_changed
+
+    def end(self, node: Node) -> None:
+        """End the tasks and finalizers of a node that was kept alive, between two steps. Forget its objects."""
+        if self.runtime.kinds:
+            with suppress(CheckerError):  # a `finally` block makes a refused call
+                self.controlled(node, partial(self.end_waiting_code, node), node.finalizers.disarm)
+        node.finalizers.disarm_kept()
+        node.reset()
 
     def _crash(self, node: Node) -> None:
         """End the process of a node. What its tasks and finalizers do in the end has no effect."""

@@ -14,11 +14,10 @@ from __future__ import annotations
 
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from checker.errors import CannotCheckError, CheckerError, UsageError
+from checker.errors import CannotCheckError, UsageError
 from checker.model.live import Answer, Chooser, Request
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Disconnected, Event, Local, State, Step
@@ -116,12 +115,8 @@ class LiveNode:
 
     def end(self) -> None:
         """End the tasks and finalizers of the node, and forget its objects."""
-        self.state, node = None, self.node
-        if self._driver.runtime.kinds:
-            with suppress(CheckerError):  # a `finally` block makes a refused call
-                self._driver.controlled(node, partial(self._driver.end_waiting_code, node), node.finalizers.disarm)
-        node.finalizers.disarm_kept()
-        node.reset()
+        self.state = None
+        self._driver.end(self.node)
 
     # --- events -------------------------------------------------------------------------------------------------------
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Callable, Hashable, Iterable, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -21,12 +22,14 @@ from checker.objects.memory.saved_contents import PRESENT, ObjectSnapshot, Saved
 from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.memory.variables import IgnoredChanges
 from checker.objects.steps.driver import NodeDriver, UserProgram
+from checker.objects.steps.parked import ParkedNodes
 from checker.objects.views.pictures import Pictures
 from checker.objects.world.node import Node
 from checker.objects.world.time_jumps import note_plain_times
 
 MAX_OPAQUE_STATES: Final = 20_000
 FIRST_COMPARED: Final = 16  # so many impossible events of each kind are searched for an effect, and later a sample
+LONG_REPLAY: Final = 6  # events; a shorter replay costs about as much as to keep its node alive
 _MOST_YOUNG_OBJECTS: Final = 1_000
 
 
@@ -37,12 +40,17 @@ class History:
     `before` and `event` are None in the state in which the node begins. Nobody changes a history.
     """
 
-    actor: ActorId
+    node: Node  # that the objects of the snapshot refer to
     snapshot: ObjectSnapshot
     before: History | None = None
     event: NodeEvent | None = None
     picture: Any = None  # the data of the object, if it takes long to read them later
     idle_kinds: tuple[str, ...] = ()  # events of the runtime that are impossible, which saves a replay to find out
+
+    @property
+    def actor(self) -> ActorId:
+        """Return the name of the node."""
+        return self.node.name
 
     @property
     def events(self) -> tuple[NodeEvent, ...]:
@@ -72,8 +80,8 @@ class _ObjectOutlived(Exception):
 class ObjectRunner:
     """Runs the objects of one system, one at a time.
 
-    Every node has one live object, which is brought to whatever state is needed: by its snapshot, or if that is
-    impossible, by making the object anew and repeating its events.
+    A node is brought to whatever state is needed by its snapshot. If that is impossible, its object is made anew and
+    repeats its events. After a long replay the node stays alive in `parked.py`, for the next step.
     """
 
     def __init__(self, actors: Iterable[ActorId], program: UserProgram) -> None:
@@ -81,6 +89,7 @@ class ObjectRunner:
         self.driver = self._driver = NodeDriver(actors, program)
         self.control = self._control = self.driver.control
         self._nodes = {actor: self.driver.new_node(actor) for actor in actors}
+        self._parked = ParkedNodes(self.driver)
         self.pictures = Pictures()
         self.ignore = (*program.ignore, IgnoredChanges.NAME)
         self._snapshotter = Snapshotter(self.ignore)
@@ -95,6 +104,8 @@ class ObjectRunner:
         self.always_replays = self.has_finalizers  # see `lifetimes.py`
         self._has_begun_anew = False  # the run that is under way
         self._is_plain_run = False  # it has only objects that can be put back
+        self._reached: History | None = None  # by its step
+        self._parks_at: History | None = None  # the history at whose end its node stays alive
         self.kinds = self._snapshotter.kinds  # the classes that snapshots have met
         self._kinds_seen = self._opaque_states = 0
         self._impossible: dict[str, int] = {}  # how often each of the user's events has returned False
@@ -109,7 +120,7 @@ class ObjectRunner:
 
         def act() -> History:
             self._begin(node)
-            return History(actor, self._snapshot(node, None, None))
+            return History(node, self._snapshot(node, None, None))
 
         history: History = self._controlled(node, act)
         return history
@@ -141,16 +152,18 @@ class ObjectRunner:
             if node.now != before.snapshot.now and self._driver.runtime.kinds:
                 note_plain_times(node)
             idle_kinds = self._driver.idle_kinds(node)
-            return History(before.actor, snapshot, before, event, picture, idle_kinds), self._reaction(node)
+            owner = node if snapshot.can_put_back else self._nodes[node.name]
+            self._reached = History(owner, snapshot, before, event, picture, idle_kinds)
+            return self._reached, self._reaction(node)
 
         self.taken = ()
         if before.idle_kinds and type(event) is Local and event.kind in before.idle_kinds:
             return None
         try:
-            result: tuple[History, Reaction] | None = self._continue(before, act, turned)
+            result: tuple[History, Reaction] | None = self._continue(before, act, turned, is_step=True)
         except _ObjectOutlived:
             self.always_replays = True
-            result = self._continue(before, act, turned)
+            result = self._continue(before, act, turned, is_step=True)
         return result
 
     def replay(self, actor: ActorId, events: Sequence[NodeEvent], look: Callable[[Node, Reaction | None], Any]) -> Any:
@@ -218,35 +231,62 @@ class ObjectRunner:
 
     # --- coming back to a state ---------------------------------------------------------------------------------------
 
-    def _continue(self, history: History, act: Callable[[Node], Any], turned: Iterable[set[Any]] = ()) -> Any:
+    def _continue(
+        self, history: History, act: Callable[[Node], Any], turned: Iterable[set[Any]] = (), *, is_step: bool = False
+    ) -> Any:
         """Return act(node), with the node as *history* left it.
 
-        If the last snapshot cannot be put back, an earlier one is, and the events since then are repeated.
+        If the last snapshot cannot be put back, the events since an earlier one or since a parked node are repeated.
         """
-        node = self._nodes[history.actor]
-        events: list[NodeEvent] = []
-        while self._needs_replay(history.snapshot) and history.before is not None and history.event is not None:
-            events.append(history.event)
-            history = history.before
-        snapshot = history.snapshot
-        begins = self._needs_replay(snapshot)
-        if not begins:
-            snapshot.put_back()
-            node.memory.__dict__, node.now = snapshot.root, snapshot.now
+        start, events = history, list[NodeEvent]()
+        while self._needs_replay(start.snapshot) and start not in self._parked and start.before and start.event:
+            events.append(start.event)
+            start = start.before
+        node, begins, may_park = start.node, self._needs_replay(start.snapshot), False
+        if start in self._parked:
+            node, begins, may_park = self._parked.take(start), False, True
+        elif is_step and len(events) >= LONG_REPLAY and len(events) >= 2 * len(start.events) and self._can_park:
+            # Objects that were put back are shared with other states, so a node that is to stay makes its own.
+            node, begins, may_park = self._driver.new_node(history.actor), True, True
+            events += reversed(start.events)
+        elif not begins:
+            start.snapshot.put_back()
+            node.memory.__dict__, node.now = start.snapshot.root, start.snapshot.now
         for members in turned:
             turn_set(members)
 
         def repeat_and_act() -> Any:
-            self._has_begun_anew, self._is_plain_run = begins, not begins and not events
+            self._has_begun_anew, self._reached = begins or may_park, None
+            self._is_plain_run = not self._has_begun_anew and not events
             if begins:
                 self._begin(node)
             for event in reversed(events):
                 self._driver.handle(node, event, self._unpack)
             if events:
                 node.begin_step()
-            return act(node)
+            result = act(node)
+            if may_park and self._can_park:
+                self._prepare_parking(node, history)
+            return result
 
         return self._controlled(node, repeat_and_act)
+
+    @property
+    def _can_park(self) -> bool:
+        """Check whether nodes can stay alive. The entries of a global `lru_cache` with a size would be lost."""
+        return not self.always_replays and not self._control.finder.caches
+
+    def _prepare_parking(self, node: Node, before: History) -> None:
+        """Park *node* behind its step. After a reading or an impossible event, park it only if it is as *before*."""
+        reached = self._reached
+        if reached is None:
+            self._control.save(node)
+            with suppress(CannotSnapshot, RecursionError):
+                now, was = self._snapshotter.take(vars(node.memory), node.now), before.snapshot
+                reached = before if (now.key, now.hidden, now.now) == (was.key, was.hidden, was.now) else None
+        if reached is not None and not reached.snapshot.can_put_back and reached not in self._parked:
+            self._parks_at = reached
+            self._snapshotter.release()
 
     def _needs_replay(self, snapshot: ObjectSnapshot) -> bool:
         return self.always_replays or not snapshot.can_put_back
@@ -254,7 +294,7 @@ class ObjectRunner:
     # --- the step -----------------------------------------------------------------------------------------------------
 
     def _controlled(self, node: Node, act: Callable[[], Any]) -> Any:
-        """Return what *act* returns in the world of *node*. Afterwards none of its tasks or finalizers can run."""
+        """Return what *act* returns in the world of *node*. Then park the node, or end its tasks and finalizers."""
 
         def act_and_end() -> Any:
             present, self._changed, self._is_plain_run = PRESENT.begin_step(), None, False
@@ -264,16 +304,25 @@ class ObjectRunner:
                 self._is_plain_run = False
                 raise
             finally:
-                has_changed = self._driver.end_waiting_code(node)
+                node.context = None if self._parks_at is None else self._control.context
+                has_changed = self._parks_at is not None or self._driver.end_waiting_code(node)
                 PRESENT.end_step(present, None if has_changed else self._changed)
 
-        def disarm() -> None:
-            is_harmless = self._is_plain_run and not self.has_finalizers and not node.memory.files
-            node.finalizers.disarm(has_objects=not is_harmless)
+        def settle() -> None:
+            if self._parks_at is not None:
+                node.finalizers.keep()
+            else:
+                is_harmless = self._is_plain_run and not self.has_finalizers and not node.memory.files
+                node.finalizers.disarm(has_objects=not is_harmless)
 
         if gc.isenabled():
             lifetimes.collect_garbage(_MOST_YOUNG_OBJECTS)
-        return self._driver.controlled(node, act_and_end, disarm)
+        try:
+            return self._driver.controlled(node, act_and_end, settle)
+        finally:
+            parks_at, self._parks_at, self._reached = self._parks_at, None, None
+            if parks_at is not None:
+                self._parked.add(parks_at, node)
 
     def _begin(self, node: Node) -> None:
         self._has_begun_anew = True

@@ -49,6 +49,7 @@ class Record:
         "actor",
         "alike",
         "conflicts",
+        "description",
         "fingerprint",
         "histories",
         "kind",
@@ -66,6 +67,7 @@ class Record:
         self.options: dict[NodeEvent, Taken] = {}
         self.conflicts: dict[NodeEvent, str] = {}
         self.fingerprint = b""
+        self.description: Any = None  # for traces
         self.alike: set[Record] = set()  # states that differ in the order of dicts only
         self.kind: type | None = None  # of the object
         self.viewer: Viewer | None = None

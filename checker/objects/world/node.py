@@ -45,7 +45,9 @@ class Node:
         """Become a new machine, with an empty disk."""
         self.memory = NodeMemory()
         self.now = START
-        self.context: Context | None = None  # of a live node; a token of a variable is valid in only one context
+        self.context: Context | None = (
+            None  # of a node that stays alive; a token of a variable is valid in only one context
+        )
 
     def begin_step(self) -> None:
         """Forget what the step before has sent, marked and replied."""
