@@ -37,6 +37,10 @@ class StaleCheckpointError(UsageError):
     """A checkpoint has answers of other code, so a search cannot continue from it. The message gives the reason."""
 
 
+class ProgramInterrupt(KeyboardInterrupt):
+    """The user wants to stop, and a program does not end its step."""
+
+
 class EmptyPassWarning(UserWarning):
     """A check under pytest has passed, and its report has a warning, such as that no command was ever sent."""
 

@@ -11,12 +11,14 @@ import io
 import os
 import sys
 import traceback
+from contextlib import nullcontext
 from typing import Any, TextIO
 
 import click
 
 from scenarios.commands.defaults import with_project_defaults
 from scenarios.commands.output import guarded, printable
+from scenarios.commands.signals import sigterm_as_ctrl_c
 from scenarios.deprecated.command_line import with_current_flags
 
 COMMANDS: dict[str, str] = {
@@ -79,6 +81,11 @@ def raftframe() -> None:
 
 def main() -> None:
     """Run the command line, and exit. A user's mistake ends in one line, a fault of raftframe in a traceback."""
+    with nullcontext() if sys.argv[1:2] == ["lsp"] else sigterm_as_ctrl_c():  # a language server has no results
+        _run()
+
+
+def _run() -> None:
     from checker.engine.garbage import relaxed_gc
     from checker.errors import CheckerError
 

@@ -5,7 +5,8 @@
 
     report = check(PipeSystem(["./node"]), properties=[one_holder], bounds=Bounds({"want": 2}))
 
-docs/your_code.md describes the lines. `program.py` runs the program, and `system.py` reads its answers.
+docs/pipes.md defines the lines, and `protocol.py` reads and writes them. `program.py` runs the program, and
+`connection.py` starts it again. `system.py` takes steps from any state, and `live.py` steps that only go forward.
 """
 
 from __future__ import annotations

@@ -12,6 +12,7 @@ from checker.model.system import ActorId
 from checker.pipes.histories import History
 from checker.pipes.program import Program, ProgramError, shorten
 from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer
+from checker.programs import note_start
 
 REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
 MAX_RESTING_NODES: Final = 128  # several clusters with their look-aheads; each node takes memory in the program
@@ -40,6 +41,7 @@ class Connection:
         """Return the running program. Each process starts one of its own."""
         if self._program is None or self._program.owner != os.getpid() or not self._program.close.alive:
             self.close()
+            note_start(self)
             self._program = Program(self.command, self.timeout_s)
         return self._program
 

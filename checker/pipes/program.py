@@ -10,16 +10,21 @@ import subprocess
 import tempfile
 import time
 import weakref
-from collections.abc import Iterable, Sequence
-from typing import IO, Final
+from collections.abc import Sequence
+from contextlib import ExitStack, suppress
+from typing import Final
 
+from checker.errors import ProgramInterrupt
 from checker.machine import require_unix
+from checker.programs import Stopping
 
 START_S: Final = 60.0  # the program may have to be compiled first
+STOP_S: Final = 1.0  # the wait for an answer after Ctrl-C
 MAX_LINE_BYTES: Final = 64 << 20
 MAX_LOG_BYTES: Final = 1_000_000
 MAX_SHOWN: Final = 200
-SHOWN_LINES: Final = 16  # of each end of a log: Go and Java name the cause first, and Python last
+SHOWN_LINES: Final = 10  # of each end of a log: Go and Java name the cause first, and Python last
+_FAILURE: Final = re.compile(r"panic: |fatal error: |thread .* panicked at |Exception in thread |Traceback \(most")
 # These parts of a stack differ between two runs, and the same failure has to read the same.
 _VOLATILE: Final = re.compile(r" \+0x[0-9a-f]+|(?<=0x)[0-9a-f]{6,}\??|(?<=goroutine) \d+|(?<=') \(\d+\)(?= panicked)")
 
@@ -41,16 +46,17 @@ class Program:
     def __init__(self, command: Sequence[str], timeout_s: float) -> None:
         require_unix("a system of programs")
         self.owner, self._timeout_s = os.getpid(), timeout_s
-        log = tempfile.TemporaryFile("ab+")  # noqa: SIM115  # `_end` closes it
-        try:
+        with ExitStack() as stack:
+            log = stack.enter_context(tempfile.TemporaryFile("ab+"))
             process = subprocess.Popen(
                 command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, bufsize=0, start_new_session=True
             )
-        except OSError:
-            log.close()
-            raise
+            stack.enter_context(process)
+            stack.callback(_kill_group, process.pid)
+            watcher = stack.enter_context(_watch(process.pid))
+            stack.callback(watcher.kill)
+            self.close = weakref.finalize(self, _end, stack.pop_all(), self.owner)
         assert process.stdin is not None and process.stdout is not None  # they are pipes
-        self.close = weakref.finalize(self, _end, process, (process.stdin, process.stdout, log), self.owner)
         self._process, self._log = process, log.fileno()
         self._input, self._output = process.stdin.fileno(), process.stdout.fileno()
         os.set_blocking(self._input, False)
@@ -81,7 +87,7 @@ class Program:
             try:
                 unsent = unsent[os.write(self._input, unsent) :]
             except BlockingIOError:
-                if not self._can_write.poll(self._timeout_s * 1000):
+                if not _wait(self._can_write, self._timeout_s):
                     raise ProgramTimeoutError(f"the program has not read its input for {self._timeout_s:g} s") from None
             except BrokenPipeError:
                 raise self._ended() from None
@@ -98,7 +104,7 @@ class Program:
         data, chunk = bytearray(), b""
         while b"\n" not in chunk:
             left_s = deadline - time.monotonic()
-            if not self._can_read.poll(max(0.0, left_s) * 1000) or (left_s < -timeout_s and not data):
+            if not _wait(self._can_read, left_s) or (left_s < -timeout_s and not data):
                 hint = f"; so far it has printed {_show(data)}, without a line's end" if data else ""
                 raise ProgramTimeoutError(f"the program has not printed a line for {timeout_s:g} s{hint}")
             chunk = self._read_chunk() if data else self._read_chunk().lstrip()
@@ -120,10 +126,7 @@ class Program:
             return ProgramError("the program has closed its input or output")
         begin = max(self._log_size, os.fstat(self._log).st_size - MAX_LOG_BYTES)
         text = os.pread(self._log, MAX_LOG_BYTES, begin).decode(errors="replace")
-        lines = [line for line in _VOLATILE.sub("", text).splitlines() if line.strip()]
-        ends = " ... ".join(shorten(line.strip()) for line in dict.fromkeys([*lines[:1], *lines[-1:]]))
-        log = quote_log(lines) if len(lines) > 2 else ""
-        return ProgramError(f"the program ended with exit code {code}{ends and ': '}{ends}{log}")
+        return ProgramError(f"the program ended with exit code {code}{quote_log(text, ': ')}")
 
 
 def shorten(text: str) -> str:
@@ -137,19 +140,47 @@ def _show(data: bytes | bytearray) -> str:
     return shorten(ends.decode(errors="replace")).replace("\n", "\\n")
 
 
-def quote_log(lines: Sequence[str]) -> str:
-    """Return both ends of a log or a stack as indented lines, to append to a sentence."""
+def quote_log(log: str, opening: str) -> str:
+    """Return *opening* and both ends of a log or a stack, on one line. Leave out what was logged before a failure."""
+    lines = [line.strip() for line in log.splitlines() if line.strip()]
+    lines = lines[next((place for place, line in enumerate(lines) if _FAILURE.match(line)), 0) :]
     if len(lines) > 2 * SHOWN_LINES:
         lines = [*lines[:SHOWN_LINES], "...", *lines[-SHOWN_LINES:]]
-    return "".join(f"\n  {shorten(_VOLATILE.sub('', line).expandtabs(4))}" for line in lines if line.strip())
+    return opening + " | ".join(shorten(_VOLATILE.sub("", line)) for line in lines) if lines else ""
 
 
-def _end(process: subprocess.Popen[bytes], files: Iterable[IO[bytes]], owner: int) -> None:
-    """End a program and those that it has started, unless this process inherited it by `fork`."""
-    if owner != os.getpid():
-        return
-    if process.poll() is None:
-        os.killpg(process.pid, signal.SIGKILL)
-    process.wait()
-    for file in files:
-        file.close()
+def _wait(ready: select.poll, timeout_s: float) -> bool:
+    """Check whether a pipe gets *ready* within *timeout_s*. Raise ProgramInterrupt if the user wants to stop."""
+    while not ready.poll(max(0.0, min(timeout_s, STOP_S)) * 1000):
+        timeout_s -= STOP_S
+        if timeout_s <= 0:
+            return False
+        if Stopping.is_wanted:
+            raise ProgramInterrupt
+    return True
+
+
+def _watch(group: int) -> subprocess.Popen[bytes]:
+    """Start a shell that kills *group* when its input ends: that happens however this process ends, even by SIGKILL.
+
+    A program in a long step would not notice the end of its own input.
+    """
+    return subprocess.Popen(
+        ["/bin/sh", "-c", f"read line; kill -s KILL -- -{group}"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        start_new_session=True,
+    )
+
+
+def _kill_group(group: int) -> None:
+    """Kill a program and those that it has started, which may have outlived it."""
+    with suppress(ProcessLookupError, PermissionError):  # macOS refuses a group of zombies
+        os.killpg(group, signal.SIGKILL)
+
+
+def _end(stack: ExitStack, owner: int) -> None:
+    """End a program, unless this process inherited it by `fork`."""
+    if owner == os.getpid():
+        stack.close()

@@ -294,7 +294,7 @@ def _is_possible(answer: dict[str, Any], version: int) -> bool:
     if answer.get("error") or answer.get("stack"):
         error = answer.get("error") or "the node failed"
         stack = _field(answer, "stack", str, "a text")
-        raise ProgramError(f"{error if type(error) is str else encode(error)}{quote_log(stack.splitlines())}")
+        raise ProgramError(f"{error if type(error) is str else encode(error)}{quote_log(stack, ' | ')}")
     if not _flag(answer, "impossible"):
         return True
     for name in ("changes", "sends", "outputs", "marks", "disconnects") if version > 1 else ():

@@ -17,6 +17,7 @@ import json
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import cached_property
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -114,7 +115,7 @@ class PipeSystem:
         self._states: dict[tuple[ActorId, str, str] | tuple[ActorId, bytes], PipeState] = {}
         self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
         self._unsent: dict[ActorId, PipeState] = {}  # initial states with messages
-        self._kinds: tuple[EventKind, ...] | None = None
+        vars(self).pop("local_kinds", None)
         self._texts: dict[Message, str] = {}
 
     @property
@@ -154,15 +155,13 @@ class PipeSystem:
 
     # --- what the checker calls ---------------------------------------------------------------------------------------
 
-    @property
+    @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """Return the announced events, and `start` if a node sends when it starts."""
-        if self._kinds is None:
-            with suppress(ProgramError):  # the search calls `initial` too, and reports it
-                for actor in self.actors:
-                    self.initial(actor)
-            self._kinds = (*self._announced.kinds, *([EventKind(START)] if self._unsent else []))
-        return self._kinds
+        with suppress(ProgramError):  # the search calls `initial` too, and reports it
+            for actor in self.actors:
+                self.initial(actor)
+        return (*self._announced.kinds, *([EventKind(START)] if self._unsent else []))
 
     def initial(self, actor: ActorId) -> PipeState:
         """Return the state of *actor* after the event `start`."""

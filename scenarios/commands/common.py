@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from checker.errors import UsageError
+from checker.programs import Stopping
 from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
@@ -163,6 +164,7 @@ def ended_by_ctrl_c() -> Iterator[Callable[[], bool]]:
         if pressed:
             raise KeyboardInterrupt
         pressed.append(1)
+        Stopping.is_wanted = True
         os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
 
     if threading.current_thread() is not threading.main_thread():  # Python handles signals only there
@@ -173,3 +175,4 @@ def ended_by_ctrl_c() -> Iterator[Callable[[], bool]]:
         yield lambda: bool(pressed)
     finally:
         signal.signal(signal.SIGINT, before)
+        Stopping.is_wanted = False

@@ -28,7 +28,12 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
     selections = load_all(paths)
     refuse_errors(selections)
     covers = {instance.id: instance.header.covers for each in selections for instance in each.file.instances}
-    results = [run_loaded(each.file) for each in selections if each.file.instances]
+    results, is_interrupted = [], False
+    try:
+        for each in (each for each in selections if each.file.instances):
+            results.append(run_loaded(each.file))  # Ctrl-C would lose a comprehension's results
+    except KeyboardInterrupt:
+        is_interrupted = True
     ran = [instance for result in results for instance in result.instances if instance.verdict != "skip"]
     rows = coverage(
         {identity for ids in covers.values() for identity in ids},
@@ -44,6 +49,9 @@ def command(paths: tuple[str, ...], as_json: bool) -> None:
         print_json({"format": 1, "sources": sources, "marks": marks, "failed": failed})
     else:
         _print(rows if any(covers.values()) else [], marks, failed)  # other projects' lists concern only `covers:`
+    if is_interrupted:
+        click.echo(f"these counts have only the first {len(results)} of {len(selections)} files", err=True)
+        raise click.Abort
     unknown = [identity for row in rows for identity in row.unknown]
     raise click.exceptions.Exit(1 if failed or unknown or not all(marks.values()) else 0)
 

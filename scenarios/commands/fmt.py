@@ -26,24 +26,25 @@ def command(paths: tuple[Path, ...], only_check: bool, skip_others: bool, as_jso
 
     changed: list[str] = []
     errors: list[str] = []
-    for path in _files(paths):
-        if skip_others and is_of_another_tool(path):
-            continue
-        try:
-            before = read_text(path)
-        except (OSError, UnicodeDecodeError) as error:
-            errors.append(f"{path}: error: cannot read this file: {reading_problem(error)}")
-            continue
-        formatted = format_text(before, str(path))
-        errors += [render(diagnostic) for diagnostic in formatted.diagnostics]
-        if not formatted.diagnostics and formatted.text.encode() != path.read_bytes():
-            changed.append(str(path))
-            if not only_check:
-                write_file(path, formatted.text)
-    if as_json:
-        print_json({"format": 1, "changed": changed, "errors": errors})
-    else:
-        _print_changes(changed, errors, only_check)
+    try:
+        for path in _files(paths):
+            if skip_others and is_of_another_tool(path):
+                continue
+            try:
+                before = read_text(path)
+            except (OSError, UnicodeDecodeError) as error:
+                errors.append(f"{path}: error: cannot read this file: {reading_problem(error)}")
+                continue
+            formatted = format_text(before, str(path))
+            errors += [render(diagnostic) for diagnostic in formatted.diagnostics]
+            if not formatted.diagnostics and formatted.text.encode() != path.read_bytes():
+                changed.append(str(path))
+                if not only_check:
+                    write_file(path, formatted.text)
+    except KeyboardInterrupt:
+        _print_changes(changed, errors, only_check, as_json)
+        raise
+    _print_changes(changed, errors, only_check, as_json)
     raise click.exceptions.Exit(2 if errors else 1 if changed and only_check else 0)
 
 
@@ -56,7 +57,10 @@ def _files(paths: tuple[Path, ...]) -> list[Path]:
     return found
 
 
-def _print_changes(changed: list[str], errors: list[str], only_check: bool) -> None:
+def _print_changes(changed: list[str], errors: list[str], only_check: bool, as_json: bool) -> None:
+    if as_json:
+        print_json({"format": 1, "changed": changed, "errors": errors})
+        return
     for error in errors:
         click.echo(error, err=True)
     for name in changed:

@@ -62,7 +62,7 @@ def command(
     raftframe linearize history.edn --model my_store.py:Store
     """
     from checker.linearizability.formats import fit_history, guess_model, load_history
-    from checker.linearizability.judge import judge
+    from checker.linearizability.judge import Judgement, judge
     from checker.linearizability.models import MODELS
     from checker.linearizability.search import SearchLimits
 
@@ -73,17 +73,27 @@ def command(
     specification = fit_history(history, guess_model(history) if model is None else _find_model(model), independent)
     if initial is not None:
         specification = _beginning_with(initial, specification, history)
+    judgement = Judgement("unknown", 0)
     try:
-        judgement = judge(history.calls, specification, search_limits)
-        is_in_doubt = model is None and history.is_jepsen and specification is MODELS["lock"] and judgement.failed
+        found = judge(history.calls, specification, search_limits)
+        is_in_doubt = model is None and history.is_jepsen and specification is MODELS["lock"] and found.failed
         if is_in_doubt and judge(history.calls, MODELS["mutex"], search_limits).verdict != "fail":
             raise UsageError(
                 "the verdict depends on who may release the lock: add --model lock for its holder only, "
                 "or --model mutex for any process, as in Knossos"
             )
+        judgement = found
         contradiction = None if judgement.failed is None else judgement.failed.explain()
     except MemoryError:
         raise UsageError(f"the search of {file} does not fit into the memory: allow more") from None
+    except KeyboardInterrupt:
+        if as_json:
+            print_json(_as_json(history, specification, judgement, None))
+        else:
+            said = "not linearizable, but interrupted before the reason was found"
+            said = said if judgement.verdict == "fail" else "unknown: interrupted before a verdict"
+            click.echo(f"{said} ({counted(len(history.calls), 'call')})")
+        raise
     if page is not None:
         from checker.views.history_page import render_history
 

@@ -10,6 +10,7 @@ import click
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.programs import programs_of
 from scenarios.commands.common import counted
 
 if TYPE_CHECKING:
@@ -123,7 +124,8 @@ def _checked(selection: FileSelection, state_map: str | None) -> FileSelection:
         if selection.picks(instance) and instance.skip_reason is None:
             try:
                 keeps_its_own = instance.header.system is not None and not selection.is_named
-                dialect_of(instance, Overrides(state_map=None if keeps_its_own else state_map))
+                with programs_of(instance.path):
+                    dialect_of(instance, Overrides(state_map=None if keeps_its_own else state_map))
             except SetupError as error:
                 found.setdefault(str(error), diagnostic_of(error, instance))
     if not found:

@@ -33,9 +33,13 @@ def command(
         _replay_trace(source, state_map, system, as_json)
     from checker.views import print_text
     from scenarios.runner.files import run_instance
+    from scenarios.runner.results import RunInterrupt
 
     instance = one_instance(source, state_map, system)
-    result = run_instance(instance, to_line=to_line, state_map=state_map, seed=seed)
+    try:
+        result, is_interrupted = run_instance(instance, to_line=to_line, state_map=state_map, seed=seed), False
+    except RunInterrupt as interrupt:
+        result, is_interrupted = interrupt.results[-1], True
     if as_json:
         print_json({"format": 1, **result.as_json()})
     else:
@@ -44,7 +48,7 @@ def command(
         for failure in result.failures:
             click.echo(str(failure))
         click.echo(f"{result.verdict}: {result.id}{f' ({result.reason})' if result.reason else ''}")
-    raise click.exceptions.Exit(EXIT_CODES[result.verdict])
+    raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
 def _replay_trace(source: str, state_map: str | None, reference: str | None, as_json: bool) -> None:

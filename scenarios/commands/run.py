@@ -120,16 +120,22 @@ def command(
     results: list[FileResult] = []
     instances = {instance.id: instance for each in selections for instance in each.file.instances}
     files = _Files(choice, reports if form.is_text else None, write_folder)
-    for result in choice.run(selections):
-        results.append(result)
-        for ran in result.instances:
-            written = files.write(ran, instances[ran.id])
-            if form.is_text and (verbose or not ran.ok or ran.warnings):
-                _print_result(ran)
-            for line in written:
-                click.echo(f"  = {line}", err=not form.is_text)
-    summary = summary_of(results, time.perf_counter() - begun)
+    is_interrupted = False
+    try:
+        for result in choice.run(selections):
+            results.append(result)
+            for ran in result.instances:
+                written = files.write(ran, instances[ran.id])
+                if form.is_text and (verbose or not ran.ok or ran.warnings):
+                    _print_result(ran)
+                for line in written:
+                    click.echo(f"  = {line}", err=not form.is_text)
+    except KeyboardInterrupt:
+        is_interrupted = True
+    summary = summary_of(results, time.perf_counter() - begun, is_interrupted=is_interrupted)
     _print_summary(form, summary, results)
+    if is_interrupted:
+        raise click.Abort
     raise click.exceptions.Exit(
         2 if summary["wrong_files"] else 1 if summary["failed"] else 3 if summary["unknown"] else 0
     )
@@ -144,7 +150,8 @@ def _print_summary(form: OutputFormat, summary: dict[str, Any], results: Sequenc
         from scenarios.adapted.portable import table_of
 
         click.echo("\n".join([*table_of(results), _summary_line(summary)]))
-    verdict = "fail" if summary["wrong_files"] or summary["failed"] else "unknown" if summary["unknown"] else "pass"
+    is_open = summary["unknown"] or summary["interrupted"]
+    verdict = "fail" if summary["wrong_files"] or summary["failed"] else "unknown" if is_open else "pass"
     _print_annotations(form, verdict, _summary_line(summary), results)
 
 
@@ -200,9 +207,9 @@ class _RunOptions:
             raise UsageError(f"-m {self.tags!r} leaves nothing to run: {hint}")
 
     def run(self, selections: Iterable[FileSelection]) -> Iterator[FileResult]:
-        """Run the chosen instances, and yield a result for each file."""
+        """Run the chosen instances, and yield a result for each file, also for one that Ctrl-C interrupts."""
         from scenarios.runner.files import run_loaded
-        from scenarios.runner.results import FileResult
+        from scenarios.runner.results import FileResult, RunInterrupt
 
         tagged = tag_filter(self.tags) if self.tags else None
         for each in selections:
@@ -215,16 +222,20 @@ class _RunOptions:
                 continue
             if self.check_determinism:
                 self._compare(chosen)
-            yield run_loaded(
-                each.file,
-                select=lambda instance, chosen=chosen: instance in chosen,  # type: ignore[misc]  # bound at once
-                seed=self.seed,
-                state_map=self.state_map_of(chosen[0]),
-                to_line=self.to_line,
-                update=self.update,
-                event_logs=self.event_logs,
-                progress=partial(search_progress, self.shows_progress),
-            )
+            try:
+                yield run_loaded(
+                    each.file,
+                    select=lambda instance, chosen=chosen: instance in chosen,  # type: ignore[misc]  # bound at once
+                    seed=self.seed,
+                    state_map=self.state_map_of(chosen[0]),
+                    to_line=self.to_line,
+                    update=self.update,
+                    event_logs=self.event_logs,
+                    progress=partial(search_progress, self.shows_progress),
+                )
+            except RunInterrupt as interrupt:
+                yield FileResult(each.file.path, interrupt.results, each.file.diagnostics)
+                raise
 
     def _compare(self, instances: Iterable[Instance]) -> None:
         from scenarios.runner.files import differs_when_repeated
@@ -248,7 +259,7 @@ def tag_filter(expression: str) -> Any:  # a function of tags
     return lambda tags: bool(eval(code, {"__builtins__": {}}, {"tags": tags}))
 
 
-def summary_of(results: Iterable[FileResult], seconds: float) -> dict[str, Any]:
+def summary_of(results: Iterable[FileResult], seconds: float, *, is_interrupted: bool = False) -> dict[str, Any]:
     """Return the counts that docs/json.md describes."""
     files = list(results)
     wrong = sum(bool(result.errors) for result in files)
@@ -264,6 +275,7 @@ def summary_of(results: Iterable[FileResult], seconds: float) -> dict[str, Any]:
         "known_bug": verdicts["known-bug"],
         "unknown": verdicts["unknown"],
         "seconds": round(seconds, 3),
+        "interrupted": is_interrupted,
     }
 
 
@@ -276,7 +288,8 @@ def _summary_line(summary: dict[str, Any]) -> str:
     counts = ", ".join(words for kind, words in counts_by_kind.items() if summary[kind])
     total = f"{counted(summary['files'], 'file')}, {counted(summary['instances'], 'instance')}"
     wrong = f"; {counted(summary['wrong_files'], 'file')} with errors" if summary["wrong_files"] else ""
-    return f"{total}: {counts or 'nothing to run'} in {summary['seconds']:.1f} s{wrong}"
+    rest = "; interrupted, so the rest was not run" if summary["interrupted"] else ""
+    return f"{total}: {counts or 'nothing to run'} in {summary['seconds']:.1f} s{wrong}{rest}"
 
 
 def _print_result(instance: InstanceResult) -> None:

@@ -45,9 +45,20 @@ def command(
     """Draw SOURCE: a trace as JSON (from --trace), or a scenario, which is run first (file.scenario[N=3] for one
     instance).
     """
-    with redirect_stdout(sys.stderr):  # for what the user's code prints
-        trace = trace_of(source, state_map=state_map, seed=seed, system=system)
     form = "json" if as_json else form or ("html" if output is not None and output.suffix == ".html" else "text")
+    try:
+        with redirect_stdout(sys.stderr):  # for what the user's code prints
+            trace = trace_of(source, state_map=state_map, seed=seed, system=system)
+    except KeyboardInterrupt as interrupt:
+        from scenarios.runner.results import RunInterrupt
+
+        if isinstance(interrupt, RunInterrupt) and (begun := interrupt.results[-1].trace) is not None:
+            _draw(begun, form, output)
+        raise
+    _draw(trace, form, output)
+
+
+def _draw(trace: Trace, form: str, output: Path | None) -> None:
     if output is None and form == "text":
         from checker.views import print_text
 

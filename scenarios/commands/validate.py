@@ -33,8 +33,16 @@ def command(paths: tuple[Path, ...], as_json: bool) -> None:
     raftframe validate events
     """
     from checker.raft.validation.files import validate_files
+    from checker.raft.validation.results import Validation, ValidationInterrupt
 
-    validation = validate_files([file for path in paths for file in _files(path)])
+    try:
+        validation = validate_files([file for path in paths for file in _files(path)])
+    except ValidationInterrupt as interrupt:
+        if as_json:
+            print_json({**_as_json(Validation(interrupt.checked, interrupt.servers)), "verdict": "unknown"})
+        else:
+            click.echo(f"unknown: interrupted; no deviation in the first {counted(interrupt.checked, 'event')}")
+        raise
     if as_json:
         print_json(_as_json(validation))
     else:

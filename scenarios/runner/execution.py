@@ -13,6 +13,7 @@ from functools import partial
 
 from attrs import evolve
 
+from checker.programs import programs_of
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance, KnownBug
@@ -22,7 +23,7 @@ from scenarios.runner.dialect import Dialect, Handlers, Overrides
 from scenarios.runner.errors import SetupError, explanation_of
 from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
-from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, Verdict
+from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict
 from scenarios.runner.run import AnyRun, Run
 from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, diagnostic_of, dialect_of, title_of
 from scenarios.runner.typos import typos_in
@@ -43,9 +44,8 @@ def execute_instance(
     reason = instance.skip_reason
     if reason is not None:
         return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
-    with importing_from(
-        code_folders(instance, overrides.state_map)
-    ):  # user code may import more modules during the run
+    # User code may import more modules during the run.
+    with importing_from(code_folders(instance, overrides.state_map)), programs_of(instance.path):
         return _execute(instance, sources, handlers, overrides, to_line)
 
 
@@ -95,9 +95,15 @@ def _execute(
         diagnostic = diagnostic_of(setup_error, instance, Severity.FAILED)
         failure = Failure("setup", diagnostic.span.line, 0, diagnostic)
         return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=(failure,)), None
+    folders = code_folders(instance, overrides.state_map)
     with closing(run.cluster):
-        run.attempt(partial(run.execute_all, instance.statements))
-        result = end_run(run, code_folders(instance, overrides.state_map))
+        try:
+            run.attempt(partial(run.execute_all, instance.statements))
+            result = end_run(run, folders)
+        except KeyboardInterrupt:
+            reason = f"interrupted in line {run.current.span.line}" if run.current else "interrupted"
+            verdict = Verdict.FAIL if run.failures and not instance.header.known_bug else Verdict.UNKNOWN
+            raise RunInterrupt(_result_of(run, folders, verdict, reason, tuple(run.failures))) from None
     return evolve(result, seconds=time.perf_counter() - begun), run
 
 
@@ -113,7 +119,12 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
         last = max(one.span.line for one in walk_all(run.instance.statements) if one.span.path == run.instance.path)
         if run.failures and run.failures[-1].line < last:
             run.warn("the run ends here, so the lines behind this one check nothing", run.current)
-    verdict, reason, failures = _verdict(run)
+    return _result_of(run, folders, *_verdict(run))
+
+
+def _result_of(
+    run: AnyRun, folders: Folders, verdict: Verdict, reason: str, failures: tuple[Failure, ...]
+) -> InstanceResult:
     cluster = run.cluster
     about = {"scenario": run.instance.id, "mode": cluster.mode, "seed": str(run.setup.seed)}
     return InstanceResult(

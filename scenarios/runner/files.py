@@ -18,7 +18,7 @@ from scenarios.language.vocabulary import MODES
 from scenarios.runner.dialect import Overrides, Progress
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
-from scenarios.runner.results import Failure, FileResult, InstanceResult, Verdict, report_name
+from scenarios.runner.results import Failure, FileResult, InstanceResult, RunInterrupt, Verdict, report_name
 from scenarios.runner.run import Recording
 from scenarios.runner.setting_up import vocabulary_by_import
 from scenarios.runner.verbs import HANDLERS
@@ -97,9 +97,12 @@ def run_loaded(
     results, recordings = [], []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
-        result, run = execute_instance(
-            instance, sources, HANDLERS, Overrides(seed, state_map, folder, progress), to_line=to_line
-        )
+        try:
+            result, run = execute_instance(
+                instance, sources, HANDLERS, Overrides(seed, state_map, folder, progress), to_line=to_line
+            )
+        except KeyboardInterrupt as interrupt:
+            raise RunInterrupt(*results, *(interrupt.results if isinstance(interrupt, RunInterrupt) else ())) from None
         results.append(result)
         recordings += run.recordings if run is not None else []
     if update:

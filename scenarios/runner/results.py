@@ -211,3 +211,11 @@ def report_name(instance_id: str) -> Path:
     if place.parts[0] == "..":
         place = place.resolve().relative_to("/")
     return place.with_name(f"{place.name}[{quote_plus(binding[:-1], safe='=,')}]") if bracket else place
+
+
+class RunInterrupt(KeyboardInterrupt):
+    """Ctrl-C in a scenario. `results` has the instances of its file so far; the last one is what it had done."""
+
+    def __init__(self, *results: InstanceResult) -> None:
+        super().__init__()
+        self.results = results

@@ -18,6 +18,7 @@ from checker.errors import UsageError
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Bounds, SupportsNetworkValidation, System
 from checker.model.temporal import Eventually, TemporalProperty
+from checker.programs import programs_of
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name
@@ -90,7 +91,7 @@ def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
     """Return the words of the system that *header* names. Raise UsageError if it cannot be made."""
     if header.system is None:
         return vocabulary_without_import(path, header)
-    with importing_from(_folders(header, path)):
+    with importing_from(_folders(header, path)), programs_of(path):
         system = _load_system(header, path)
         return dialect_class(system).vocabulary_of(system)
 

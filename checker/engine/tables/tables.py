@@ -25,6 +25,7 @@ once it is given. Numbers are given in the order of need, so the same search giv
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from itertools import starmap
 from typing import Any, TypeAlias
 
@@ -58,7 +59,7 @@ from checker.engine.tables.channels import ChannelTables
 from checker.engine.tables.sparse import Sparse
 from checker.engine.tables.transitions import InternedStep, Sent, TransitionArrays
 from checker.engine.tables.zobrist import WORD, zobrist_key
-from checker.errors import StaleCheckpointError, UsageError
+from checker.errors import ProgramInterrupt, StaleCheckpointError, UsageError
 from checker.model.copies import copy_of
 from checker.model.description import type_of_message
 from checker.model.identity import MUTABLE, Interner, is_same
@@ -468,8 +469,9 @@ class Tables(ChannelTables):
             MISS_FAULT: self._fill_fault,
         }
         self._cover()
-        for kind, row, column in misses:
-            fillers[kind](row, column)
+        with suppress(ProgramInterrupt):  # the entries stay missing, as if the time were up, and the watchdog says why
+            for kind, row, column in misses:
+                fillers[kind](row, column)
         self._lookup = None
 
     def _cover(self) -> None:

@@ -26,7 +26,13 @@ from attrs import define, evolve, field
 
 from checker.raft.validation.etcd_lines import MOST_ENTRIES, EtcdLine, EtcdMessage, StartingLogs, in_causal_order
 from checker.raft.validation.replay import AnyApp, problem_with_restart
-from checker.raft.validation.results import Deviation, LogFormatError, Validation, describe_difference
+from checker.raft.validation.results import (
+    Deviation,
+    LogFormatError,
+    Validation,
+    ValidationInterrupt,
+    describe_difference,
+)
 from raftframe import protocol
 from raftframe.configuration import Configuration
 from raftframe.effects import SendMessage
@@ -159,9 +165,11 @@ def validate(lines: Iterable[EtcdLine]) -> Validation:
     """Check that *lines* are a behaviour of the protocol. Raise LogFormatError if they cannot be judged."""
     trace = _Trace(list(lines))
     names = tuple(sorted(trace.last_lines))
-    for line, following in zip(trace.lines, trace.following, strict=True):
+    for checked, (line, following) in enumerate(zip(trace.lines, trace.following, strict=True)):
         try:
             text = trace.repeat(line, following)
+        except KeyboardInterrupt:
+            raise ValidationInterrupt(checked, names) from None
         except (ValueError, IndexError) as error:
             raise LogFormatError(f"{line.place}: {error}") from error
         if text is not None and trace.doubt is not None:

@@ -22,6 +22,7 @@ from checker.raft.validation.results import (
     LogPlace,
     MissingEvents,
     Validation,
+    ValidationInterrupt,
     describe_difference,
 )
 from checker.raft.validation.revisions import SubstituteHeartbeats, states_of_revision
@@ -165,7 +166,13 @@ def _read(plain: object, kind: Any) -> Any:  # Any: a class, or a union of some
 
 def validate(lines: Iterable[EventLogLine]) -> Validation:
     """Check that *lines* are a behaviour of the protocol."""
-    return _Replay(lines).run()
+    replay = _Replay(lines)
+    try:
+        return replay.run()
+    except KeyboardInterrupt:
+        left = sum(len(server.lines) for server in replay.servers.values()) + 1  # and the one that is being repeated
+        unchecked = sum(gap.unchecked for gap in replay.missing)
+        raise ValidationInterrupt(max(0, len(replay.lines) - left - unchecked), tuple(sorted(replay.servers))) from None
 
 
 class _Replay:

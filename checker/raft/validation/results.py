@@ -65,6 +65,14 @@ class Validation:
         return "unknown" if any(gap.unchecked for gap in self.missing) else "pass"
 
 
+class ValidationInterrupt(KeyboardInterrupt):
+    """Ctrl-C in a validation. Of the events of `servers`, the first `checked` are a behaviour of the protocol."""
+
+    def __init__(self, checked: int, servers: tuple[str, ...]) -> None:
+        super().__init__()
+        self.checked, self.servers = checked, servers
+
+
 def describe_difference(before: Mapping[str, Any], logged: Mapping[str, Any], expected: Mapping[str, Any]) -> str:
     """Return what a server did, and what the protocol does instead, for the first field in which *logged* differs from
     *expected*. The sentence continues the server's name.

@@ -92,7 +92,7 @@ def test_the_nodes_of_a_run_that_has_ended_are_dropped(lines):
 def test_an_error_ends_only_its_run_and_shows_its_stack(lines):
     failure, step = _take(_begun(_gossip(lines), 2), Local("fail"), HEARING)
 
-    assert str(failure) == "no such key\n  store.go:40 in get\n  main.go:7 in main"
+    assert str(failure) == "no such key | store.go:40 in get | main.go:7 in main"
     assert step.state["heard"] == [7]
 
 

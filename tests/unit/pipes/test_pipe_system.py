@@ -15,6 +15,7 @@ import pytest
 
 from checker import Bounds, Report, check
 from checker.errors import UsageError
+from checker.model.system import Local
 from checker.pipes import PipeSystem, ProgramError
 
 ANNOUNCEMENT = '{"nodes": ["a", "b"], "events": [{"name": "go", "numbered": true}]}'
@@ -250,3 +251,55 @@ def test_states_travel_to_other_processes(tmp_path: Path) -> None:
     del tokens, state
     system, state = pickle.loads(packed)
     assert system.initial("a") is state
+
+
+GREETING = """
+    import json, sys
+    print('{"nodes": ["a", "b"], "events": [{"name": "go"}]}', flush=True)
+    for line in sys.stdin:
+        request = json.loads(line)
+        name = request["event"]["name"]
+        sends = [{"to": "b", "message": name}] if request["node"] == "a" and name != "message" else []
+        print(json.dumps({"state": {"heard": name == "message"}, "sends": sends}), flush=True)
+"""
+
+
+def test_the_messages_of_a_start_leave_once_with_the_first_step(tmp_path):
+    system = PipeSystem(_program(tmp_path, GREETING))
+    first = system.initial("a")
+
+    alone, joined = (system.step("a", first, Local(kind)) for kind in ("start", "go"))
+
+    assert [[send.message for send in step.sends] for step in (alone, joined)] == [["start"], ["start", "go"]]
+    assert system.step("a", alone.state, Local("start")) is None
+    assert system.step("b", system.initial("b"), Local("start")) is None
+
+
+def test_a_search_delivers_the_messages_of_a_start(tmp_path):
+    report = check(PipeSystem(_program(tmp_path, GREETING)), goal=lambda nodes: nodes["b"]["heard"])
+
+    assert len(report.reached.schedule) == 2
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [
+        r"""print('\n{"state": 1}\r\n')""",
+        """print(json.dumps({"state": 1, "sends": [{"to": "a", "message": chr(0xD800)}] * ('"go"' in line)}))""",
+        """print('{"state": %s}' % ("[" * 199 + "]" * 199))""",
+    ],
+    ids=["blank lines", "half a surrogate pair", "the greatest depth"],
+)
+def test_an_odd_but_valid_answer_is_searched_and_shown(answer, tmp_path):
+    system, bounds = _answering(tmp_path, answer), Bounds({"go": 1})
+
+    assert check(system, bounds=bounds).verdict == "pass"
+    assert "go a" in str(check(system, goal=lambda nodes: nodes["a"].contents != {}, bounds=bounds))
+
+
+def test_a_line_beyond_the_limit_is_refused_before_its_end(tmp_path, monkeypatch):
+    monkeypatch.setattr("checker.pipes.program.MAX_LINE_BYTES", 1 << 20)
+    system = _answering(tmp_path, "print('.' * (2 << 20), end='')")
+
+    with pytest.raises(ProgramError, match="a line of more than 1 MiB, the limit"):
+        system.step("a", system.initial("a"), Local("go"))
