@@ -1,4 +1,4 @@
-"""Checks nodes that are written in any language: a program reads events and prints states, one JSON object a line.
+"""Checks nodes that are written in any language: a program reads events and prints states, one JSON value a line.
 
     from checker import Bounds, check
     from checker.pipes import PipeSystem

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from checker.errors import NondeterminismError, UsageError
 from checker.model.system import ActorId
-from checker.pipes.histories import History
+from checker.pipes.histories import EventHistory
 from checker.pipes.program import Program, ProgramError, shorten
 from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer
 from checker.programs import note_start
@@ -18,7 +18,7 @@ REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer t
 MAX_RESTING_NODES: Final = 128  # several clusters with their look-aheads; each node takes memory in the program
 
 
-class Connection:
+class PipeConnection:
     """The way to one program, which all settings of a system and its live nodes share.
 
     Raise UsageError if the program does not start, or announces nothing.
@@ -58,7 +58,7 @@ class Connection:
             self.close()
             raise
 
-    def answer(self, actor: ActorId, state: str, history: History | None, event: str) -> Any:
+    def answer(self, actor: ActorId, state: str, history: EventHistory | None, event: str) -> Any:
         """Return the complete answer to *event* in *state*, to which *history* leads. Both are JSON."""
         if self.announcement.version > 1:
             return self._answer_of_live_node(history, event)
@@ -103,14 +103,14 @@ class Connection:
                 raise NondeterminismError(f"a node took {shorten(event)} once, but not again: {error}") from None
         return last
 
-    def _answer_of_live_node(self, history: History | None, event: str) -> Any:
+    def _answer_of_live_node(self, history: EventHistory | None, event: str) -> Any:
         """Give *event* to the node that rests after *history*. Without one, a new node repeats the history first."""
         program = self.program()
         node, events = self._resting.pop(history.digest, None) if history else None, []
         if node is None:
             node, events = next(self.ids), list(history or ())
         answer = self.repeat(node, events, f'{{"id":{node},"event":{event},"complete":true}}')
-        reached = history if type(answer) is dict and answer.get("impossible") else History(history, event)
+        reached = history if type(answer) is dict and answer.get("impossible") else EventHistory(history, event)
         if reached is None or type(answer) is not dict or answer.get("error") or answer.get("stack"):
             self.drop(node, program)
             return answer

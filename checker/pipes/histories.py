@@ -7,12 +7,12 @@ from collections.abc import Iterable, Iterator
 from hashlib import blake2b
 
 
-class History:
+class EventHistory:
     """The events of *before*, and then *event*, each as JSON. Equal histories have the same `digest`."""
 
     __slots__ = ("before", "characters", "digest", "event")
 
-    def __init__(self, before: History | None, event: str) -> None:
+    def __init__(self, before: EventHistory | None, event: str) -> None:
         self.before, self.event = before, event
         self.characters: int = before.characters + 1 + len(event) if before else len(event)
         data = event.encode(errors="backslashreplace")
@@ -20,18 +20,18 @@ class History:
 
     def __iter__(self) -> Iterator[str]:
         events = []
-        history: History | None = self
+        history: EventHistory | None = self
         while history is not None:
             events.append(history.event)
             history = history.before
         return reversed(events)
 
 
-def history_of(events: Iterable[str]) -> History | None:
+def history_of(events: Iterable[str]) -> EventHistory | None:
     """Return the history of *events*, or None if there are none."""
     history = None
     for event in events:
-        history = History(history, event)
+        history = EventHistory(history, event)
     return history
 
 

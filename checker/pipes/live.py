@@ -15,7 +15,7 @@ from attrs import evolve
 from checker.errors import NondeterminismError
 from checker.model.live import Answer, Request
 from checker.model.system import ActorId, Local, Send, State, Step
-from checker.pipes.connection import Connection
+from checker.pipes.connection import PipeConnection
 from checker.pipes.program import Program, ProgramError, ProgramTimeoutError
 from checker.pipes.protocol import START, WHOLE, encode, event_fields, read_answer
 
@@ -39,7 +39,7 @@ class PipeNodes:
 
     width = 32  # a line costs as much as several events, mostly for the switch between the processes
 
-    def __init__(self, connection: Connection, starts: Mapping[ActorId, dict[str, Any]]) -> None:
+    def __init__(self, connection: PipeConnection, starts: Mapping[ActorId, dict[str, Any]]) -> None:
         self._connection, self._starts = connection, starts
         self._runs: dict[int, dict[ActorId, _Node]] = {}
         self._sends_at_start = False

@@ -30,8 +30,8 @@ from checker.model.description import describe_as_message
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.objects.ground.values import freeze
-from checker.pipes.connection import Connection
-from checker.pipes.histories import History, history_of, split_events
+from checker.pipes.connection import PipeConnection
+from checker.pipes.histories import EventHistory, history_of, split_events
 from checker.pipes.live import PipeNodes, after_start
 from checker.pipes.program import ProgramError, shorten
 from checker.pipes.protocol import START, WHOLE, FormatError, encode, event_text, read_answer, read_nodes, start_fields
@@ -48,7 +48,9 @@ class PipeState:
     __slots__ = ("_contents", "actor", "conflicts", "details", "first", "last", "steps", "system", "text", "unsent")
     WRAPS_CONTENTS = True  # scenarios read the fields of `contents`, not these attributes
 
-    def __init__(self, system: PipeSystem, actor: ActorId, text: str, history: History | None, details: str) -> None:
+    def __init__(
+        self, system: PipeSystem, actor: ActorId, text: str, history: EventHistory | None, details: str
+    ) -> None:
         self.system, self.actor, self.text, self.details = system, actor, text, details
         self.first = self.last = history  # None unless the program replays
         self.steps: dict[Event, Step | None] = {}
@@ -96,7 +98,7 @@ class PipeSystem:
     ) -> None:
         if isinstance(command, str) or not command:
             raise UsageError(f"command is {command!r}; write a list: the program, then its arguments")
-        self._connection = Connection(tuple(map(str, command)), timeout_s)
+        self._connection = PipeConnection(tuple(map(str, command)), timeout_s)
         self._announced = announced = self._connection.announcement
         try:
             self.actors = announced.nodes if nodes is None else read_nodes(nodes)
@@ -215,7 +217,7 @@ class PipeSystem:
 
     # --- steps --------------------------------------------------------------------------------------------------------
 
-    def _react(self, state: PipeState, event: Event, history: History | None) -> Step | None:
+    def _react(self, state: PipeState, event: Event, history: EventHistory | None) -> Step | None:
         """Return the reaction to *event* after *history*. Raise NondeterminismError if another one is known."""
         text = event_text(event)
         if event in state.steps:
@@ -226,19 +228,19 @@ class PipeSystem:
         if step is not None and state.last is not None and not self._announced.is_partial:
             after, longer = (
                 _state(step),
-                History(state.last if state.last.characters < MAX_HISTORY else state.first, text),
+                EventHistory(state.last if state.last.characters < MAX_HISTORY else state.first, text),
             )
             if after.last is not None and longer.characters > after.last.characters:
                 after.last = longer
         return step
 
-    def _new_step(self, state: PipeState, history: History | None, event: str) -> Step | None:
+    def _new_step(self, state: PipeState, history: EventHistory | None, event: str) -> Step | None:
         """Return the reaction to *event* in *state*. Raise ProgramError if the node fails."""
         answer = self._connection.answer(state.actor, state.text, history, event)
         step = read_answer(answer, WHOLE, self._announced.version)
         if step is None:
             return None
-        reached = History(state.first, event) if self._announced.replays else None
+        reached = EventHistory(state.first, event) if self._announced.replays else None
         sends = tuple([Send(send.target, _frozen(send.message)) for send in step.sends])
         for send, printed in zip(sends, answer.get("sends") or (), strict=True):
             if self._announced.version > 1 and printed.get("text"):
@@ -246,7 +248,7 @@ class PipeSystem:
         after = self._state_of(state.actor, encode(step.state), reached, _details(answer))
         return Step(after, sends, step.marks, tuple(map(_frozen, step.outputs)), disconnects=step.disconnects)
 
-    def _is_repeated(self, state: PipeState, history: History | None, event: str, known: Step | None) -> bool:
+    def _is_repeated(self, state: PipeState, history: EventHistory | None, event: str, known: Step | None) -> bool:
         """Check whether *event* has the reaction *known* after *history*."""
         try:
             answer = self._connection.answer(state.actor, state.text, history, event)
@@ -277,7 +279,7 @@ class PipeSystem:
         known = self._states.get((actor, text, details))
         return known or self._state_of(actor, text, history_of(split_events(history)), details)
 
-    def _state_of(self, actor: ActorId, text: str, history: History | None, details: str) -> PipeState:
+    def _state_of(self, actor: ActorId, text: str, history: EventHistory | None, details: str) -> PipeState:
         key = (actor, history.digest) if history and self._announced.is_partial else (actor, text, details)
         state = self._states.get(key)
         if state is None:
