@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from scenarios.commands.common import counted, json_option, print_json
-from scenarios.commands.loading import load_all
+from scenarios.commands.loading import load_each
 
 if TYPE_CHECKING:
     from scenarios.language.diagnostics import Diagnostic
@@ -33,9 +33,16 @@ def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool)
     from scenarios.language.diagnostics import render
     from scenarios.language.project import is_of_another_tool
 
-    loaded = [each.file for each in load_all(paths, mode=mode, imports=False)]
-    loaded = [file for file in loaded if not (skip_others and is_of_another_tool(Path(file.path)))]
-    errors = [diagnostic for file in loaded for diagnostic in (*file.errors, *header_errors(file))]
+    loaded: list[LoadedFile] = []
+    errors: list[Diagnostic] = []
+    is_interrupted = False
+    try:
+        for file in (each.file for each in load_each(paths, mode=mode, imports=False)):
+            if not (skip_others and is_of_another_tool(Path(file.path))):
+                errors += [*file.errors, *header_errors(file)]
+                loaded.append(file)
+    except KeyboardInterrupt:
+        is_interrupted = True
     warnings = [diagnostic for file in loaded for diagnostic in file.warnings]
     if as_json:
         texts = {"errors": [*map(render, errors)], "warnings": [*map(render, warnings)]}
@@ -45,7 +52,7 @@ def command(paths: tuple[str, ...], mode: str, skip_others: bool, as_json: bool)
             click.echo(render(diagnostic))
         sizes = {"file": len(loaded), "error": len(errors), "warning": len(warnings)}
         click.echo(", ".join(counted(number, what) for what, number in sizes.items()))
-    raise click.exceptions.Exit(2 if errors else 1 if warnings else 0)
+    raise click.Abort if is_interrupted else click.exceptions.Exit(2 if errors else 1 if warnings else 0)
 
 
 def header_errors(file: LoadedFile) -> Iterable[Diagnostic]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -39,11 +39,15 @@ def load_all(
 
     *system* replaces that of the headers. Without *imports*, no system is imported, and only its syntax is checked.
     """
+    return list(load_each(paths, mode=mode, system=system, imports=imports))
+
+
+def load_each(paths: Iterable[str], *, mode: str, system: str | None = None, imports: bool) -> Iterator[FileSelection]:
+    """Yield the files of `load_all` one by one."""
     from scenarios.language.loader import load, load_if_fit, vocabulary_without_import
     from scenarios.runner.setting_up import vocabulary_by_import
 
     words = vocabulary_by_import if imports else vocabulary_without_import
-    selections: list[FileSelection] = []
     for text in paths:
         name, bracket, binding = text.partition("[")
         place = place_of(name, system, imports=imports)
@@ -54,13 +58,9 @@ def load_all(
             raise UsageError(f"there is no .scenario file below {name}")
         chosen = binding.removesuffix("]") if bracket else None
         read = load_if_fit if place.is_dir() else load  # a named file must fit the mode
-        selections += [
-            FileSelection(
-                read(file, mode=mode, vocabulary_of=words, system=system), chosen, is_named=not place.is_dir()
-            )
-            for file in files
-        ]
-    return selections
+        for file in files:
+            loaded = read(file, mode=mode, vocabulary_of=words, system=system)
+            yield FileSelection(loaded, chosen, is_named=not place.is_dir())
 
 
 def place_of(name: str, system: str | None = None, *, imports: bool = True) -> Path:

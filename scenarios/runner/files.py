@@ -94,7 +94,8 @@ def run_loaded(
         loaded = _with_its_system(loaded.instances[0], loaded.text)
     chosen = [instance for instance in loaded.instances if select is None or select(instance)]
     sources = Sources({loaded.path: split_lines(loaded.text)})
-    results, recordings = [], []
+    results: list[InstanceResult] = []
+    recordings: list[Recording] = []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
         try:

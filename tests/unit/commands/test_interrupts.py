@@ -1,0 +1,79 @@
+"""After Ctrl-C, a command prints what it has done so far. tests/unit/pipes/test_lifetimes.py sends real signals."""
+
+from __future__ import annotations
+
+import json
+import pkgutil
+
+import pytest
+
+from tests.unit.validation.test_etcd import trace
+
+PASSING = "scenario: one\nservers:   3\n\nelect s1\nexpect s1 is leader\n"
+
+
+@pytest.fixture
+def press(monkeypatch, tmp_path):
+    """Return a function that lets Ctrl-C come when the function *name* is called after *calls* earlier calls."""
+    monkeypatch.chdir(tmp_path)
+    for name in "abc":
+        (tmp_path / f"{name}.scenario").write_text(PASSING)
+
+    def press(name, calls):
+        original, made = pkgutil.resolve_name(name), []
+
+        def pressed(*given, **named):
+            made.append(name)
+            if len(made) > calls:
+                raise KeyboardInterrupt
+            return original(*given, **named)
+
+        monkeypatch.setattr(name, pressed)
+
+    return press
+
+
+def test_run_does_not_pass_if_ctrl_c_comes_between_two_instances(press, call):
+    press("scenarios.runner.files.execute_instance", 2)
+
+    code, output, _ = call("run", ".", "--json")
+
+    assert (code, json.loads(output)["passed"], json.loads(output)["interrupted"]) == (130, 2, True)
+
+
+def test_fmt_names_the_files_that_it_has_changed(press, call):
+    press("scenarios.language.formatter.format_text", 1)
+
+    assert call("fmt", ".")[:2] == (130, "changed a.scenario\n")
+
+
+def test_lint_counts_the_files_that_it_has_read(press, call):
+    press("scenarios.commands.lint.header_errors", 2)
+
+    assert call("lint", ".")[:2] == (130, "2 files, 0 errors, 0 warnings\n")
+
+
+def test_validate_says_how_far_it_has_come(press, call, tmp_path):
+    (tmp_path / "log.ndjson").write_text("".join(json.dumps({"event": line}) + "\n" for line in trace(second=False)))
+    press("checker.raft.validation.etcd._Trace.repeat", 7)
+
+    code, output, _ = call("validate", "log.ndjson")
+
+    assert (code, output) == (130, "unknown: interrupted; no deviation in the first 7 events\n")
+
+
+@pytest.mark.parametrize(
+    ("name", "said"),
+    [("judge", "unknown: interrupted before a verdict"), ("FailedHistory.explain", "not linearizable, but interr")],
+)
+def test_linearize_keeps_a_verdict_that_it_has(name, said, press, call, tmp_path):
+    (tmp_path / "calls.edn").write_text(
+        "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n"
+        "{:process 0 :type :invoke :f :read :value nil}\n{:process 0 :type :ok :f :read :value 2}\n"
+    )
+    press(f"checker.linearizability.judge.{name}", 0)
+
+    code, output, _ = call("linearize", "calls.edn")
+
+    assert code == 130
+    assert output.startswith(said)
