@@ -160,7 +160,17 @@ class _Replaced(NamedTuple):
     key: object
 
 
-_STAND_INS: Final = frozenset({_Ignored, _Replaced})
+class _Guarded(NamedTuple):
+    """Stands for the data of an application inside a value of Raft, by its key.
+
+    It counts as immutable, also if it is a dict: the protocol copies it before the application may change it. Otherwise
+    every step of every server would be copied and run twice.
+    """
+
+    key: object
+
+
+_STAND_INS: Final = frozenset({_Ignored, _Replaced, _Guarded})
 
 
 _ATOMIC: Final[set[type]] = {str, bytes, int, bool, type(None)}  # they are equal if `==` says so; enums join them
@@ -215,6 +225,11 @@ def _key_of_ignored(interner: Interner, ignored: _Ignored) -> tuple[Key, int]:
 def _key_of_replaced(interner: Interner, replaced: _Replaced) -> tuple[Key, int]:
     number = interner.number_of_part(replaced.key)
     return (number,), number & UNHASHABLE | interner.number_of_part(replaced.value) & MUTABLE
+
+
+def _key_of_guarded(interner: Interner, guarded: _Guarded) -> tuple[Key, int]:
+    number = interner.number_of_part(guarded.key)
+    return (number,), _bits_of([number])
 
 
 def _key_of_set(interner: Interner, things: frozenset[Any] | set[Any]) -> tuple[Key, int]:
@@ -277,6 +292,7 @@ def _kind_of_fields(kind: Any, bits: int) -> _Kind:
     bits |= 0 if _is_frozen(kind) else MUTABLE
     if not keys and not others:
         return _Kind(bits, split=read)
+    is_guarded = kind.__module__.partition(".")[0] == "raftframe"
 
     def split(thing: Any) -> tuple[Any, ...]:
         values = list(read(thing))
@@ -284,7 +300,7 @@ def _kind_of_fields(kind: Any, bits: int) -> _Kind:
             value = values[place]
             key = key_of(value)
             if key is not value:
-                values[place] = _Replaced(value, key)
+                values[place] = _Guarded(key) if is_guarded else _Replaced(value, key)
         if others:
             values += [_Ignored(getattr(thing, name)) for name in others]
         return tuple(values)
@@ -313,5 +329,6 @@ def _reader(names: list[str]) -> Parts:
 _KINDS: Final[dict[type, _Kind]] = {
     float: _Kind(0, make_key=_key_of_float),
     _Ignored: _Kind(0, make_key=_key_of_ignored),
+    _Guarded: _Kind(0, make_key=_key_of_guarded),
     _Replaced: _Kind(0, make_key=_key_of_replaced),
 }

@@ -24,6 +24,7 @@ from checker.errors import UsageError
 from checker.model.properties import Invariant, Reason, reason_of
 from checker.model.system import ActorId, State
 from checker.raft.system import RaftServer
+from raftframe.fast_evolve import fast_evolve
 from raftframe.values import copy_of, key_of
 
 PARAMETERS = ("states", "servers")
@@ -52,13 +53,23 @@ def application_property(function: Callable[..., Any], name: str) -> Invariant:
     if problem is not None:
         raise UsageError(f"{name} {problem}")
     if names == ["servers"]:
-        return Invariant(name, lambda servers, _history: reason_of(function(servers), {}))
+        return Invariant(name, lambda servers, _history: reason_of(function(_with_own_data(servers)), {}))
 
     def judge(views: Mapping[ActorId, _ApplicationState | None], _history: object) -> Reason:
         states = {server: copy_of(view.value) for server, view in views.items() if view is not None}
         return reason_of(function(states), states)  # type: ignore[no-any-return]  # what is no reason is a finding
 
     return Invariant(name, judge, _application_state)
+
+
+def _with_own_data(servers: Mapping[ActorId, RaftServer]) -> dict[ActorId, RaftServer]:
+    """Return *servers* with copies of their applications' states. Even a look-up changes a `defaultdict`."""
+    return {
+        name: one
+        if one.state is None
+        else fast_evolve(one, state=fast_evolve(one.state, app_state=copy_of(one.state.app_state)))
+        for name, one in servers.items()
+    }
 
 
 def _application_state(_server: ActorId, state: State) -> _ApplicationState | None:
