@@ -176,7 +176,7 @@ func (s *Server) work(ready raft.Ready) {
 		s.restore(ready.Snapshot)
 	}
 	s.writing = ready.Entries
-	if !s.sendsEarly {
+	if !s.sendsEarly || !raft.IsEmptyHardState(ready.HardState) { // entries go first, and HardState before any message
 		s.finishWriting()
 	}
 	if !raft.IsEmptyHardState(ready.HardState) {

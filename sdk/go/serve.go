@@ -39,10 +39,16 @@ func (p Program) Serve(requests io.Reader, answers io.Writer) error {
 	var printed []byte
 	for {
 		line, err := lines.ReadBytes('\n')
-		if errors.Is(err, io.EOF) {
+		if errors.Is(err, io.EOF) && len(line) == 0 {
 			return nil
-		} else if err != nil {
+		} else if err != nil && !errors.Is(err, io.EOF) {
 			return err
+		}
+		if line[0] == '{' {
+			if err := server.replay(line, answers); err != nil {
+				return err
+			}
+			continue
 		}
 		clear(batch) // Unmarshal keeps the fields that a request lacks
 		if err := json.Unmarshal(line, &batch); err != nil {
@@ -95,6 +101,32 @@ type liveNode struct {
 	Node
 	state State
 	shown bool
+}
+
+// replay answers a request of version 1, which has all events of a node. Such a line repeats a step from a shell.
+func (s *server) replay(line []byte, answers io.Writer) error {
+	var history struct {
+		Node   string  `json:"node"`
+		Events []Event `json:"events"`
+	}
+	if err := json.Unmarshal(line, &history); err != nil || len(history.Events) == 0 {
+		return fmt.Errorf("cannot read the requests: %.200s is no array, and no history of a node", line)
+	}
+	defaults := map[string]any{}
+	for name, values := range s.Settings {
+		defaults[name] = values[0]
+	}
+	next := request{ID: -1, Complete: true}
+	next.Event.Start = Start{Node: history.Node, Nodes: s.Nodes, Settings: appendJSON(nil, defaults)}
+	var printed []byte
+	for _, next.Event.Event = range history.Events {
+		if printed = s.answer(printed[:0], &next); s.nodes[next.ID] == nil {
+			break // it has failed
+		}
+	}
+	delete(s.nodes, next.ID)
+	_, err := answers.Write(append(printed, '\n'))
+	return err
 }
 
 // answer appends the answer to a request.

@@ -86,6 +86,18 @@ class Cluster:
         return sum(sent[0] == target and sent[1]["type"] == kind for sent in self.sent)
 
 
+def test_a_server_that_sends_early_stores_entries_before_their_commit_index():
+    servers = Cluster("-send-early")
+    servers.cut = {"s3"}
+    servers.run("command", 5)
+    servers.cut = set()
+    servers.run("heartbeat")
+
+    restarted = servers.give(Local("restart"), "s3")
+
+    assert (restarted.state["commit"], len(restarted.state["log"])) == (2, 2)
+
+
 @pytest.mark.parametrize(("size", "most"), [(4096, 3), (1, 1)])
 def test_a_tiny_message_has_one_entry(size, most):
     servers = Cluster(max_size_per_msg=size, max_committed_size_per_ready=size)
