@@ -23,7 +23,8 @@ from checker import Report
 from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import never_stop
 from checker.raft.system import RaftSystem
-from scenarios.commands.check import read_command_line
+from scenarios.commands.check import read_command_line, searching
+from scenarios.commands.check.subject import subject_of
 
 ENOUGH_S = 10.0  # a search is repeated until all its runs together took as long
 SEARCHES = (
@@ -44,7 +45,8 @@ def search(options: str) -> tuple[float, Report]:
     chosen = read_command_line(f"raftframe check {options}")
     gc.collect()  # else a search pays for the garbage of the one before
     begin_s = time.process_time()
-    _options, report = chosen.explore(None, never_stop)
+    with subject_of(chosen) as subject:
+        _options, report = searching.search(chosen, subject, None, never_stop)
     return time.process_time() - begin_s, report
 
 

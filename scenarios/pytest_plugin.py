@@ -131,5 +131,6 @@ def _shown(path: Path, base: Path) -> Path:
 
 def _item_name(instance: Instance) -> str:
     """Return `N=3,point=after`, or the file's name if there are no parameters."""
-    _file, bracket, binding = instance.id.partition("[")
-    return binding.removesuffix("]") if bracket else Path(instance.path).stem
+    from scenarios.language.project import split_instance_id
+
+    return split_instance_id(instance.id)[1] or Path(instance.path).stem

@@ -130,13 +130,19 @@ def replay(
 
 
 def replay_schedule(
-    system: System, schedule: Schedule, *, properties: Iterable[AnyProperty] = (), network: str = "unordered"
+    system: System,
+    schedule: Schedule,
+    *,
+    properties: Iterable[AnyProperty] = (),
+    network: str = "unordered",
+    initial: GlobalState | None = None,
 ) -> Execution:
     """Return the execution of *schedule*, up to the first violation or the first line that is impossible."""
     checked = Properties.by_shape(properties)
     space = StateSpace(
         system=system,
         bounds=Bounds(schedule.budgets()),
+        start=initial,
         network=network,
         monitors=checked.monitors,
         step_rules=checked.step_rules,

@@ -94,6 +94,11 @@ class AdaptedRaft(RaftDialect):
         rules = (rule for rule in self.system.rules if rule.name != "persistence" or rule.name in self.needs)
         return (*self.system.properties, *rules)
 
+    @property
+    def searched_properties(self) -> tuple[Property, ...]:
+        """A search goes on to the damage that a departure from figure 2 does."""
+        return self.system.properties
+
     def problem_in(self, mode: str) -> str | None:
         reason = super().problem_in(mode)
         if reason is not None:

@@ -7,7 +7,6 @@ from typing import cast
 
 from checker.raft.adapter import RaftAdapter
 from scenarios.adapted.cluster import READ
-from scenarios.adapted.vocabulary import RULE_NAMES
 from scenarios.language import tree
 from scenarios.raft.checks import first_word
 from scenarios.raft.tree import VaryRequest
@@ -25,8 +24,7 @@ class AdaptedPlan(Plan):
         return super().kinds_of(tree.VaryItem(kind, span=item.span))
 
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
-        """Let the servers do their own work, and search on to the damage that a departure from figure 2 does."""
-        self.properties = [each for each in self.properties if each.name not in RULE_NAMES]
+        """Let the servers do their own work."""
         free = cast(RaftAdapter, self.run.setup.system).background_kinds
         self.local |= {
             (kind, name) for kind in free for name in self.run.cluster.names if self.run.cluster.is_running(name)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from attrs import frozen
@@ -15,7 +15,7 @@ from scenarios.language.terms import Span
 if TYPE_CHECKING:
     from checker.explore import Counterexample, Report
     from checker.traces.trace import Trace
-    from scenarios.commands.check_options import CheckOptions
+    from scenarios.commands.check.flags import CheckOptions
     from scenarios.language.diagnostics import Diagnostic
     from scenarios.runner import FileResult, InstanceResult
 
@@ -93,16 +93,19 @@ def _of_diagnostic(diagnostic: Diagnostic, rule: str, subject: str, trace: Trace
 # --- raftframe check -------------------------------------------------------------------------------------------------
 
 
-def annotations_of_check(report: Report, options: CheckOptions) -> list[Annotation]:
-    """Return an annotation for each violated property, or one for a search without a verdict."""
+def annotations_of_check(report: Report, options: CheckOptions, references: Mapping[str, str]) -> list[Annotation]:
+    """Return an annotation for each violated property, or one for a search without a verdict.
+
+    *references* has the user's own properties by name.
+    """
     command = options.command_line()
     if report.verdict == "unknown":
         headline = report.summary(" ".join(options.bounds))
         return [Annotation(rule="unknown", subject=command, headline=headline, place=_code(options), is_error=False)]
-    return [_of_counterexample(failure, options, command) for failure in report.violations]
+    return [_of_counterexample(one, _code(options, references.get(one.property)), command) for one in report.violations]
 
 
-def _of_counterexample(failure: Counterexample, options: CheckOptions, command: str) -> Annotation:
+def _of_counterexample(failure: Counterexample, place: Span | None, command: str) -> Annotation:
     steps = failure.trace.schedule
     shown = [f"  {number}. {step}" for number, step in enumerate(steps, 1)][-MOST_SHOWN_STEPS:]
     which = f"the last {len(shown)} of {len(steps)} steps:" if len(shown) < len(steps) else "after these steps:"
@@ -111,21 +114,18 @@ def _of_counterexample(failure: Counterexample, options: CheckOptions, command: 
         subject=command,
         headline=failure.reason,
         notes=(which, *shown, f"reproduce: {command}"),
-        place=_code(options, failure.property),
+        place=place,
         trace=failure.trace,
     )
 
 
 def _code(options: CheckOptions, violated: str | None = None) -> Span | None:
-    """Return where the property *violated* is defined, or else the user's code that was checked.
+    """Return where the property with the reference *violated* is defined, or else the user's code that was checked.
 
     Return None if all of it is raftframe's own.
     """
     from scenarios.commands.systems import definition_of
 
-    properties = options.properties()
-    own = properties[len(properties) - len(options.invariants) :]
-    named = (reference for reference, each in zip(options.invariants, own, strict=True) if each.name == violated)
-    code = (options.reference, options.state_map, options.app)
-    references = (each for each in (*named, *code) if each is not None and ":" in each)
+    code = (violated, options.reference, options.state_map, options.app)
+    references = (each for each in code if each is not None and ":" in each)
     return next(filter(None, map(definition_of, references)), None)

@@ -7,7 +7,7 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout
 from functools import wraps
 from typing import TYPE_CHECKING, Any
@@ -25,31 +25,50 @@ ENDING = b"\nstopping: the results so far follow; press Ctrl-C again to quit wit
 NO_ESTIMATE = 10**12  # states: early estimates can have a hundred digits, and are not shown
 EXIT_CODES = {"pass": 0, "known-bug": 0, "skip": 0, "fail": 1, "unknown": 3}
 
+NETWORK = click.Choice(["unordered", "fifo", "ever-sent", "tcp"])
+HELP_ALL = "--help-all"
 STDOUT = "raftframe.stdout"  # in the context of a command that prints JSON: the standard output
 
 
 class GroupedCommand(click.Command):
     """A command whose help lists the options in groups, without the ranges of numbers that click adds.
 
-    *headings* maps the first option of each group to the heading above it.
+    *headings* maps the first option of each group to the heading above it. With *common*, `--help` shows only those
+    options, each with the first paragraph of its text, and `--help-all` shows everything.
     """
 
-    def __init__(self, *args: Any, headings: Mapping[str, str], **settings: Any) -> None:
+    def __init__(self, *args: Any, headings: Mapping[str, str], common: Collection[str] = (), **settings: Any) -> None:
         super().__init__(*args, **settings)
-        self.headings = headings
+        self.headings, self.common = headings, common
+        if common:
+            eager: dict[str, Any] = {
+                "is_flag": True,
+                "is_eager": True,
+                "expose_value": False,
+                "callback": _show_all_options,
+            }
+            self.params.append(click.Option([HELP_ALL], help="Show all options and exit.", **eager))
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write one section for each group."""
         groups: dict[str, list[tuple[str, str]]] = {}
-        heading = "Options"
+        heading, is_short = "Options", self.common and not ctx.meta.get(HELP_ALL)
         for option in self.get_params(ctx):
             record = option.get_help_record(ctx)
             if isinstance(option, click.Option) and record is not None:
-                heading = self.headings.get(option.opts[0], heading)
-                groups.setdefault(heading, []).append((record[0], option.help or ""))
+                heading, text = self.headings.get(option.opts[0], heading), option.help or ""
+                if not is_short or option.opts[0] in (*self.common, HELP_ALL):
+                    groups.setdefault(heading, []).append((record[0], text.partition("\n\n")[0] if is_short else text))
         for heading, rows in groups.items():
             with formatter.section(heading):
                 formatter.write_dl(rows)
+
+
+def _show_all_options(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
+    if is_given and not context.resilient_parsing:
+        context.meta[HELP_ALL] = True
+        click.echo(context.get_help())
+        context.exit()
 
 
 def json_option(command: Callable[..., None]) -> Callable[..., None]:
@@ -87,15 +106,6 @@ def rules_options(command: Callable[..., None]) -> Callable[..., None]:
         command(state_map=chosen_rules(mutant, state_map), **options)
 
     return with_rules
-
-
-network_option = click.option(
-    "--network",
-    type=click.Choice(["unordered", "fifo", "ever-sent", "tcp"]),
-    metavar="KIND",
-    default="unordered",
-    help="Order of messages: unordered (default), fifo, ever-sent or tcp.",
-)
 
 
 def chosen_rules(mutant: str | None, state_map: str | None) -> str | None:

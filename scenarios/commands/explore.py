@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from checker.errors import UsageError
-from scenarios.commands.common import GroupedCommand, network_option, rules_options
+from scenarios.commands.common import NETWORK, GroupedCommand, rules_options
 
 if TYPE_CHECKING:
     from scenarios.explorer.explorer import Explorer
@@ -28,7 +28,7 @@ HEADINGS = {"--at": "What it shows", "--system": "Your own system instead of Raf
 @click.option("--seed", type=int, metavar="N", help="Replace the seed of the scenario.")
 @click.option("--system", "reference", metavar="FILE.py:NAME", help="Explore this system, or run FILE on it.")
 @click.option("--invariant", "invariants", multiple=True, metavar="FILE.py:NAME", help="Check this property of it.")
-@network_option
+@click.option("--network", type=NETWORK, metavar="KIND", help="Order of messages: unordered, fifo, ever-sent or tcp.")
 @click.option(
     "--port", type=click.IntRange(0, 65535), metavar="N", default=0, help="Port on 127.0.0.1 (default: free)."
 )
@@ -42,7 +42,7 @@ def command(
     seed: int | None,
     reference: str | None,
     invariants: tuple[str, ...],
-    network: str,
+    network: str | None,
     port: int,
     no_browser: bool,
 ) -> None:
@@ -57,10 +57,15 @@ def command(
     raftframe explore --system lock.py:workers --invariant lock.py:mutual_exclusion
     """
     from scenarios.explorer.server import ExplorerServer
+    from scenarios.language.settings import settings_of
 
+    settings = settings_of(Path.cwd()) if file is None and reference is None and app is None else None
+    if settings is not None:  # the run is a scenario, which takes the rest from the table itself
+        app, system = (one and settings.seen_from(Path.cwd(), one) for one in (settings.app, settings.system))
+        reference = system if state_map is None else None
     if reference is None or file is not None:
         _refuse(invariant=bool(invariants), needed="--system without a FILE; a FILE has `invariant:` in its header")
-        _refuse(network=network != "unordered", needed="--system FILE.py:NAME without a FILE")
+        _refuse(network=network not in (None, "unordered"), needed="--system FILE.py:NAME without a FILE")
         _refuse(at=file is None and at_line is not None, needed="a FILE")
         if file is not None and (servers is not None or app is not None):
             raise UsageError(f"--{'app' if servers is None else 'servers'} is for new servers; {file} has its own")
@@ -125,13 +130,12 @@ def explore_file(
     return Explorer(tree, Path(instance.path).parent, tree.place_of(at_line), note)
 
 
-def _explore_system(reference: str, servers: int | None, invariants: tuple[str, ...], network: str) -> Explorer:
+def _explore_system(reference: str, servers: int | None, invariants: tuple[str, ...], network: str | None) -> Explorer:
     """Return an explorer of actors that have just started."""
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
     from scenarios.session import ScenarioSession
 
-    chosen = None if network == "unordered" else network
-    session = ScenarioSession.of_system(reference, invariants=invariants, network=chosen, servers=servers)
+    session = ScenarioSession.of_system(reference, invariants=invariants, network=network, servers=servers)
     return Explorer(RunTree.of(ScenarioPosition(session, reference)), Path.cwd())

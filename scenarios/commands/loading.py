@@ -12,6 +12,7 @@ from attrs import evolve, frozen
 from checker.errors import UsageError
 from checker.programs import programs_of
 from scenarios.commands.common import counted
+from scenarios.language.project import split_instance_id
 
 if TYPE_CHECKING:
     from scenarios.language.diagnostics import Diagnostic
@@ -49,14 +50,13 @@ def load_each(paths: Iterable[str], *, mode: str, system: str | None = None, imp
 
     words = vocabulary_by_import if imports else vocabulary_without_import
     for text in paths:
-        name, bracket, binding = text.partition("[")
+        name, chosen = split_instance_id(text)
         place = place_of(name, system, imports=imports)
         if not place.exists():
             raise UsageError(f"there is no file or folder {name}")
         files = sorted(place.rglob("*.scenario")) if place.is_dir() else [place]
         if not files:
             raise UsageError(f"there is no .scenario file below {name}")
-        chosen = binding.removesuffix("]") if bracket else None
         read = load_if_fit if place.is_dir() else load  # a named file must fit the mode
         for file in files:
             loaded = read(file, mode=mode, vocabulary_of=words, system=system)
@@ -78,7 +78,7 @@ def place_of(name: str, system: str | None = None, *, imports: bool = True) -> P
 
 def is_scenario_name(source: str) -> bool:
     """Check whether *source* names a scenario, one of its instances, or a file of the portable suite."""
-    return place_of(source.partition("[")[0], imports=False).suffix == ".scenario"
+    return place_of(split_instance_id(source)[0], imports=False).suffix == ".scenario"
 
 
 def one_instance(source: str, state_map: str | None, system: str | None = None) -> Instance:
@@ -109,11 +109,15 @@ def with_header_errors(selections: Iterable[FileSelection], state_map: str | Non
 
     if state_map is not None and ":" not in state_map:
         check_state_map(state_map, ())
-    return [_checked(each, state_map) for each in selections]
+    printed: set[str] = set()
+    return [_checked(each, state_map, printed) for each in selections]
 
 
-def _checked(selection: FileSelection, state_map: str | None) -> FileSelection:
-    """Return *selection*, without instances if one of them cannot be set up."""
+def _checked(selection: FileSelection, state_map: str | None, printed: set[str]) -> FileSelection:
+    """Return *selection*, without instances if one of them cannot be set up.
+
+    An error that no line of the file has caused, such as one of the settings, is *printed* only once.
+    """
     from scenarios.language.diagnostics import render
     from scenarios.runner.dialect import Overrides
     from scenarios.runner.errors import SetupError
@@ -127,11 +131,12 @@ def _checked(selection: FileSelection, state_map: str | None) -> FileSelection:
                 with programs_of(instance.path):
                     dialect_of(instance, Overrides(state_map=None if keeps_its_own else state_map))
             except SetupError as error:
+                if str(error) not in found and (error.key in instance.header.lines or str(error) not in printed):
+                    click.echo(render(diagnostic_of(error, instance)), err=True)
                 found.setdefault(str(error), diagnostic_of(error, instance))
+                printed.add(str(error))
     if not found:
         return selection
-    for diagnostic in found.values():
-        click.echo(render(diagnostic), err=True)
     return evolve(
         selection, file=evolve(selection.file, instances=(), diagnostics=(*selection.file.diagnostics, *found.values()))
     )

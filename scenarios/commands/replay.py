@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
+from typing import Any
 
 import click
 from attrs import evolve
 
 from checker.errors import UsageError
-from scenarios.commands.common import EXIT_CODES, json_option, print_json, rules_options
+from scenarios.commands.common import EXIT_CODES, json_option, pairs, print_json, rules_options
 from scenarios.commands.loading import is_scenario_name, one_instance
 
 
@@ -24,8 +25,7 @@ def command(
 ) -> None:
     """Run SOURCE again, and print every step: a scenario, or a trace that `raftframe check --trace` wrote.
 
-    Exits 1 if a property is violated, even if the file expects it. Exits 3 if the code no longer does what the trace
-    says.
+    The exit code is that of `raftframe run`. It is 3 if the code no longer does what the trace says.
     """
     if not is_scenario_name(source):
         if to_line is not None or seed is not None:
@@ -60,25 +60,30 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
     from checker.traces.schedule import Schedule
     from checker.views import print_text
     from scenarios.commands.check import read_command_line
-    from scenarios.commands.check_options import FOUND_BY
+    from scenarios.commands.check.files import FOUND_BY
+    from scenarios.commands.check.searching import bounds_and_limits
+    from scenarios.commands.check.subject import subject_of
     from scenarios.commands.show import trace_of
-    from scenarios.runner.importing import importing_from
 
     trace = trace_of(source)
     if FOUND_BY not in trace.about:
         raise UsageError(f"{source} does not say which system it is from: write it with `raftframe check --trace`")
     options = read_command_line(trace.about[FOUND_BY])
     if state_map is not None:
-        options = evolve(options, state_map=state_map)
+        options = evolve(
+            options, mutant=None if ":" in state_map else state_map, own_rules=state_map if ":" in state_map else None
+        )
     if reference is not None:
         options = evolve(options, reference=reference)
     if options.eventually and options.reference is None:
         raise UsageError(f"{source} has a run of Raft that never ends: write it as a scenario, with --write")
-    with importing_from(options.folders()):
-        system, bounds, arguments = options.check_arguments()
+    with subject_of(options.validated()) as subject:
+        system, network, bounds = subject.system, subject.network, bounds_and_limits(options, subject)[0]
         schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
-        properties, temporal = split_properties(arguments["properties"])
-        run = replay_schedule(system, schedule, properties=properties, network=options.network)
+        properties, temporal = split_properties(subject.properties)
+        run = replay_schedule(
+            system, schedule, properties=properties, network=network, initial=subject.start.get("initial")
+        )
         done = len(run.transitions)
         verdict, reason = "pass", ""
         if run.violation is not None:
@@ -88,7 +93,11 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
             reason = f"the trace no longer fits the code: step {done + 1} is impossible now: {schedule.lines[done]}"
         again = run.trace(reason or trace.title, trace.about)
         for one in temporal if verdict == "pass" else ():
-            about = {"network": options.network, "bounds": bounds.budgets, "fairness": arguments["fairness"]}
+            about: dict[str, Any] = {
+                "network": network,
+                "bounds": bounds.budgets,
+                "fairness": pairs(options.fairness, "--fairness", ""),
+            }
             endless = EndlessRun.replay(one, schedule, **about)
             if endless is not None and endless.is_violation():
                 again = evolve(endless.trace(), about=trace.about)

@@ -37,6 +37,13 @@ def is_of_another_tool(path: Path) -> bool:
     )
 
 
+def split_instance_id(text: str) -> tuple[str, str | None]:
+    """Return the file and the binding of `file.scenario[N=3]`, or None without one. A folder may have brackets too."""
+    at = text.find(f"{SUFFIX}[") + len(SUFFIX) if f"{SUFFIX}[" in text else text.rfind("[")
+    is_bound = text.endswith("]") and at > 0 and "=" in text[at:]
+    return (text[:at], text[at + 1 : -1]) if is_bound else (text, None)
+
+
 def project_of(path: Path) -> Path:
     """Return the project of the file *path*: the nearest folder above it that has a pyproject.toml or a .git.
 

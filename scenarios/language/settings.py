@@ -157,15 +157,6 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
     )
 
 
-def project_without(app: str, system: str | None) -> tuple[str, ...]:
-    """Return the budgets that the project rules out, if a command line with *app* and *system* is about its subject."""
-    settings = settings_of(Path.cwd())
-    if settings is None or (system is None) != (settings.system is None):
-        return ()
-    header = Header(app=None if (app, settings.app) == ("bank", None) else app, system=system)
-    return settings.without if settings.is_about(header, Path.cwd()) else ()
-
-
 def project_system() -> str | None:
     """Return the system of the project in the current folder, as a command line names it. Raise UsageError."""
     settings = settings_of(Path.cwd())

@@ -64,6 +64,11 @@ class Dialect(Setup):
             budgets={kind.name: kind.budget for kind in system.local_kinds} | NETWORK_BUDGETS,
         )
 
+    @property
+    def searched_properties(self) -> tuple[Property, ...]:
+        """The standard properties that end a search."""
+        return self.standard_properties
+
     def own_property(self, given: Any, name: str) -> Property:  # Any: the user's object
         """Return the property *name* that a header names. Raise UsageError if *given* is none."""
         found = as_property(given)

@@ -484,7 +484,9 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
         raise ActionError(
             "`eventually` is about whole runs, and `reach` and `prune` cut them: write an `explore` for it"
         )
-    plan.properties += [each for each in run.setup.properties if each.name not in cluster.ignored]
+    plan.properties += [
+        each for each in (*run.setup.searched_properties, *run.setup.own_properties) if each.name not in cluster.ignored
+    ]
     plan.temporal += [each for each in run.setup.temporal_properties if not is_cut and each.name not in cluster.ignored]
     plan.blocked |= {link for link in cluster.cut if set(link) <= cluster.servers.keys()}
     for option in options:

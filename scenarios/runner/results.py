@@ -17,6 +17,7 @@ from checker.model.state_space import Action
 from checker.traces.json_format import to_json as trace_to_json
 from checker.traces.trace import Trace, TraceStep, Violation
 from scenarios.language.diagnostics import Diagnostic, render
+from scenarios.language.project import split_instance_id
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 
 _Json = dict[str, Any]  # the boundary: what json.dumps takes
@@ -206,11 +207,11 @@ def report_name(instance_id: str) -> Path:
 
     No two instances share a name, so no report replaces that of another one.
     """
-    file, bracket, binding = instance_id.partition("[")
+    file, binding = split_instance_id(instance_id)
     place = Path(os.path.relpath(file.removesuffix(".scenario")))
     if place.parts[0] == "..":
         place = place.resolve().relative_to("/")
-    return place.with_name(f"{place.name}[{quote_plus(binding[:-1], safe='=,')}]") if bracket else place
+    return place.with_name(f"{place.name}[{quote_plus(binding, safe='=,')}]") if binding else place
 
 
 class RunInterrupt(KeyboardInterrupt):

@@ -15,6 +15,7 @@ from typing import Final, cast
 from attrs import evolve
 
 from checker.errors import UsageError
+from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Bounds, SupportsNetworkValidation, System
 from checker.model.temporal import Eventually, TemporalProperty
@@ -162,10 +163,15 @@ def distinct_invariants(header: Header, path: str) -> tuple[str, ...]:
     return tuple(by_name.values())
 
 
-def own_dialect(header: Header, path: str, needs: Collection[str] = ()) -> Dialect:
-    """Return the dialect of the system and the properties that *header* names. Raise SetupError."""
+def own_dialect(
+    header: Header, path: str, needs: Collection[str] = (), *, system: System | None = None, renames: bool = True
+) -> Dialect:
+    """Return the dialect of the system and the properties that *header* names. Raise SetupError.
+
+    *system* is that system, if the caller has made it. With *renames*, a property has the name of its variable.
+    """
     with _about("system"):
-        system = _load_system(header, path)
+        system = _load_system(header, path) if system is None else system
         dialect = dialect_class(system)(system, header, needs)
     with _about("network" if header.network else "system"):
         if isinstance(system, SupportsNetworkValidation):
@@ -175,11 +181,11 @@ def own_dialect(header: Header, path: str, needs: Collection[str] = ()) -> Diale
             given, name = load_name(reference, "a property"), property_name(reference)
             if key == "eventually":
                 temporal = given if isinstance(given, TemporalProperty) else Eventually(given)
-                dialect.temporal_properties += (evolve(temporal, name=name),)
+                dialect.temporal_properties += (evolve(temporal, name=name) if renames else temporal,)
             elif isinstance(given, TemporalProperty):
                 raise UsageError(f"{name} is a temporal property; write the header `eventually:`")
             else:
-                dialect.own_properties += (dialect.own_property(given, name),)
+                dialect.own_properties += (dialect.own_property(given, name) if renames else as_property(given),)
     dialect.references = _references(header, path)
     lines = {"servers": header.server_count, "network": header.network, "seed": header.seed}
     lines_of_search = {"fairness": ", ".join(f"{event}={strength}" for event, strength in header.fairness) or None}

@@ -19,6 +19,7 @@ from checker import UsageError
 from scenarios.adapted.vocabulary import ADAPTED_RAFT
 from scenarios.cli import raftframe
 from scenarios.commands import init, installation
+from scenarios.commands.check import read_command_line
 from scenarios.commands.defaults import with_project_defaults
 from scenarios.explorer.tree import RunTree
 from scenarios.language.help_text import COMMON_VERBS
@@ -183,17 +184,13 @@ def test_the_table_adds_to_scenarios_about_its_application(own, app, invariants,
 @pytest.mark.parametrize(
     ("typed", "added"),
     [
-        ("check", ["--system=a.py:b", "--invariant=a.py:c", "--network=fifo"]),
-        ("check --invariant other.py:c", ["--system=a.py:b", "--invariant=a.py:c", "--network=fifo"]),
-        ("check --app shop.py:Shop", []),
-        ("check --mutant votes_for_everybody", []),
         ("run -v", ["tests"]),
         ("run -m quick", ["tests"]),
         ("run a.scenario", []),
         ("run portable", []),
     ],
 )
-def test_the_table_fills_in_what_the_command_line_leaves_out(typed, added):
+def test_the_table_fills_in_the_paths_that_the_command_line_leaves_out(typed, added):
     write_table('system = "a.py:b"\ninvariants = ["a.py:c"]\nnetwork = "fifo"\npaths = ["tests"]')
     name, *words = typed.split()
     context = click.Context(raftframe)
@@ -201,6 +198,24 @@ def test_the_table_fills_in_what_the_command_line_leaves_out(typed, added):
     whole = with_project_defaults(context, raftframe.get_command(context, name), words)
 
     assert [word for word in whole if word not in words] == added
+
+
+@pytest.mark.parametrize(
+    ("typed", "whole"),
+    [
+        ("", "--system a.py:b --network fifo --invariant a.py:c"),
+        ("--system a.py:b --network tcp", "--system a.py:b --network tcp --invariant a.py:c"),
+        ("--invariant a:c", "--system a.py:b --network fifo --invariant a:c"),
+        ("--invariant other.py:c", "--system a.py:b --network fifo --invariant a.py:c --invariant other.py:c"),
+        ("--system other.py:b", "--system other.py:b"),
+        ("--app shop.py:Shop", "--app shop.py:Shop"),
+        ("--mutant votes_for_everybody", "--mutant votes_for_everybody"),
+    ],
+)
+def test_the_table_fills_in_what_check_leaves_out(typed, whole):
+    write_table('system = "a.py:b"\ninvariants = ["a.py:c"]\nnetwork = "fifo"')
+
+    assert read_command_line(f"raftframe check {typed}").in_project().command_line() == f"raftframe check {whole}"
 
 
 @pytest.mark.parametrize(

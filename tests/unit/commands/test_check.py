@@ -238,7 +238,7 @@ def test_deepen_is_refused_where_bounds_cannot_rise(call: Call) -> None:
 
     assert forever[0] == kept[0] == walking[0] == 2
     assert "add --limit time=SECONDS" in forever[2] and "leave one of them out" in kept[2]
-    assert "walks see none: leave one of them out" in walking[2]
+    assert "--walks and --deepen are for different searches: leave one of them out" in walking[2]
 
 
 def test_random_walks_find_and_repeat(call: Call) -> None:

@@ -94,7 +94,7 @@ def test_a_scenario_with_bounds_gets_a_complete_search(call):
         ("--seed 1 --bound timeouts=1", "--seed is for a search without bounds, and --bound is not"),
         ("--without crash", "did you mean"),
         ("begin.scenario --servers 5", "--servers does not go with begin.scenario"),
-        ("begin.scenario --lost-disks", "--lost-disks is for the built-in Raft from its beginning"),
+        ("begin.scenario --lost-disks", "--lost-disks does not go with begin.scenario"),
         ("begin.scenario --mutant applies_nothing", "applies_nothing"),
     ],
 )

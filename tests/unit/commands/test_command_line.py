@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import json
+import re
 from pathlib import Path
 from typing import cast
 
@@ -297,22 +298,30 @@ def test_a_finding_survives_a_file_that_cannot_be_written(call: Call) -> None:
     assert "one_vote_per_term violated" in out and "cannot be written" in errors
 
 
-def test_a_property_of_ones_own_is_not_written_as_a_scenario(call: Call) -> None:
-    """The language cannot name it: said, and nothing is written."""
-    Path("own.py").write_text("def never(servers):\n    return 'no'\n", encoding="utf-8")
+def test_a_violation_of_the_initial_state_is_written_as_a_scenario(call: Call) -> None:
+    Path("own.py").write_text("def refuses(servers):\n    return 'no'\n", encoding="utf-8")
 
-    code, _, errors = call("check", "--bound", "timeouts=1", "--invariant", "own.py:never", "--write", "x.scenario")
+    code, _, _ = call("check", "--bound", "timeouts=1", "--invariant", "own.py:refuses", "--write", "x.scenario")
 
     assert code == 1
-    assert "no scenario was written" in errors and not Path("x.scenario").exists()
+    assert "FAILED invariant refuses" in call("run", "x.scenario")[1]
 
 
 @pytest.mark.parametrize("command", ["run", "check"])
 def test_the_help_groups_all_options(call: Call, command: str) -> None:
     """Each heading belongs to an option that exists, and no option is missing."""
-    code, out, _ = call(command, "--help")
+    code, out, _ = call(command, "--help-all" if command == "check" else "--help")
     grouped = cast(GroupedCommand, importlib.import_module(f"scenarios.commands.{command}").command)
 
     assert code == 0 and "Options:" not in out
-    assert all(f"{heading}:\n  {option}" in out for option, heading in grouped.headings.items())
+    sections = dict(re.findall(r"^(\w[\w ]+):\n((?:  .*\n|\n(?= ))+)", out, re.MULTILINE))
+    assert all(
+        re.search(f"^  (-v, )?{flag} ", sections[heading], re.MULTILINE) for flag, heading in grouped.headings.items()
+    )
     assert all(f"  {option.opts[0]}" in out for option in grouped.params if option.opts[0].startswith("-"))
+
+
+def test_the_short_help_of_check_has_thirteen_flags_and_names_the_long_one(call: Call) -> None:
+    flags = re.findall(r"^  (--[\w-]+)", call("check", "--help")[1], re.MULTILINE)
+
+    assert len(flags) == 14 and flags[-1] == "--help-all" and {"--system", "--bound", "--write"} <= {*flags}

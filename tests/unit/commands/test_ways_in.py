@@ -225,6 +225,59 @@ def test_an_invariant_of_the_table_may_be_named_again_through_another_module(cal
     Path("other.py").write_text("from peers import nothing_arrives\n")
     Path("ping.scenario").write_text("scenario: a ping\ninvariant: other.py:nothing_arrives\n\nping a\nsettle\n")
 
-    results = (call("run", "ping.scenario"),)
+    results = call("run", "ping.scenario"), call("check", "--bound=pings=1", "--invariant=other.py:nothing_arrives")
 
-    assert [(code, "nothing_arrives" in output) for code, output, _ in results] == [(1, True)]
+    assert [(code, "nothing_arrives" in output) for code, output, _ in results] == [(1, True)] * 2
+
+
+@pytest.mark.parametrize(
+    ("bug", "words"),
+    [
+        ("invariant_of_the_table", "--bound pings=1"),
+        ("invariant_of_the_table", "bug.scenario --bound pings=0"),
+        ("stale_read", "bug.scenario --bound reads=1"),
+    ],
+)
+def test_the_trace_of_a_search_fails_again_when_it_is_replayed(call, bug, words):
+    bug = BUGS[bug]
+    for name, text in bug.files.items():
+        Path(name).write_text(text)
+    write_scenario(bug, bug.lines.rpartition("\n")[0])
+    call("check", *words.split(), "--trace", "found.json")
+
+    code, output, _ = call("replay", "found.json")
+
+    assert code == 1 and f"({bug.check}: " in output
+
+
+def test_the_trace_of_a_search_without_bounds_is_replayed_with_its_properties(call):
+    call("check", "--mutant", "stands_against_its_candidate", "--trace", "found.json")
+
+    assert call("replay", "found.json")[0] == 1
+
+
+def test_check_keeps_an_earlier_never_and_writes_it_into_the_counterexample(call, peers):
+    Path("pyproject.toml").write_text("")
+    Path("ping.scenario").write_text("scenario: a ping\nsystem: peers.py:peers\n\nnever b.state == 2\nping a\n")
+
+    found = call("check", "ping.scenario", "--bound", "pings=1", "--write", "found.scenario")
+
+    assert found[0] == 1 and call("run", "found.scenario")[0] == 1
+    assert "never b.state == 2" in Path("found.scenario").read_text()
+
+
+def test_a_failure_without_bounds_says_how_to_leave_out_its_events(call, peers):
+    assert "--without pings" in call("check")[1]
+
+
+def test_a_bound_on_crashes_implies_restarts_only_if_the_system_has_them(call, peers):
+    Path("peers.py").write_text(PEERS.replace('"ping", budget="pings"', '"crash", budget="crashes"'))
+
+    assert call("check", "--bound", "crashes=1")[0] == 1
+
+
+def test_a_path_may_have_brackets(call, peers):
+    Path("[id]").mkdir()
+    Path("[id]/a.scenario").write_text("scenario: a\nparam: N = 0, 1\n\nexpect a.state == $N\n")
+
+    assert [call("run", f"[id]/a.scenario{binding}")[0] for binding in ("", "[N=0]")] == [1, 0]

@@ -52,13 +52,18 @@ def scenario_of_run(
     *,
     given: Iterable[ReplayableEvent] = (),
     properties: Iterable[Property] | None = None,
+    watch: str | None = None,
 ) -> str:
     """Return the scenario of the events *given* and then those of *failure*, which violate the property *name*."""
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
     if name == RECOVERS:
         return str(recovery_scenario(setup, failure, given=given, **where))
     events = replayable_events_of(setup, failure.schedule, given=given)
-    return str(counterexample_of(setup, events, name, properties=properties, is_minimal=_obeys_rules(failure), **where))
+    return str(
+        counterexample_of(
+            setup, events, name, properties=properties, watch=watch, is_minimal=_obeys_rules(failure), **where
+        )
+    )
 
 
 def _obeys_rules(failure: Counterexample) -> bool:

@@ -9,8 +9,10 @@ from typing import TYPE_CHECKING, Any
 import click
 from attrs import asdict, fields
 
-from scenarios.commands.check_options import CheckOptions
+from checker.model.system import SupportsAdvice, System
+from scenarios.commands.check.flags import CheckOptions, Source
 from scenarios.commands.common import counted
+from scenarios.language.vocabulary import NETWORK_BUDGETS
 
 if TYPE_CHECKING:
     from checker.explore import Report
@@ -78,8 +80,8 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
     }
 
 
-def print_report(report: Report, options: CheckOptions, *, verbose: bool = False) -> None:
-    """Print the counterexamples, the verdict, what it covers, and what to do next. *verbose* adds the engine's part."""
+def print_report(report: Report, options: CheckOptions, system: System) -> None:
+    """Print the counterexamples, the verdict, what it covers, and what to do next."""
     from checker.views import print_text
 
     for failure in report.violations:
@@ -96,10 +98,8 @@ def print_report(report: Report, options: CheckOptions, *, verbose: bool = False
         click.echo(f"  reduced by {', '.join(report.reduced_by)}: the counts are those of the reduced space")
     if not report.shortest and (report.violations or report.reached is not None):
         click.echo("  a shorter run may exist")
-    _print_worker_stats(report)
-    if report.disk_bytes:
-        click.echo(f"  at most {report.disk_bytes / (1 << 20):,.0f} MiB were on disk")
-    if verbose:
+    _print_memory(report)
+    if options.verbose:
         _print_samples(report)
         _print_fingerprints(report)
         _print_reductions(report)
@@ -112,15 +112,20 @@ def print_report(report: Report, options: CheckOptions, *, verbose: bool = False
         _print_repetition(report, options)
     if report.verdict == "fail":
         _print_file_hint(report, options)
+    if options.coverage:
+        click.echo(_coverage_text(report, system))
 
 
 def _print_repetition(report: Report, options: CheckOptions) -> None:
-    """Print the command that repeats a search without bounds, and how to rule out the faults that its run has."""
+    """Print the command that repeats a search without bounds, and how to rule out the events that its run has."""
+    from scenarios.runner.unbounded import budgets_spent
+
     click.echo(f"  repeat it: {options.command_line()}")
-    spent = report.violations[0].space.bounds
-    for budget in ("duplicates", "drops", "disconnects") if options.reference is not None else ():
-        if spent.of(budget):
-            click.echo(f"  this run has {budget}; if your network has none, add --without {budget}")
+    spent = budgets_spent(report.violations[0]) if options.source is not Source.BUILT_IN else []
+    for budget in (one for one in spent if one in NETWORK_BUDGETS.values()):
+        click.echo(f"  this run has {budget}; if your network has none, add --without {budget}")
+    if own := [f"--without {one}" for one in spent if one not in NETWORK_BUDGETS.values()]:
+        click.echo(f"  without --bound, every event may happen; leave out one of this run with {' or '.join(own)}")
 
 
 def _print_file_hint(report: Report, options: CheckOptions) -> None:
@@ -150,8 +155,10 @@ def _print_samples(report: Report) -> None:
         click.echo(f"  {counted(report.steps_compared, 'step')} of these were compared with another process, and equal")
 
 
-def _print_worker_stats(report: Report) -> None:
-    """Print the memory of the workers of a distributed search, and how much they sent."""
+def _print_memory(report: Report) -> None:
+    """Print how much was on disk, or the memory of the workers of a distributed search and how much they sent."""
+    if report.disk_bytes:
+        click.echo(f"  at most {report.disk_bytes / (1 << 20):,.0f} MiB were on disk")
     if not report.worker_stats:
         return
     workers, machines = len(report.worker_stats), len({holding.machine for holding in report.worker_stats})
@@ -191,7 +198,7 @@ def _print_goal(report: Report, goal: str | None) -> None:
         click.echo(f"  {goal} was not reached" + (": nothing leads to it" if report.complete else ""))
 
 
-def coverage_text(report: Report) -> str:
+def _coverage_text(report: Report, system: System) -> str:
     """Return a table of the kinds of events and the marks: their distinct steps, and the smallest depth of each."""
     depths = ", and the length of the shortest run to it" if report.first_depth else ""
     lines = ["", f"coverage: distinct steps with each event and mark{depths}"]
@@ -199,7 +206,8 @@ def coverage_text(report: Report) -> str:
         for name, count in counts.items():
             depth = report.first_depth.get(name)
             lines.append(f"  {title:5}  {name:40} {count:8,}  {'' if depth is None else depth:>5}".rstrip())
-    return "\n".join(lines)
+    advice = system.advice() if isinstance(system, SupportsAdvice) else ()
+    return "\n".join([*lines, *(f"  {sentence}" for sentence in advice)])
 
 
 def _print_reductions(report: Report) -> None:

@@ -1,0 +1,94 @@
+"""`raftframe check`: searches all runs within bounds, and prints the shortest one that violates a property."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from contextlib import redirect_stdout
+from pathlib import Path
+from typing import Any
+
+import click
+from attrs import evolve
+
+from checker.errors import UsageError
+from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
+from scenarios.commands.common import EXIT_CODES, GroupedCommand, ended_by_ctrl_c, print_json, search_progress
+from scenarios.commands.formats import OutputFormat, format_option
+
+
+@click.command(
+    "check",
+    cls=GroupedCommand,
+    headings={row.name: row.heading for row in FLAGS.values()},
+    common=[row.name for row in FLAGS.values() if row.is_common],
+)
+@click.argument(
+    "start_file",
+    required=False,
+    metavar="[FILE.scenario]",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+)
+@with_flags
+@format_option
+def command(form: OutputFormat, **values: Any) -> None:
+    """Search the orders of messages, timeouts, crashes and losses, and print a run that violates a property.
+
+    Without --bound, the search takes 30 seconds, and everything may happen that the options allow. With --bound, it
+    covers every run within the bounds. With a scenario, it begins at its end. Ctrl-C ends the search and prints its
+    results so far.
+
+    \b
+    raftframe check --option prevote=on --limit time=60
+    raftframe check --bound timeouts=2 --bound commands=1
+    raftframe check --bound timeouts=3 --mutant counts_stale_votes --write found.scenario
+    raftframe check --bound timeouts=2 --bound commands=2 --app counter.py:Counter
+    raftframe check --bound timeouts=2 --system examples/raft_core.py:raft_core
+    """
+    options = CheckOptions(**values).in_project().validated()
+    if options.coverage and options.reduce is None:
+        options = evolve(options, reduce="none")
+    raise click.exceptions.Exit(EXIT_CODES[_check(options, form)])
+
+
+def _check(options: CheckOptions, form: OutputFormat) -> str:
+    """Search, write the files and print the report. Return the verdict."""
+    from scenarios.commands.check.files import validate_files, write_files  # these are slow to import, and help is not
+    from scenarios.commands.check.printing import print_files, print_report, report_as_json
+    from scenarios.commands.check.searching import search
+    from scenarios.commands.check.subject import subject_of
+
+    context = click.get_current_context()
+    validate_files(options)
+    if options.reference is not None:
+        from checker.objects.world.output import OUTPUT
+
+        context.with_resource(OUTPUT.discarded())
+    with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
+        subject = context.with_resource(subject_of(options))
+        options, report = search(options, subject, on_progress, stop)
+    try:
+        with redirect_stdout(sys.stderr):
+            files = write_files(options, subject, report)
+    finally:  # a file that cannot be written must not cost the counterexample
+        if form.is_text:
+            print_report(report, options, subject.system)
+    if form.is_json:
+        print_json(report_as_json(report, files))
+    elif form.is_text:
+        print_files(files)
+    if form.annotate is not None:
+        from scenarios.commands.annotations import annotations_of_check
+
+        headline = f"raftframe check: {report.verdict}, {report.summary(' '.join(options.bounds))}"
+        form.annotate(report.verdict, headline, annotations_of_check(report, options, subject.references))
+    return report.verdict
+
+
+def read_command_line(line: str) -> CheckOptions:
+    """Return the options of *line*, which `CheckOptions.command_line` has written. Raise UsageError for another one."""
+    try:
+        values = command.make_context("check", shlex.split(line)[2:]).params
+    except (ValueError, click.ClickException) as error:
+        raise UsageError(f"{line!r} is no call of `raftframe check`: {error}") from error
+    return CheckOptions(**{name: value for name, value in values.items() if name not in ("as_json", "form")})

@@ -1,0 +1,220 @@
+"""Runs the search that the flags of `raftframe check` ask for."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Final
+
+import click
+from attrs import evolve
+
+from checker.engine.walks import RandomWalks
+from checker.engine.watchdog import Limits, ProgressCallback
+from checker.errors import UsageError, did_you_mean
+from checker.explore import (
+    Checkpoint,
+    Distributed,
+    ExactStates,
+    Full,
+    Reduced,
+    Report,
+    Unbounded,
+    check,
+    check_deepening,
+    conclusive_round,
+)
+from checker.model.state_space import FAULTS
+from checker.model.system import Bounds, expect_events
+from checker.search.phases import CLOCK_BUDGETS, RECOVERS
+from checker.search.strategy import Strategy
+from scenarios.commands.check.flags import CheckOptions, Search, Source
+from scenarios.commands.check.subject import Subject
+from scenarios.commands.common import pairs
+from scenarios.language.vocabulary import NETWORK_BUDGETS
+from scenarios.runner.user_code import load_name
+
+BUDGETS: Final = ("timeouts", "heartbeats", "commands", "crashes", "restarts", "drops", "duplicates", "disconnects")
+SIZES: Final = ("terms", "log")
+LIMITS: Final = {
+    "depth": ("depth", 1),
+    "states": ("states", 1),
+    "time": ("time_s", 1),
+    "memory": ("memory_bytes", 1 << 20),
+}
+"""The field of `Limits` for each name, and its unit."""
+RECOVERY_LOG: Final = 3  # entries: a new leader appends one, and the storm before may leave others
+
+
+def search(
+    options: CheckOptions, subject: Subject, progress: ProgressCallback | None, stop: Callable[[], bool]
+) -> tuple[CheckOptions, Report]:
+    """Search until *stop* returns True. Return the options with which one worker repeats the search, and its report."""
+    kind = _kind_of(options, subject)
+    bounds, sizes, limits = bounds_and_limits(options, subject)
+    if kind is Search.RECOVERY:
+        return options, _search_recovery(options, subject, bounds, sizes, limits, stop)
+    strategy = _strategy(options, kind)
+    arguments: dict[str, Any] = {
+        **subject.start,
+        "system": subject.system,
+        "properties": subject.properties,
+        "network": subject.network,
+        "fairness": pairs(options.fairness, "--fairness", "timeout=weak"),
+        "bounds": bounds,
+        "goal": None if options.goal is None else load_name(options.goal, "a predicate"),
+        "stop_at_first": not options.keep_going,
+        "limits": limits,
+        "strategy": strategy,
+        "test_every_step": options.test_every_step,
+        "reuse_steps": options.reuse_steps,
+        "progress": progress,
+        "stop": stop,
+    }
+    if sizes:
+        from checker.raft.system import no_larger_than
+
+        arguments["state_constraint"] = no_larger_than(**sizes)
+    if kind is not Search.SAMPLED and not subject.start:
+        expect_events(subject.system, bounds, lambda budget: f"--bound {budget}=2")
+    if options.deepen:
+        return _deepen(options, arguments)
+    report = check(**arguments)
+    if isinstance(strategy, RandomWalks):  # a later release may have other defaults
+        return evolve(options, walk_length=strategy.length, walk_seed=strategy.seed), report
+    return options if report.sampling is None else evolve(options, seed=report.sampling.seed), report
+
+
+def _kind_of(options: CheckOptions, subject: Subject) -> Search:
+    """Return the first search that takes the flags. A system without budgets bounds itself, and is searched whole."""
+    has_budgets = any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in subject.system.local_kinds)
+    possible = list(options.searches)
+    return (
+        possible[0]
+        if has_budgets or subject.start
+        else next((one for one in possible if one is not Search.SAMPLED), possible[0])
+    )
+
+
+def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, dict[str, int], Limits]:
+    """Return the budgets and the sizes, which define the space, and the limits, which stop the search early."""
+    own = [kind.budget for kind in subject.system.local_kinds if kind.budget is not None]
+    free = {kind.name for kind in subject.system.local_kinds if kind.budget is None} - {*own}
+    for name in free & pairs(options.bounds, "--bound", "timeouts=2").keys():
+        raise UsageError(
+            f"--bound {name} has no effect: the system gives this event no budget, so it can always happen"
+        )
+    names = tuple(dict.fromkeys((*BUDGETS, *own, *SIZES)))
+    numbers = _numbers("bound", options.bounds, names, other=("limit", tuple(LIMITS)))
+    cuts = _numbers("limit", options.limits, tuple(LIMITS), other=("bound", names))
+    sizes = {name: n for name, n in numbers.items() if name in SIZES and name not in own}
+    if sizes and options.source is Source.SYSTEM:
+        raise UsageError(f"--bound {', '.join(sizes)} is for Raft; bound your own system in its steps")
+    if sizes and options.source is Source.SCENARIO:
+        raise UsageError(f"--bound {', '.join(sizes)} does not go with a scenario; write `limit` in an `explore`")
+    budgets = {name: n for name, n in numbers.items() if name not in sizes and (n or name in own)}
+    if "crashes" in numbers and "restarts" in own:
+        budgets.setdefault("restarts", numbers["crashes"])
+    spent = list(dict.fromkeys((*own, *FAULTS[subject.network])))
+    for name in options.without:
+        if name not in spent:
+            raise UsageError(f"--without {name}: no event has this budget; {did_you_mean(name, spent)}")
+    ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is Search.SAMPLED else ()
+    for name in ruled_out:
+        if name not in (*spent, *NETWORK_BUDGETS.values()):
+            raise UsageError(
+                f"[tool.raftframe]: without: no event has the budget {name!r}; {did_you_mean(name, spent)}"
+            )
+    budgets |= {name: 0 for name in spent if name in (*ruled_out, *options.without)}
+    limits = Limits(**{LIMITS[name][0]: n * LIMITS[name][1] for name, n in cuts.items()})
+    return Bounds(budgets), sizes, limits
+
+
+def _numbers(
+    option: str, texts: Iterable[str], names: Sequence[str], *, other: tuple[str, Sequence[str]]
+) -> dict[str, int]:
+    """Parse the `NAME=N` values of `--bound` or `--limit`. Raise UsageError, also for a name of the *other* option."""
+    numbers = {}
+    other_option, other_names = other
+    for name, text in pairs(texts, f"--{option}", "timeouts=2" if option == "bound" else "time=60").items():
+        if name not in names and name in other_names:
+            raise UsageError(f"{name} is a {other_option}, not a {option}: write --{other_option} {name}={text}")
+        if name not in names:
+            raise UsageError(f"there is no {option} {name!r}; {did_you_mean(name, (*names, *other_names))}")
+        if not text.isdecimal():
+            raise UsageError(f"the {option} {name} is {text!r}; write a whole number, 0 or more, as in {name}=2")
+        numbers[name] = int(text)
+    return numbers
+
+
+def _strategy(options: CheckOptions, kind: Search) -> Strategy:
+    workers = options.workers
+    match kind:
+        case Search.SAMPLED:
+            ray = options.ray_address or options.engine == "ray"
+            return Unbounded(seed=options.seed or 0, recovery=RECOVERS not in options.ignore, workers=workers, ray=ray)
+        case Search.RAY:
+            return Distributed(workers, options.ray_address)
+        case Search.WALKS:
+            given = _given(count=options.walks, length=options.walk_length, seed=options.walk_seed)
+            return RandomWalks(swarm=options.swarm, workers=workers, **given)
+        case Search.CHECKPOINT:
+            given = _given(folder=options.checkpoint_folder, every_s=options.checkpoint_every_s)
+            return Full(Checkpoint(resume=options.resume, **given), workers)
+        case Search.SPILL:
+            from checker.spilling import Spill
+
+            memory_bytes = options.spill_above_mib and options.spill_above_mib << 20
+            return Full(Spill(**_given(folder=options.spill_folder, memory_bytes=memory_bytes)), workers)
+        case Search.EXACT:
+            return Full(ExactStates(graph=options.graph_file is not None), workers)
+    if options.reduce in (None, "all", "none"):
+        return Reduced(() if options.reduce == "none" else None, workers)
+    names = tuple(name.strip() for name in str(options.reduce).split(","))
+    if alone := {"none", "all"} & {*names}:
+        raise UsageError(f"--reduce {options.reduce}: {alone.pop()} stands alone; leave the rest out")
+    return Reduced(names, workers)
+
+
+def _given(**values: Any) -> dict[str, Any]:
+    return {name: value for name, value in values.items() if value is not None}
+
+
+def _deepen(options: CheckOptions, arguments: dict[str, Any]) -> tuple[CheckOptions, Report]:
+    """Search with ever larger bounds, and print each verdict. Return the conclusive report and its options."""
+    if arguments["limits"].time_s is None:
+        raise UsageError("--deepen goes on until the time is up: add --limit time=SECONDS")
+    rounds = []
+    for round_ in check_deepening(**arguments):
+        rounds.append(round_)
+        within = " ".join(f"{name}={n}" for name, n in round_.bounds.budgets.items())
+        click.echo(f"{round_.report.verdict} within {within}: {round_.report.states:,} states", err=True)
+    result = conclusive_round(rounds)
+    budgets = result.bounds.budgets
+    sizes = [bound for bound in options.bounds if bound.partition("=")[0] in {*SIZES} - budgets.keys()]
+    bounds = (*(f"{name}={n}" for name, n in budgets.items()), *sizes)
+    return evolve(options, bounds=bounds, limits=(), deepen=False), result.report
+
+
+def _search_recovery(
+    options: CheckOptions,
+    subject: Subject,
+    bounds: Bounds,
+    sizes: dict[str, int],
+    limits: Limits,
+    stop: Callable[[], bool],
+) -> Report:
+    """Check that the built-in Raft recovers after any faults, as `--eventually leader` asks."""
+    from checker.raft.recovery import EQUAL_LOGS, RECOVERY_PROPERTIES, check_recovery
+    from checker.raft.synchronous import SynchronousRaft
+    from checker.raft.system import RaftSystem
+
+    for name in options.eventually:
+        if name not in RECOVERY_PROPERTIES:
+            raise UsageError(f"--eventually {name}: for Raft, {did_you_mean(name, sorted(RECOVERY_PROPERTIES))}")
+    if other := sorted({*bounds.budgets, *sizes} - {"crashes", "restarts", "log"}):
+        raise UsageError(f"--bound {other[0]} has no use beside --eventually: all timers fire again and again")
+    assert isinstance(subject.system, RaftSystem)
+    properties = tuple(RECOVERY_PROPERTIES[name] for name in options.eventually)
+    log = sizes.get("log", RECOVERY_LOG if EQUAL_LOGS in properties else 0)
+    space = SynchronousRaft(subject.system, crashes=bounds.of("crashes") > 0, log=log)
+    return check_recovery(space, properties, limits=limits, stop_at_first=not options.keep_going, stop=stop)

@@ -1,0 +1,247 @@
+"""The subject of `raftframe check`: the system, its properties, and the writer of its counterexamples.
+
+A user's system and the end of a scenario get them from their dialect, as a scenario does. The built-in Raft is built
+from the flags, with the events that its kind of search needs.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+import click
+from attrs import evolve, field, frozen
+
+from checker.errors import UsageError, did_you_mean
+from checker.model.properties import Property
+from checker.model.system import System
+from checker.model.temporal import TemporalProperty
+from checker.search.phases import RECOVERS
+from checker.search.report import Counterexample
+from scenarios.commands.check.flags import CheckOptions, Search, Source
+from scenarios.commands.common import pairs
+from scenarios.language.loaded import Header
+from scenarios.runner.importing import importing_from
+from scenarios.runner.user_code import folders_of_files, load_name, load_system
+
+OPEN_BUDGETS: Final = {"changes", "reports", "reads", "retries", "wipes"}  # whose events only an open cluster has
+STEADY: Final = {"noop": "off", "announce_commit": "off"}  # for `--eventually`; else logs would always grow
+
+
+@frozen(kw_only=True)
+class Subject:
+    """What a search is about. `write(failure, file, command)` returns a scenario, or raises ValueError.
+
+    `start` has the arguments of `check` for a search that does not begin with the initial state. `references` has the
+    reference of each property that a flag has named.
+    """
+
+    system: System
+    properties: Sequence[Property | TemporalProperty]
+    network: str
+    write: Callable[[Counterexample, Path, str], str]
+    start: Mapping[str, Any] = field(factory=dict)
+    references: Mapping[str, str] = field(factory=dict)
+    ruled_out: Sequence[str] = ()  # the budgets that the project of a scenario rules out
+
+
+@contextmanager
+def subject_of(options: CheckOptions) -> Iterator[Subject]:
+    """Yield the subject that *options* name, while the user's modules can be imported. Raise UsageError."""
+    named = (options.reference, options.goal, *options.invariants, *options.eventually)
+    with importing_from(folders_of_files(filter(None, named))):
+        if options.start_file is not None:
+            yield from _after_scenario(options, options.start_file)
+        else:
+            yield (_built_in if options.source is Source.BUILT_IN else _own)(options)
+
+
+def _without_ignored(options: CheckOptions, defaults: Sequence[Property]) -> list[Property]:
+    names = [*(one.name for one in defaults), *([RECOVERS] if Search.SAMPLED in options.searches else [])]
+    for name in options.ignore:
+        if name not in names:
+            raise UsageError(f"--ignore {name}: no default invariant has this name; {did_you_mean(name, names)}")
+    return [one for one in defaults if one.name not in options.ignore]
+
+
+def _invariants(options: CheckOptions) -> dict[str, Any]:
+    """Return the objects that `--invariant` names, each once, by their reference."""
+    found: dict[str, Any] = {}
+    for reference in options.invariants:
+        given = load_name(reference, "an invariant")
+        if isinstance(given, TemporalProperty):
+            raise UsageError(f"--invariant {reference} names a temporal property; write --eventually {reference}")
+        found |= {} if any(given is one for one in found.values()) else {reference: given}
+    return found
+
+
+def _own(options: CheckOptions) -> Subject:
+    from scenarios.runner.setting_up import own_dialect
+
+    assert options.reference is not None
+    system = load_system(options.reference, options.servers)
+    header = Header(
+        system=options.reference,
+        is_system_replaced=True,
+        server_count=options.servers,
+        network=options.network,
+        invariants=tuple(_invariants(options)),
+        temporal=options.eventually,
+        fairness=tuple(pairs(options.fairness, "--fairness", "timeout=weak").items()),
+    )
+    setup = own_dialect(header, "", system=system, renames=False)
+    own: list[Property | TemporalProperty] = [*setup.own_properties, *setup.temporal_properties]
+
+    def write(failure: Counterexample, place: Path, command: str) -> str:
+        from scenarios.commands.check.counterexamples import scenario_of_system  # slow to import: the whole runner
+
+        return scenario_of_system(failure, header, place, command)
+
+    return Subject(
+        system=system,
+        properties=[*_without_ignored(options, setup.searched_properties), *own],
+        network=setup.network,
+        write=write,
+        references=dict(zip((one.name for one in own), (*header.invariants, *header.temporal), strict=True)),
+    )
+
+
+def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
+    """Yield the state at the end of the scenario *path*. Raise UsageError if it does not get there, or fails."""
+    from scenarios.commands.check.counterexamples import scenario_of_run
+    from scenarios.runner.errors import ActionError
+    from scenarios.runner.exploration import plan_of
+    from scenarios.runner.files import load_to_run
+    from scenarios.runner.unbounded import open_arguments
+    from scenarios.session import LineError, ScenarioSession
+
+    if (count := len(load_to_run(path).instances)) > 1:
+        raise UsageError(f"{path} has {count} instances, and a search begins in one: leave `param:` out")
+    try:
+        session = ScenarioSession.open(path, state_map=options.state_map)
+        session.step(len(session.next_lines))
+    except LineError as error:
+        raise UsageError(f"{path} does not run to its end: {error}; see `raftframe run {path}`") from error
+    if session.violations():
+        raise UsageError(f"{path} fails before the search begins: see `raftframe run {path}`")
+    with session.importing():
+        try:
+            plan = plan_of(session.run, (), ())
+            for one in plan.temporal:
+                click.echo(f"warning: this search does not check {one.name}: write an `explore` for it", err=True)
+            for line, reason in plan.left_out:
+                click.echo(f"{line.span}: warning: this search does not check this line: {reason}", err=True)
+            plan.temporal.clear()
+            start = open_arguments(plan)
+        except ActionError as error:
+            raise UsageError(f"{path}: {error}") from error
+        given, properties = session.cluster.recorder.replayable_events, _without_ignored(options, start["properties"])
+
+        def write(failure: Counterexample, place: Path, command: str) -> str:
+            watch = plan.watches.get(failure.property)
+            checked = None if watch is None else _stepwise(properties)
+            return scenario_of_run(
+                session.setup, failure, failure.property, place, command, given=given, properties=checked, watch=watch
+            )
+
+        yield Subject(
+            system=start["system"],
+            properties=properties,
+            network=start["network"],
+            write=write,
+            start=start,
+            ruled_out=session.setup.header.without,
+        )
+
+
+def _stepwise(properties: Sequence[Property]) -> list[Property]:
+    """Leave out `linearizable`, which a scenario of the built-in Raft checks at its end."""
+    return [one for one in properties if one.name != "linearizable"]
+
+
+def _built_in(options: CheckOptions) -> Subject:
+    from checker.raft.client_history import linearizable
+    from checker.raft.properties import RAFT_PROPERTIES
+    from checker.raft.unbounded.cluster import promised_properties
+    from scenarios.commands.systems import raft_system
+    from scenarios.raft.builtin.setup import own_property
+
+    is_recovery, app = options.searches is Search.RECOVERY, options.app or "bank"
+    chosen = STEADY if is_recovery and "equal_logs" not in options.eventually else {}
+    chosen = chosen | pairs(options.options, "--option", "noop=off")
+    plain = raft_system(
+        servers=options.servers or 3,
+        app=app,
+        operations=options.operations,
+        state_map=options.state_map,
+        options=chosen,
+    )
+    system = plain if is_recovery else _with_clients(options, plain)
+    own = {reference: own_property(given, reference) for reference, given in _invariants(options).items()}
+    if Search.SAMPLED in options.searches:
+        properties = [*_without_ignored(options, promised_properties(system)), *own.values()]
+    else:  # where every operation is an entry, the other properties imply that the history is linearizable
+        may_differ = system.states.options.linearizable_reads or any(one.serial for one in system.requests.values())
+        history = [linearizable(system)] if may_differ else []
+        kept = _without_ignored(options, [*RAFT_PROPERTIES, *history])
+        properties = [*_stepwise(kept), *own.values(), *(one for one in history if one in kept)]
+    headers = {"app": app, "options": ", ".join(f"{name}={value}" for name, value in chosen.items())}
+    write = partial(_write_built_in, evolve(options, invariants=tuple(own)), plain, headers, properties)
+    references = {one.name: reference for reference, one in own.items()}
+    network = options.network or "unordered"
+    return Subject(system=system, properties=properties, network=network, write=write, references=references)
+
+
+def _with_clients(options: CheckOptions, plain: Any) -> Any:  # Any: a RaftSystem, which is slow to import
+    """Return the cluster *plain* with a client that may send each `--command` at any time.
+
+    Without bounds, or with a bound on events that only an open cluster has, it gets all that its options allow.
+    """
+    from checker.raft.system import RaftSystem, Request
+    from checker.raft.unbounded.cluster import open_cluster
+    from scenarios.commands.systems import commands_of
+    from scenarios.raft.builtin.search import default_read
+    from scenarios.raft.builtin.setup import find_application
+
+    app, servers, named = options.app or "bank", len(plain.actors), pairs(options.bounds, "--bound", "timeouts=2")
+    operations = dict(zip(commands_of(app, options.operations), plain.operations, strict=True))
+    if Search.SAMPLED in options.searches or named.keys() & OPEN_BUDGETS:
+        operations |= default_read(plain.states, find_application(app)[1], operations)
+        lost_disks = options.lost_disks or "wipes" in named
+        return open_cluster(plain.states, servers=servers, operations=operations, lost_disks=lost_disks)
+    if not options.operations:
+        return plain
+    requests = [Request("c1", operation, text) for text, operation in operations.items()]
+    return RaftSystem(plain.states, servers=servers, operations=plain.operations, requests=requests)
+
+
+def _write_built_in(
+    options: CheckOptions,
+    plain: Any,
+    headers: Mapping[str, str],
+    properties: Sequence[Property],
+    failure: Counterexample,
+    place: Path,
+    command: str,
+) -> str:
+    from checker.raft.unbounded.cluster import reference_of
+    from scenarios.commands.check.counterexamples import scenario_of_raft
+    from scenarios.commands.systems import commands_of, reference_in
+
+    own = [reference_in(place, reference) for reference in options.invariants]
+    is_own = failure.property in (reference.rpartition(":")[2] for reference in own)
+    invariants = ", ".join(filter(None, (*own, None if is_own else reference_of(failure.property))))
+    lines = {**headers, "state_map": options.state_map, "invariant": invariants}
+    return scenario_of_raft(
+        failure,
+        plain,
+        {name: text for name, text in lines.items() if text},
+        commands=commands_of(headers["app"], options.operations),
+        network=options.network or "unordered",
+        properties=None if options.eventually else _stepwise(properties),
+        place=place,
+        generated=command,
+    )
