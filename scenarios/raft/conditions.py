@@ -9,8 +9,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from enum import Enum
 from itertools import combinations, pairwise
-from typing import cast
+from typing import Final, cast
 
 from attrs import frozen
 
@@ -27,6 +28,8 @@ from scenarios.runner.cluster_state import ClusterState
 from scenarios.runner.conditions import Conditions
 from scenarios.runner.errors import ActionError, Unresolved
 from scenarios.runner.resolving import Resolver
+
+_ROLE_VALUES: Final = ("leader", "follower", "candidate", "precandidate", "crashed", "stopped", "not started")
 
 
 def has_role(state: ClusterState, name: str, role: str) -> bool:
@@ -90,6 +93,11 @@ class RaftConditions(Conditions):
         if atom.left.name == "state" and isinstance(atom.right, raft.Voters):
             return atom.right.incoming  # the order of an application's list matters
         return super()._expected(atom)
+
+    def _misfit(self, ref: terms.FieldRef, actual: Plain, expected: Plain) -> str | type[Enum] | None:
+        if ref.text == ".role" and expected not in _ROLE_VALUES:
+            return f"one of {', '.join(_ROLE_VALUES)}"
+        return super()._misfit(ref, actual, expected)
 
     def _compares(self, actual: Plain, sign: terms.Operator, expected: Plain) -> bool:
         if isinstance(actual, Log) != isinstance(expected, Log):

@@ -8,6 +8,7 @@ Unresolved, for instance a key that a mapping does not have yet. The caller deci
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from enum import Enum
 
 from attrs import evolve, frozen
 
@@ -128,7 +129,7 @@ class Conditions:
         ending = "and should not be" if sign == "!=" else f"not {'' if sign == '==' else f'{sign} '}{{}}"
 
         def fits(actual: Plain) -> bool:
-            self._note_kind(atom.right, actual, expected)
+            self._note_kind(atom.left, atom.right, actual, expected)
             return self._compares(actual, sign, expected)
 
         return self._first_unlike(atom.left, fits, ending, expected)
@@ -138,15 +139,18 @@ class Conditions:
 
         def fits(actual: Plain) -> bool:
             for item in actual if isinstance(actual, tuple | list | set | frozenset | dict) else ():
-                self._note_kind(atom.value, item, value)
+                self._note_kind(atom.left, atom.value, item, value)
             return self._contains(atom, actual, value)
 
         return self._first_unlike(atom.left, fits, "without {}", value)
 
-    def _note_kind(self, node: terms.Value, actual: Plain, expected: Plain) -> None:
+    def _note_kind(self, ref: terms.FieldRef, node: terms.Value, actual: Plain, expected: Plain) -> None:
         """Record whether a value like *actual* can equal *expected*, which the line has written as *node*."""
         if actual is not None and not isinstance(node, terms.FieldRef):
-            self.context.misfits.setdefault(node.span, set()).add(misfit(actual, expected))
+            self.context.misfits.setdefault(node.span, set()).add(self._misfit(ref, actual, expected))
+
+    def _misfit(self, ref: terms.FieldRef, actual: Plain, expected: Plain) -> str | type[Enum] | None:
+        return misfit(actual, expected)
 
     def _on_Starts(self, atom: terms.Starts) -> str | None:
         value, ending = self.resolver.value(atom.value), "and does not start with {}"

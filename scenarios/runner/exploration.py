@@ -42,8 +42,9 @@ from scenarios.runner.counterexample import CounterexampleFile, counterexample_o
 from scenarios.runner.crashed import Down, WithCrashed, seeing_through, unwrapped
 from scenarios.runner.endless_file import endless_counterexample
 from scenarios.runner.errors import ActionError, NeedsRun, NotReached, Unresolved
+from scenarios.runner.resolving import Variables
 from scenarios.runner.results import Exploration, ExploredRun, report_name
-from scenarios.runner.run import AnyRun, StopRun
+from scenarios.runner.run import AnyRun, StopRun, Watcher
 
 DEFAULT_STATES = 2_000_000
 DEFAULT_TIME_MS = 60_000
@@ -72,7 +73,7 @@ class Plan:
     prune: list[Predicate] = field(factory=list)
     on_violation: tree.OnViolation | None = None
     notes: list[str] = field(factory=list)
-    lines: dict[str, tuple[tree.Always | tree.Never, int]] = field(factory=dict)  # by property, with its place
+    lines: dict[str, tuple[Watcher, int]] = field(factory=dict)  # by property: its `always` or `never`, and its place
     meaningful: set[str] = field(factory=set)  # those of them that had a meaning in some state
     left_out: list[tuple[tree.Statement, str]] = field(factory=list)  # earlier `always` and `never`, with the reason
 
@@ -209,12 +210,12 @@ class Plan:
 
     def predicate(self, condition: terms.Condition, name: str) -> Predicate:
         """Return *condition* as a predicate on the states of the search."""
-        evaluator = self._evaluator(condition)
+        evaluator = self._evaluator(condition, {})
         return Predicate(name, lambda views, _history: evaluator(views).holds_surely(condition), self.view())
 
-    def invariant(self, condition: terms.Condition, never: bool, name: str) -> Invariant:
+    def invariant(self, condition: terms.Condition, never: bool, name: str, variables: Variables) -> Invariant:
         """Return the invariant that *condition* holds always, or *never*, where it has a meaning."""
-        evaluator, meaningful = self._evaluator(condition), self.meaningful
+        evaluator, meaningful = self._evaluator(condition, variables), self.meaningful
 
         def problem(views: Mapping[ActorId, State], _history: object) -> str | None:
             try:
@@ -228,7 +229,9 @@ class Plan:
 
         return Invariant(name, problem, self.view())
 
-    def _evaluator(self, condition: terms.Condition) -> Callable[[Mapping[ActorId, State]], Conditions]:
+    def _evaluator(
+        self, condition: terms.Condition, variables: Variables
+    ) -> Callable[[Mapping[ActorId, State]], Conditions]:
         """Return a function that makes an evaluator for a state of the search. Paused servers are those of the run.
 
         Raise NeedsRun if *condition* cannot be evaluated in a search.
@@ -237,21 +240,21 @@ class Plan:
         paused, own_fields = tuple(run.cluster.pauses.paused), run.cluster.own_fields
         crashed = {} if "crash" in setup.kinds else dict(run.cluster.down)
         is_down = lru_cache(maxsize=None)(setup.is_down)
-        _expect_only_servers(run, condition)
+        _expect_only_servers(run, condition, variables)
 
         def on(views: Mapping[ActorId, State]) -> Conditions:
             servers = {str(actor): unwrapped(view) for actor, view in views.items()}
             down = {name: "crashed" for name, view in servers.items() if is_down(name, view)}
             restarted = {name for name in self.restarting() if not isinstance(views[setup.actors[name]], Down)}
             down |= {name: how for name, how in crashed.items() if name not in restarted}
-            return run.conditions_on(ClusterState(setup, servers, down, paused, own_fields))
+            return run.conditions_on(ClusterState(setup, servers, down, paused, own_fields), earlier=variables)
 
         return on
 
 
-def _expect_only_servers(run: AnyRun, condition: terms.Condition) -> None:
+def _expect_only_servers(run: AnyRun, condition: terms.Condition, variables: Variables) -> None:
     """Raise NeedsRun if a part of *condition* reads more than the servers, also one that `and` or `or` skips now."""
-    now = run.conditions_on(capture_state(run.cluster))
+    now = run.conditions_on(capture_state(run.cluster), earlier=variables)
     now.holds_surely(condition)
     for part in terms.walk(condition):
         try:
@@ -341,14 +344,13 @@ def note_search(
     )
     for line, reason in plan.left_out:
         run.warn(f"the search in line {statement.span.line} does not check this: {reason}", line)
-    for checked, (line, place) in plan.lines.items():
-        watchers = [each for each in run.watchers if each.statement is line]
-        for watcher in watchers:
-            watcher.meaningful |= {place} if checked in plan.meaningful else set()
-            watcher.over |= any(violated.property == checked for violated in report.violations)
-        if not watchers and checked not in plan.meaningful and not report.violations:
-            text = run.reporter.sources.text(line.conditions[place].span)
-            run.warn(f"`{text}` was never checked: no state of the search gave it a meaning", line)
+    for checked, (watcher, place) in plan.lines.items():
+        watcher.over |= any(violated.property == checked for violated in report.violations)
+        if checked in plan.meaningful:
+            watcher.meaningful.add(place)
+        elif watcher not in run.watchers and not report.violations:  # the others are reported at the end of the run
+            text = run.reporter.sources.text(watcher.statement.conditions[place].span)
+            run.warn(f"`{text}` was never checked: no state of the search gave it a meaning", watcher.statement)
 
 
 def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Violated, *advice: str) -> None:
@@ -365,9 +367,9 @@ def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Viol
     explored = _discovery(run, plan, violated)
     step = explored.begins_at + len(violated.schedule)
     because = plan.endings[violated.property].because if violated.property in plan.endings else None
-    line, _ = plan.lines.get(violated.property, (None, 0))
-    if line is not None and any(each.statement is line for each in run.watchers):
-        extra[0], statement = f"after these steps of the search in line {statement.span.line}:", line
+    watcher, _ = plan.lines.get(violated.property, (None, 0))
+    if watcher is not None and watcher in run.watchers:
+        extra[0], statement = f"after these steps of the search in line {statement.span.line}:", watcher.statement
     run.fail(violated.property, violated.reason, statement, because=because, extra=extra, step=step, explored=explored)
 
 
@@ -477,7 +479,8 @@ def search_from(
 def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[terms.Condition]) -> Plan:
     """Return the plan of a block with *options*, whose conditions include *goals*."""
     cluster = run.cluster
-    watched = list({id(each.statement): each.statement for each in run.watchers if not each.over}.values())
+    watchers = [each for each in run.watchers if not each.over]
+    watched = [each.statement for each in watchers]
     plan: Plan = (run.setup.plan_class() or Plan)(run, [*goals, *_conditions_in((*options, *watched))])
     is_cut = goals or any(isinstance(option, tree.Prune) for option in options)
     if is_temporal(options) and is_cut:
@@ -492,8 +495,8 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
     for option in options:
         _read_option(run, plan, option)
     plan.complete(options)
-    for line in watched:
-        _watch(run, plan, line)
+    for watcher in watchers:
+        _watch(run, plan, watcher)
     stopped = plan.stopped()
     plan.local = {(kind, name) for kind, name in plan.local if name not in stopped}
     if run.setup.network_rules.is_ordered:  # new messages would overtake one that is held
@@ -515,7 +518,7 @@ def _read_option(run: AnyRun, plan: Plan, option: tree.SearchOption) -> None:
             _limit(run, plan, option)
         case tree.Always() | tree.Never():
             for place in range(len(option.conditions)):
-                _always(run, plan, option, place)
+                _always(run, plan, Watcher(option, run.baseline, {}), place)
         case tree.Eventually() | tree.Whenever():
             plan.temporal.append(_temporal(run, plan, option))
             plan.endings[plan.temporal[-1].name] = option
@@ -576,36 +579,40 @@ def _limit(run: AnyRun, plan: Plan, option: tree.Limit) -> None:
         plan.limits[item.kind] = value
 
 
-def _watch(run: AnyRun, plan: Plan, line: tree.Always | tree.Never) -> None:
+def _watch(run: AnyRun, plan: Plan, watcher: Watcher) -> None:
     """Add an `always` or `never` that is in force before the search, or else the reason against it."""
+    line = watcher.statement
     if plan.free_timers or line.until is not None:
         reason = "a search cannot remember whether `until` has held; write a condition without it into the block"
         plan.left_out.append((line, _ONLY_ENDINGS if plan.free_timers else reason))
         return
     for place, condition in enumerate(line.conditions):
         try:
-            _expect_only_servers(run, condition)
+            _expect_only_servers(run, condition, watcher.variables)
             with suppress(Unresolved):
-                if run.conditions().holds(condition) == isinstance(line, tree.Never):
+                if run.conditions(earlier=watcher.variables).holds(condition) == isinstance(line, tree.Never):
                     plan.left_out.append((line, "the state in which the search begins breaks it already"))
                     continue
-            _always(run, plan, line, place)
+            _always(run, plan, watcher, place)
         except NeedsRun as error:
             plan.left_out.append((line, str(error)))
 
 
-def _always(run: AnyRun, plan: Plan, line: tree.Always | tree.Never, place: int) -> None:
-    """Add the condition at *place* in *line* as an invariant."""
+def _always(run: AnyRun, plan: Plan, watcher: Watcher, place: int) -> None:
+    """Add the condition at *place* in the line of *watcher* as an invariant."""
+    line = watcher.statement
     condition, verb = line.conditions[place], "never" if isinstance(line, tree.Never) else "always"
     rest = [part for part in _parts(condition) if not isinstance(part, terms.InvariantHolds)]
     if verb == "always" and not rest:
         return  # only invariants, which the search checks anyway
     names = (f"{verb} (line {line.span.line}.{number})" for number in count(place + 1))
-    name = next(each for each in names if each not in plan.lines)  # a line of another file may have this number
+    name = next(each for each in names if each not in plan.lines)  # a line may be executed several times
     plan.properties.append(
-        plan.invariant(condition if verb == "never" else terms.And(tuple(rest)), verb == "never", name)
+        plan.invariant(
+            condition if verb == "never" else terms.And(tuple(rest)), verb == "never", name, watcher.variables
+        )
     )
-    plan.lines[name] = line, place
+    plan.lines[name] = watcher, place
     text = run.reporter.sources.text(condition.span)
     if "$" not in text:
         plan.watches[name] = f"{verb} {text}"

@@ -24,7 +24,7 @@ from scenarios.runner.conditions import ConditionContext, Conditions, FailedCond
 from scenarios.runner.dialect import Dialect, Handlers
 from scenarios.runner.errors import ActionError, NotReached, Undecided, Unresolved, explanation_of
 from scenarios.runner.reporting import Reporter
-from scenarios.runner.resolving import Resolver
+from scenarios.runner.resolving import Resolver, Variables
 from scenarios.runner.results import Exploration, ExploredRun, Failure
 from scenarios.runner.typos import Misfits, Typo
 
@@ -33,6 +33,7 @@ ClusterT = TypeVar("ClusterT", bound=Cluster, covariant=True)
 MOST_STATEMENTS = 100_000
 MOST_MESSAGES = 3_000  # in flight: many verbs search all of them
 MOST_FAILURES = 100
+_NO_VARIABLES: Variables = {}
 
 
 class StopRun(Exception):
@@ -43,11 +44,13 @@ class StopRun(Exception):
 class Watcher:
     """An `always` or `never` that is checked after every step.
 
-    `meaningful` has the places of those of its conditions that had a meaning in some check.
+    `variables` are those at its line. `meaningful` has the places of those of its conditions that had a meaning in
+    some check.
     """
 
     statement: tree.Always | tree.Never
     baseline: ClusterState
+    variables: Variables
     meaningful: set[int] = field(factory=set)
     over: bool = False
 
@@ -184,24 +187,27 @@ class Run(Generic[ClusterT]):
         named = frozenset(plain.servers(each for each in selectors if each.name != "others"))
         return evolve(plain, named=named)
 
-    def conditions(self, since: ClusterState | None = None) -> Conditions:
+    def conditions(self, since: ClusterState | None = None, earlier: Variables = _NO_VARIABLES) -> Conditions:
         """Return an evaluator for the current state.
 
-        `unchanged` compares with *since* (None: the last passed check).
+        `unchanged` compares with *since* (None: the last passed check). The *earlier* variables are those at the
+        line of the condition: a `for` may have bound them anew since.
         """
-        return self.setup.conditions_class(self.resolver(), _RunContext(self, since or self.baseline))
+        return self.conditions_on(capture_state(self.cluster), _RunContext(self, since or self.baseline), earlier)
 
-    def conditions_on(self, state: ClusterState, context: ConditionContext | None = None) -> Conditions:
+    def conditions_on(
+        self, state: ClusterState, context: ConditionContext | None = None, earlier: Variables = _NO_VARIABLES
+    ) -> Conditions:
         """Return an evaluator for another *state* than the current one. Without *context*, it reads only servers."""
-        resolver = self.setup.resolver_class(state, self.variables, self.cluster.named_values)
+        resolver = self.setup.resolver_class(state, {**self.variables, **earlier}, self.cluster.named_values)
         return self.setup.conditions_class(resolver, context or ConditionContext(self.misfits))
 
     def test(self, condition: Condition) -> Callable[[], bool]:
         """Return a function that checks whether *condition* holds at the moment of the call."""
-        return partial(self._holds_now, condition)
+        return partial(self._holds_now, condition, dict(self.variables))
 
-    def _holds_now(self, condition: Condition) -> bool:
-        return self.conditions().holds_surely(condition)
+    def _holds_now(self, condition: Condition, variables: Variables) -> bool:
+        return self.conditions(earlier=variables).holds_surely(condition)
 
     def failed_part(self, condition: Condition) -> FailedCondition | None:
         """Return the false part of *condition*, or None if it holds now."""
@@ -283,7 +289,7 @@ class Run(Generic[ClusterT]):
                 self._check_watcher(watcher)
 
     def _check_watcher(self, watcher: Watcher) -> None:
-        conditions = self.conditions(watcher.baseline)
+        conditions = self.conditions(watcher.baseline, watcher.variables)
         statement = watcher.statement
         if statement.until is not None and conditions.holds_surely(statement.until):
             watcher.over = True
@@ -311,6 +317,7 @@ class Run(Generic[ClusterT]):
         is_whole = not self.has_stopped and self.to_line is None
         if is_whole:
             self._report_unused()
+            self._report_ignored()
             last = self.instance.statements[-1] if self.instance.statements else last
         try:
             for name in () if any(each.is_mistake for each in self.failures) else self.cluster.late_properties:
@@ -351,7 +358,12 @@ class Run(Generic[ClusterT]):
                 if place not in watcher.meaningful:
                     text = self.reporter.sources.text(condition.span)
                     self.warn(f"`{text}` was never checked: no step gave it a meaning", watcher.statement)
+
+    def _report_ignored(self) -> None:
         for name, line in self.cluster.ignored.items():
+            for node in tree.walk_all(self.instance.statements) if name not in self.cluster.late_properties else ():
+                if isinstance(node, InvariantHolds) and node.name == name and node.span.line > line:
+                    self._warn_at(f"this does not check {name}, which line {line} ignores", node.span.line)
             ignored = name in self.cluster.ignored_found or name in self.cluster.late_properties or self.explorations
             if not ignored:
                 self._warn_at(f"there was nothing to ignore: {name} held throughout", line)

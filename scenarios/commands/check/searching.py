@@ -23,6 +23,7 @@ from checker.explore import (
     check_deepening,
     conclusive_round,
 )
+from checker.model.properties import Predicate, as_predicate
 from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.search.phases import CLOCK_BUDGETS, RECOVERS
@@ -31,6 +32,7 @@ from scenarios.commands.check.flags import CheckOptions, Search, Source
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.common import pairs
 from scenarios.language.vocabulary import NETWORK_BUDGETS
+from scenarios.runner.crashed import WithCrashed, seeing_through
 from scenarios.runner.user_code import load_name
 
 BUDGETS: Final = ("timeouts", "heartbeats", "commands", "crashes", "restarts", "drops", "duplicates", "disconnects")
@@ -61,7 +63,7 @@ def search(
         "network": subject.network,
         "fairness": pairs(options.fairness, "--fairness", "timeout=weak"),
         "bounds": bounds,
-        "goal": None if options.goal is None else load_name(options.goal, "a predicate"),
+        "goal": _goal(options, subject),
         "stop_at_first": not options.keep_going,
         "limits": limits,
         "strategy": strategy,
@@ -79,9 +81,17 @@ def search(
     if options.deepen:
         return _deepen(options, arguments)
     report = check(**arguments)
+    report = evolve(report, missed=(*report.missed, *subject.missed))
     if isinstance(strategy, RandomWalks):  # a later release may have other defaults
         return evolve(options, walk_length=strategy.length, walk_seed=strategy.seed), report
     return options if report.sampling is None else evolve(options, seed=report.sampling.seed), report
+
+
+def _goal(options: CheckOptions, subject: Subject) -> Predicate | None:
+    if options.goal is None:
+        return None
+    goal = as_predicate(load_name(options.goal, "a predicate"))
+    return seeing_through([goal])[0] if isinstance(subject.system, WithCrashed) else goal
 
 
 def _kind_of(options: CheckOptions, subject: Subject) -> Search:

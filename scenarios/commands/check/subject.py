@@ -19,6 +19,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.properties import Property
 from checker.model.system import System
 from checker.model.temporal import TemporalProperty
+from checker.search.facts import Missed
 from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample
 from scenarios.commands.check.flags import CheckOptions, Search, Source
@@ -45,6 +46,7 @@ class Subject:
     write: Callable[[Counterexample, Path, str], str]
     start: Mapping[str, Any] = field(factory=dict)
     references: Mapping[str, str] = field(factory=dict)
+    missed: Sequence[Missed] = ()  # the events that a scenario holds back
     ruled_out: Sequence[str] = ()  # the budgets that the project of a scenario rules out
 
 
@@ -142,7 +144,7 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
 
         def write(failure: Counterexample, place: Path, command: str) -> str:
             watch = plan.watches.get(failure.property)
-            checked = None if watch is None else _stepwise(properties)
+            checked = None if watch is None else _stepwise(plan.properties)
             return scenario_of_run(
                 session.setup, failure, failure.property, place, command, given=given, properties=checked, watch=watch
             )
@@ -153,6 +155,7 @@ def _after_scenario(options: CheckOptions, path: Path) -> Iterator[Subject]:
             network=start["network"],
             write=write,
             start=start,
+            missed=tuple(plan.held()),
             ruled_out=session.setup.header.without,
         )
 

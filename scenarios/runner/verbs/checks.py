@@ -67,7 +67,7 @@ def _judge(run: AnyRun, statement: tree.Expect | tree.Eventually, check: str) ->
 
 def watch(run: AnyRun, statement: tree.Always | tree.Never) -> None:
     """Check a condition after every step from here on."""
-    run.watchers.append(Watcher(statement, capture_state(run.cluster)))
+    run.watchers.append(Watcher(statement, capture_state(run.cluster), dict(run.variables)))
 
 
 def ignore(run: AnyRun, statement: tree.IgnoreInvariant) -> None:

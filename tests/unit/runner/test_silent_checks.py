@@ -90,6 +90,32 @@ def test_an_earlier_never_or_always_is_checked_in_a_search(run, line, search):
     assert [(failure.line, failure.explored is not None) for failure in result.failures] == [(5, True)]
 
 
+@pytest.mark.parametrize("steps", ["start a", "explore\n  vary start a"])
+def test_a_never_keeps_the_variables_of_its_line(run, steps):
+    assert [failure.line for failure in run(f"for x in a, b\n  never $x.sent == 1\n{steps}").failures] == [6]
+
+
+def test_a_pause_keeps_the_variables_of_its_line(run):
+    lines = "for x in a, b\n  pause $x when $x.sent == 1\nstart a\nexpect a is paused and b is running\nstart b"
+
+    assert run(lines).verdict == "pass"
+
+
+def test_a_check_of_an_ignored_invariant_is_named(run):
+    result = run(
+        "ignore invariant nobody_works\nstart a\nsettle\nexpect nobody_works", "invariant: jobs.py:nobody_works"
+    )
+
+    assert warnings_of(result) == "this does not check nobody_works, which line 5 ignores"
+
+
+@pytest.mark.parametrize("word", ['"Leader"', "probe", "learner"])
+def test_a_role_that_no_server_of_raft_has_gets_a_warning(word):
+    assert "`role` is one of leader" in warnings_of(
+        passes(f"never s1.role == {word}\nelect s1", header="requires: learners\n")
+    )
+
+
 def test_a_never_that_only_a_search_checks_counts_as_checked(run):
     result = run("never a.sent == 2\nexplore\n  vary start")
 
