@@ -21,7 +21,7 @@ from scenarios.raft.elections import likely_winners
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.scheduler import FOREVER_MS, MOST_STEPS
 from scenarios.runner.dialect import Handlers
-from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.errors import ActionError, NothingToActOn, NotReached
 from scenarios.runner.run import Run
 from scenarios.runner.verbs.acting import acting, not_running
 
@@ -51,7 +51,7 @@ def _move(
             work()
         else:
             return
-    raise ActionError(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")
+    raise NotReached(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")
 
 
 # Elections

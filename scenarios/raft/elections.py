@@ -11,7 +11,7 @@ from raftframe.quorum import is_quorum
 from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.setup import ANSWERS_WITH_VOTES, ASKS_FOR_VOTES
 from scenarios.runner.cluster.messages import Envelope
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import ActionError, NotReached
 
 MOST_ROUNDS: Final = 10
 
@@ -25,7 +25,7 @@ def elect(cluster: RaftCluster, name: str) -> None:
         if _campaign(cluster, name):
             return
     role = cluster.read(name, "role") if cluster.is_up(name) else "down"
-    raise ActionError(
+    raise NotReached(
         f"{name} was not elected in {MOST_ROUNDS} rounds: it is {role} in term {cluster.read(name, 'term')}"
     )
 
