@@ -28,7 +28,7 @@ from checker.model.system import (
 from checker.objects.audit.differences import explain_difference
 from checker.objects.audit.judge import Judge
 from checker.objects.audit.superfluous import find_superfluous
-from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
+from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices, without_options
 from checker.objects.memory.messages import unpack
 from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.driver import POWER_FAILURE, RESTART, START, UserProgram
@@ -40,7 +40,7 @@ from checker.objects.world.disk import read_files
 from checker.objects.world.guard import BlockingCallError
 from checker.objects.world.network.packets import describe_packet
 from checker.objects.world.node import Node
-from checker.objects.world.time_jumps import CLOCK_GAP, TIME_JUMP, TIME_JUMPS
+from checker.objects.world.time_jumps import CLOCK_GAP, MAX_FREE_SLEEPS, PLAIN_TIME_GAP, TIME_JUMP, TIME_JUMPS
 
 MAX_REPEATED: Final = 1_000
 _UNKNOWN: Final = RaisedError(Exception, "")  # in place of the outcome of a step that was not taken yet
@@ -109,6 +109,7 @@ class ObjectSystem:
         if timers not in ("in order", "any order"):
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
         self._timer_budget = timer_budget
+        self._with_budget = {kind.name for kind in self._kinds if kind.budget} | ({TIMER} if timer_budget else set())
         if interleave not in ("awaits", "all", "none"):
             raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all' or 'none'")
         self._allows_time_jumps, self.takes_commands = False, on_command is not None
@@ -400,12 +401,26 @@ class ObjectSystem:
     def _state_of(self, history: History) -> NodeState:
         """Return the state that *history* leads to. It is a known one if a node was like this before."""
         states, key = self._states[history.actor], history.snapshot.key
+        if history.depends_on_clock:
+            key += self._clock_in_key(history)
         state = states.get(key)
         if state is None:
             state = states[key] = NodeState(Record(self, len(states), history))
         elif record_of(state).add(history):
             self._to_compare.append(record_of(state))
         return state
+
+    def _clock_in_key(self, history: History) -> tuple[float, ...]:
+        """Return the clock as part of a key. Leave it out once it has moved too often without a budget to end that."""
+        sleeps, step = 0, history
+        while step.before is not None and step.event is not None:
+            kind = getattr(without_options(step.event), "kind", None)
+            sleeps += step.snapshot.now != step.before.snapshot.now and kind not in self._with_budget
+            step = step.before
+        if sleeps > MAX_FREE_SLEEPS:
+            self.runner.driver.gaps.add(PLAIN_TIME_GAP)
+            return ()
+        return (round(history.snapshot.now, 6),)
 
 
 def _without_frames(outcome: Result) -> Outcome:

@@ -67,10 +67,12 @@ class Choices:
         self.taken: Taken = ()
         self.missed: int | None = None
         self._planned: tuple[int, ...] = ()
+        self.listing: tuple[list[str], int] | None = None  # the first names that were listed, and their chosen order
 
     def begin(self, event: NodeEvent) -> None:
         """Take the options that belong to *event*."""
         self.is_open, self.texts, self.taken = True, (), ()
+        self.listing = None
         self._planned = event.options if isinstance(event, Chosen) else ()
 
     @property

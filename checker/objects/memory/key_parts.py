@@ -40,11 +40,11 @@ class AttributeLayout(Marker):
 class ValuesWord(Marker):
     """A word of a key for several values. `edits` has the words that result if some simple attributes change."""
 
-    __slots__ = ("edits", "layout", "split")
+    __slots__ = ("edits", "layout", "split", "values")
 
-    def __init__(self, number: int, layout: Any, split: ValueSplit) -> None:
+    def __init__(self, number: int, layout: Any, split: ValueSplit, values: tuple[Any, ...]) -> None:
         super().__init__(f"{getattr(layout, 'name', layout)}#{number}")
-        self.layout, self.split = layout, split
+        self.layout, self.split, self.values = layout, split, values
         self.edits: dict[tuple[Any, ...], Marker] = {}  # by the names and new values
 
 
@@ -125,7 +125,7 @@ class KeyPartMaker:
                 parts += tuple([part for part, constant in zip(possible, constants, strict=True) if constant is None])
         word = self._words.get(contents)
         if word is None:
-            word = self._words[contents] = ValuesWord(len(self._words), layout, split)
+            word = self._words[contents] = ValuesWord(len(self._words), layout, split, contents)
         return KeyPart(word, split.pick_moments(values), parts)
 
 

@@ -30,7 +30,7 @@ from checker.objects.memory.places import C_FUNCTION, PlaceFinder, Way
 from checker.objects.memory.survey import Survey
 from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 from checker.objects.world import boundary
-from checker.objects.world.files import REAL_MAP
+from checker.objects.world.file_maps import REAL_MAP
 from checker.objects.world.guard import GUARD, BlockingCallError, StepInterrupted, refuse
 from checker.objects.world.node import Node
 from checker.objects.world.output import OUTPUT

@@ -32,7 +32,7 @@ from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.randomness import FIXED
-from checker.objects.world.time_jumps import TIME_JUMP, jump
+from checker.objects.world.time_jumps import TIME_JUMP, jump, restart_monotonic_clock
 
 RESTART: Final = "restart"
 POWER_FAILURE: Final = "power_failure"
@@ -222,6 +222,7 @@ class NodeDriver:
             node.choices.begin(chosen)
             if event.kind == POWER_FAILURE:
                 disk.lose_power(node)
+                restart_monotonic_clock(node)
             self._start(node)
             return True
         node.choices.begin(chosen)

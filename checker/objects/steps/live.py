@@ -22,7 +22,6 @@ from checker.model.live import Answer, Chooser, Request
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Disconnected, Event, Local, State, Step
 from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
-from checker.objects.ground.clock import Instant
 from checker.objects.memory.lifetimes import collect_garbage
 from checker.objects.memory.messages import deliver, pack_lazily
 from checker.objects.memory.saved_contents import PRESENT
@@ -239,7 +238,7 @@ class LiveNode:
 
     def read(self, question: Callable[[Any], Any]) -> Any:
         """Return question(object). The question changes nothing."""
-        Instant.now = self.node.now
+        self.node.show_times()
         if self._control.can_peek(self.node):
             return self._control.peek(self.node, question)
         return self._controlled(lambda: self._control.context.run(question, self.object))
@@ -256,5 +255,5 @@ class LiveNode:
                     saved.put_back()
                 saved.release()
 
-        Instant.now = self.node.now
+        self.node.show_times()
         return self._controlled(act)

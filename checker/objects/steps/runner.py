@@ -13,7 +13,6 @@ from attrs import define
 from checker.errors import CannotCheckError, UsageError
 from checker.model.system import ActorId, Local, Send
 from checker.objects.ground.choices import NodeEvent, Taken, without_options
-from checker.objects.ground.clock import Instant
 from checker.objects.memory import lifetimes
 from checker.objects.memory.messages import Deliveries
 from checker.objects.memory.paths import path_to
@@ -25,7 +24,8 @@ from checker.objects.steps.driver import NodeDriver, UserProgram
 from checker.objects.steps.parked import ParkedNodes
 from checker.objects.views.pictures import Pictures
 from checker.objects.world.node import Node
-from checker.objects.world.time_jumps import note_plain_times
+from checker.objects.world.plain_times import TimesInKeys
+from checker.objects.world.time_jumps import has_slept_with_plain_times
 
 MAX_OPAQUE_STATES: Final = 20_000
 FIRST_COMPARED: Final = 16  # so many impossible events of each kind are searched for an effect, and later a sample
@@ -46,6 +46,7 @@ class History:
     event: NodeEvent | None = None
     picture: Any = None  # the data of the object, if it takes long to read them later
     idle_kinds: tuple[str, ...] = ()  # events of the runtime that are impossible, which saves a replay to find out
+    depends_on_clock: bool = False  # time has passed, and the node has a time that its key does not compare with now
 
     @property
     def actor(self) -> ActorId:
@@ -97,6 +98,7 @@ class ObjectRunner:
         self._unordered = Snapshotter(self.ignore, orders_dicts=False)
         self._strong = lifetimes.StrongReferences(self.ignore)
         self._strong.statics = self._control.finder.statics
+        self._times = TimesInKeys()
         self._unpack = Deliveries().unpack
         self._changed: list[SavedContents] | None = None  # by the last step, if that is known
         self.taken: Taken = ()  # what the node chose in the last step
@@ -149,11 +151,11 @@ class ObjectRunner:
                     filter(None, [self._control.sharing.check(node.name, variables, node.memory.variables)])
                 )
             picture = self.pictures.after_step(node.memory.object, snapshot)
-            if node.now != before.snapshot.now and self._driver.runtime.kinds:
-                note_plain_times(node)
             idle_kinds = self._driver.idle_kinds(node)
             owner = node if snapshot.can_put_back else self._nodes[node.name]
             self._reached = History(owner, snapshot, before, event, picture, idle_kinds)
+            if node.has_read_clock or self._driver.has_read_clock:
+                self._reached.depends_on_clock = has_slept_with_plain_times(node, self._times.find(snapshot.key))
             return self._reached, self._reaction(node)
 
         self.taken = ()
@@ -224,7 +226,7 @@ class ObjectRunner:
         """Return question(object), while the object is as *history* left it."""
 
         def ask(node: Node) -> Any:
-            Instant.now = node.now
+            node.show_times()
             return self._control.context.run(question, node.memory.object)
 
         return self._continue(history, ask)

@@ -1,20 +1,18 @@
 """Closes the world of a step: each way from Python to the machine leads to the running node, or is refused.
 
-`install` does this once for the process. Clocks, the process and logging are here; files, random numbers, databases
+`install` does this once for the process. The process and logging are here; clocks, files, random numbers, databases
 and refusals have modules of their own.
 """
 
 from __future__ import annotations
 
 import atexit
-import datetime
 import importlib
 import logging
 import os
 import select
 import socket
 import sys
-import threading
 import time
 import types
 import zlib
@@ -30,16 +28,13 @@ from checker.objects.ground.redirects import (
     original,
     outside,
     redirect,
-    redirect_class_method,
-    referrers,
     rehash_tables,
 )
 from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
-from checker.objects.world import files, randomness, refusals, replacements
-from checker.objects.world.refusals import REPLACE, close_module, refusal
+from checker.objects.world import clocks, file_locks, files, randomness, refusals, replacements
+from checker.objects.world.refusals import close_module, refusal
 
-_CLOCKS: Final = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")
 _HARMLESS_IN_OS: Final = (
     *("fspath", "strerror", "uname", "cpu_count", "sched_getaffinity", "sched_yield", "sysconf", "confstr"),
     *("getuid", "geteuid", "getgid", "getegid", "getgroups", "isatty", "get_terminal_size", "device_encoding"),
@@ -60,9 +55,8 @@ def install() -> None:
     """Redirect everything that Python itself has. Libraries follow when they are imported."""
     expect_cpython()
     with outside():
-        for part in (files, randomness, replacements, refusals):
+        for part in (clocks, files, randomness, replacements, refusals):
             part.install()
-        _install_clocks()
         _install_process()
         _install_logging()
         system = importlib.import_module(os.name)
@@ -73,66 +67,6 @@ def install() -> None:
         close_module(sys.modules["_signal"], ("getsignal", "strsignal", "valid_signals", "default_int_handler"))
         LIBRARY_HOOKS.run()
         rehash_tables()
-
-
-# --- clocks -----------------------------------------------------------------------------------------------------------
-
-
-def _install_clocks() -> None:
-    for name in _CLOCKS:
-        if hasattr(time, name):
-            redirect(getattr(time, name), lambda _clock=None: RUNNING.node.time())
-            redirect(getattr(time, f"{name}_ns"), lambda _clock=None: round(RUNNING.node.time() * 10**6) * 1000)
-    for convert in (time.gmtime, time.localtime, time.ctime):
-        redirect(convert, partial(_at_present, convert))
-    redirect(time.asctime, lambda moment=None: original(time.asctime)(moment or time.localtime()))
-    redirect(time.strftime, lambda form, moment=None: original(time.strftime)(form, moment or time.localtime()))
-    redirect(time.sleep, _sleep)
-    redirect(select.select, _select)
-    redirect(threading.Condition.wait, _wait)
-    methods = {"now": _now, "utcnow": _utcnow, "today": _today}
-    for found in referrers(datetime.datetime, datetime.date):  # such as `default_factory=datetime.now`
-        if type(found) is types.BuiltinFunctionType and found.__name__ in methods:
-            redirect(found, partial(methods[found.__name__], found.__self__))
-    for name, method in methods.items():
-        redirect_class_method(datetime.date if name == "today" else datetime.datetime, name, method)
-
-
-def _at_present(convert: Function, seconds: float | None = None) -> Any:
-    return original(convert)(RUNNING.node.time() if seconds is None else seconds)
-
-
-def _now(kind: Any, tz: Any = None) -> Any:
-    return kind.fromtimestamp(RUNNING.node.time(), tz)
-
-
-def _utcnow(kind: Any) -> Any:
-    return _now(kind, datetime.UTC).replace(tzinfo=None)
-
-
-def _today(kind: Any) -> Any:
-    return kind.fromtimestamp(RUNNING.node.time())
-
-
-def _sleep(seconds: float) -> None:
-    if seconds < 0:
-        raise ValueError("sleep length must be non-negative")
-    RUNNING.node.sleep(seconds)
-
-
-def _select(read: Any, write: Any, error: Any, timeout: float | None = None) -> tuple[Any, Any, Any]:
-    """Wait for files. Without any, this is another way to sleep."""
-    if read or write or error or timeout is None:
-        refusal(f"waits for a real file or socket (select.select), and nobody would answer: {REPLACE}")()
-    _sleep(timeout or 0)
-    return [], [], []
-
-
-def _wait(condition: threading.Condition, timeout: float | None = None) -> Any:
-    """Wait for another thread. A node has none, so the time runs out."""
-    if timeout is not None:
-        RUNNING.node.sleep(timeout)
-    return original(threading.Condition.wait)(condition, None if timeout is None else 0)
 
 
 # --- the process ------------------------------------------------------------------------------------------------------
@@ -228,7 +162,7 @@ def _install_log_configuration(module: Any) -> None:
 
 
 def _install_fcntl(module: Any) -> None:
-    files.install_locks(module)
+    file_locks.install(module)
     close_module(module)
 
 

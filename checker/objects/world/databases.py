@@ -18,8 +18,8 @@ from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
 from checker.objects.ground.redirects import RUNNING, original, outside, redirect
 from checker.objects.memory.holders import Holder, add_holder
-from checker.objects.world import disk, refusals, vfs
-from checker.objects.world.database_disk import LOG, Handle
+from checker.objects.world import refusals, vfs
+from checker.objects.world.database_disk import DatabaseHandle, Handle, JournalHandle
 from checker.objects.world.database_files import plain_database
 from checker.objects.world.guard import StepInterrupted
 from checker.objects.world.randomness import unique_bytes
@@ -122,7 +122,7 @@ class _Settings:
 class DatabaseConnection(sqlite3.Connection):
     """A connection to a file of the node, or to a database in its memory."""
 
-    _handle: Handle | None = None  # of the main database; for one in memory, it only ties the connection to its process
+    _handle = Handle()  # of the main database; one in memory has no path
     _settings = _Settings()  # until `_join_node`: the constructor of a subclass may run statements
     _is_closed = False
 
@@ -158,14 +158,21 @@ class DatabaseConnection(sqlite3.Connection):
         """Run several statements."""
         return self.cursor().executescript(script)
 
+    def deserialize(self, data: Any, /, *, name: str = "main") -> None:
+        """Replace a database by one in memory."""
+        with self._settings.inspected():  # SQLite attaches it
+            super().deserialize(data, name=name)
+        if name == "main" and self._handle.path:
+            self._handle = Handle()
+        self._settings.schemas |= {name} - {"main"}
+
     def close(self) -> None:
         """Close the connection. An open transaction is lost."""
-        handle, was_closed, self._is_closed = self._handle, self._is_closed, True
-        is_current = handle is None or handle.is_current
+        self._is_closed, is_current = True, RUNNING.is_here and self._handle.is_current
         with nullcontext() if is_current else outside():  # else SQLite would remove the journal of another run
             super().close()
-        if handle is not None and is_current and not handle.path and not was_closed:
-            handle.close()
+        if is_current and not self._handle.path:
+            self._handle.close()
 
     def __del__(self, close: Any = close, failure: Any = Exception) -> None:
         try:  # noqa: SIM105  # while Python ends, it clears the globals of modules
@@ -176,15 +183,16 @@ class DatabaseConnection(sqlite3.Connection):
     def read_contents(self) -> tuple[Any, ...]:
         """Return what tells this connection from others, beside its attributes. This takes no lock."""
         handle, settings = self._handle, self._settings
-        if self._is_closed or handle is None or not handle.is_current:
+        if self._is_closed or not handle.is_current:
             return ()
-        schemas = [*(["main"] if handle.has_view or not handle.path else []), *sorted(settings.schemas)]
+        has_view = not isinstance(handle, DatabaseHandle) or handle.has_view
         with settings.inspected():
-            images = tuple(map(self._image, schemas))
-        counts_frames = "main.wal_autocheckpoint" in settings.pragmas
-        logs = [len(copy.data) for copy in handle.databases.copies if counts_frames and copy.kind == LOG]
+            images = tuple(map(self._image, [*(["main"] if has_view else []), *sorted(settings.schemas)]))
+        counts_frames = "main.wal_autocheckpoint" in settings.pragmas  # the plain form of a log has fewer
+        others = handle.databases.handles if counts_frames and handle.databases else ()
+        sizes = [one.size() for one in others if isinstance(one, JournalHandle)]
         modes = self.in_transaction, self.isolation_level, self.row_factory, self.text_factory
-        return handle.copy.file, handle.locks, images, tuple(sorted(settings.pragmas.items())), *modes, *logs
+        return handle.file, getattr(handle, "locks", ()), images, *sorted(settings.pragmas.items()), *modes, *sizes
 
     def _image(self, schema: str) -> bytes:
         """Return a database as this connection sees it, with the changes of an open transaction."""
@@ -209,9 +217,9 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
     name, options = _name_and_options(os.fsdecode(database), named.get("uri", False))
     handle = None
     if name in _IN_MEMORY or options.get("mode") == "memory":
-        handle = Handle("", disk.File(), 0)
+        handle = Handle()
         if name and options.get("cache") == "shared":  # SQLite shares it by its name, in the whole real process
-            name, options["mode"] = f"{handle.databases.number}-{name}", "memory"
+            name, options["mode"] = f"{handle.join().number}-{name}", "memory"
     elif options.get("cache") == "shared":
         RUNNING.node.gaps.add(_OPTION_GAP.format("cache", options.pop("cache")))
     kind = _combined(named.pop("factory", DatabaseConnection), DatabaseConnection)
@@ -226,7 +234,7 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
 def _name_and_options(name: str, is_address: bool) -> tuple[str, dict[str, str]]:
     """Return the name of a database as part of an address, and the options that its address has."""
     if not is_address or not name.startswith("file:"):
-        return name if name in _IN_MEMORY else quote(os.fsencode(disk.resolve(name))), {}
+        return name if name in _IN_MEMORY else quote(os.fsencode(name), safe=""), {}
     address = urlsplit(name)
     options = dict(parse_qsl(address.query))
     if (system := options.pop("vfs", "unix")) == "memdb":

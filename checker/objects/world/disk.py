@@ -10,6 +10,7 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
@@ -23,21 +24,58 @@ POWER_GAP: Final = (
     "a power failure kept or lost the unsynced changes of each file as a whole, and those of all folders together: "
     "torn writes were not tried"
 )
+_NAME_GAP: Final = (
+    "a new file kept its name in a power failure because the file was synced, as on ext4, XFS and Btrfs: POSIX "
+    "promises that only if its folder is synced too"
+)
+_LONGEST_NAME: Final = 255
 
 
 class File:
-    """The contents of a file. Several names and descriptors can lead to it."""
+    """The contents of a file. Several names and descriptors can lead to it.
+
+    The attributes of the class are stored only where they differ, so that they rarely tell states apart.
+    """
+
+    mode = 0o644
+    inode = 0  # until code asks for it
+    has_only_own_sync = False  # no sync of its folder has kept its name
 
     def __init__(self, data: bytes = b"") -> None:
         self.data = self.synced = data
 
     def write(self, position: int, data: bytes) -> None:
         """Replace the bytes at *position*."""
-        self.data = self.data[:position].ljust(position, b"\0") + data + self.data[position + len(data) :]
+        old = self.data
+        if position == len(old):
+            self.data = old + data
+        else:
+            self.data = old[:position].ljust(position, b"\0") + data + old[position + len(data) :]
+        settle_maps()
 
     def resize(self, size: int) -> None:
         """Cut the file, or fill it with zeros."""
         self.data = self.data[:size].ljust(size, b"\0")
+        settle_maps()
+
+
+def settle_maps() -> None:
+    """Make the files and their maps in memory agree. C code writes into a map without a word."""
+    maps = RUNNING.node.memory.maps
+    if maps:
+        alive = [found for reference in maps if (found := reference()) is not None]
+        for one in alive:
+            one.store_changes()
+        for one in alive:
+            one.load_changes()
+
+
+def set_or_forget(thing: Any, name: str, value: Any) -> None:
+    """Set an attribute. If the class has that value, remove the attribute: otherwise two equal states would differ."""
+    if value == getattr(type(thing), name):
+        vars(thing).pop(name, None)
+    else:
+        setattr(thing, name, value)
 
 
 Names = dict[str, File | None]  # by absolute path; None is a folder
@@ -46,6 +84,8 @@ Names = dict[str, File | None]  # by absolute path; None is a folder
 class OpenFile:
     """The file or folder behind a descriptor. `file` is None for a folder."""
 
+    lock = 0  # of `flock`
+
     def __init__(self, path: str, file: File | None, flags: int) -> None:
         self.path, self.file, self.flags, self.position = path, file, flags, 0
         self.user: object = None  # a weak reference to the file object that closes the descriptor when it dies
@@ -53,24 +93,45 @@ class OpenFile:
 
 def fail(code: int, path: Any = None, hint: str = "") -> NoReturn:
     """Raise the OSError of an error code."""
-    raise OSError(code, os.strerror(code) + hint, *(() if path is None else (os.fspath(path),)))
+    name = path if path is None or isinstance(path, int) else os.fspath(path)
+    raise OSError(code, os.strerror(code) + hint, *(() if name is None else (name,)))
 
 
+@lru_cache(maxsize=1 << 10)
 def parent_of(path: str) -> str:
     """Return the folder that has *path*."""
     return os.path.dirname(path)  # noqa: PTH120  # a Path takes ten times as long
 
 
 def resolve(path: Any, dir_fd: int | None = None) -> str:
-    """Return the absolute path of a name or descriptor."""
+    """Return the absolute path of a name or descriptor. Raise OSError if the name leads through a file."""
     if isinstance(path, int):
         return opened(path).path
-    name = os.fsdecode(path)
+    name = path if type(path) is str else os.fsdecode(path)
     if not name:
         fail(errno.ENOENT, path)
     node = RUNNING.node
     base = (node.memory.folder or node.folder) if dir_fd is None else opened(dir_fd).path
-    return os.path.normpath(os.path.join(base, name))  # noqa: PTH118
+    absolute, folders, left_folders, is_too_long = _parse(base, name)
+    if is_too_long:
+        fail(errno.ENAMETOOLONG, path)
+    if any(map(node.memory.files.get, folders)):
+        fail(errno.ENOTDIR, path)
+    for folder in left_folders:
+        if not is_folder(folder) and not is_real_folder(folder):
+            fail(errno.ENOENT, path)
+    return absolute
+
+
+@lru_cache(maxsize=1 << 10)
+def _parse(base: str, name: str) -> tuple[str, tuple[str, ...], tuple[str, ...], bool]:
+    """Return the absolute path, the folders on the way, those that `..` leaves, and whether a part is too long."""
+    if "\0" in name:
+        raise ValueError("embedded null byte")
+    parts = os.path.join(base, name).replace(os.altsep or os.sep, os.sep).split(os.sep)  # noqa: PTH118, PTH206
+    ways = [os.path.normpath(os.sep.join(parts[:count]) + os.sep) for count in range(1, len(parts) + 1)]  # noqa: PTH118
+    left = tuple(way for way, following in zip(ways, parts[1:], strict=False) if following == os.pardir)
+    return ways[-1], tuple(ways[:-1]), left, any(len(os.fsencode(part)) > _LONGEST_NAME for part in parts)
 
 
 def names() -> Names:
@@ -92,9 +153,8 @@ def exists(path: str) -> bool:
 def find(path: str, given: Any) -> File | None:
     """Return the file at *path*, or None for a folder. Raise FileNotFoundError with the name as it was *given*."""
     if not exists(path):
-        if names().get(parent_of(path)) is not None:
-            fail(errno.ENOTDIR, given)
         fail(errno.ENOENT, given, note_real(path))
+    settle_maps()
     return names().get(path)
 
 
@@ -164,8 +224,7 @@ def _put(table: Names, path: str, file: File | None) -> None:
 
 def descriptors() -> dict[int, OpenFile]:
     """Return the open files of the running node."""
-    memory = RUNNING.node.memory
-    found: dict[int, OpenFile] = memory.open if memory.has("open") else {}
+    found: dict[int, OpenFile] = RUNNING.node.memory.__dict__.get("open") or {}
     return found
 
 
@@ -177,22 +236,25 @@ def opened(number: int) -> OpenFile:
             errno.EBADF,
             hint="" if number >= FIRST_DESCRIPTOR else " (a step cannot use descriptors of the real process)",
         )
+    settle_maps()
     return found
 
 
 def new_descriptor(target: OpenFile) -> int:
     """Return the lowest free descriptor, which now stands for *target*."""
-    table = RUNNING.node.memory.open
-    number = next(one for one in range(FIRST_DESCRIPTOR, FIRST_DESCRIPTOR + len(table) + 1) if one not in table)
+    table, number = RUNNING.node.memory.__dict__.setdefault("open", {}), FIRST_DESCRIPTOR
+    while number in table:
+        number += 1
     table[number] = target
     return number
 
 
 def close_descriptor(number: int) -> None:
     """Free a descriptor."""
-    opened(number)
-    del descriptors()[number]
-    if not descriptors():
+    table = descriptors()
+    if table.pop(number, None) is None:
+        opened(number)
+    if not table:
         del RUNNING.node.memory.open
 
 
@@ -203,9 +265,10 @@ def sync_file(file: File) -> None:
     """Make the contents of a file survive a power failure. A file that has no synced name gets its present ones."""
     file.synced = file.data
     synced: Names = RUNNING.node.memory.synced
-    if not any(one is file for one in synced.values()):
+    if file not in synced.values():
         for path in [path for path, one in names().items() if one is file and path not in synced]:
             _sync_name(synced, path)
+            file.has_only_own_sync = True
 
 
 def sync_folder(folder: str) -> None:
@@ -216,6 +279,17 @@ def sync_folder(folder: str) -> None:
             del synced[path]
     for path in children(folder):
         _sync_name(synced, path)
+        if (file := synced[path]) is not None:
+            set_or_forget(file, "has_only_own_sync", False)
+
+
+def sync_all() -> None:
+    """Make everything survive a power failure."""
+    settle_maps()
+    RUNNING.node.memory.synced = dict(names())
+    for file in filter(None, names().values()):
+        file.synced = file.data
+        set_or_forget(file, "has_only_own_sync", False)
 
 
 def _sync_name(synced: Names, path: str) -> None:
@@ -233,6 +307,8 @@ def lose_power(node: Node) -> None:
             present.clear()
             present.update(synced)
     for path, file in present.items():
+        if file is not None and file.has_only_own_sync:
+            node.gaps.add(_NAME_GAP)
         if file is not None and file.data != file.synced:
             node.gaps.add(POWER_GAP)
             if node.choices.decide(f"loses writes to {shown_path(path)}"):

@@ -7,110 +7,28 @@ every library are built on these, so they see the node's files too. Python's ins
 from __future__ import annotations
 
 import errno
+import operator
 import os
 import stat as modes
-import zlib
-from collections.abc import Iterator
 from functools import partial
 from typing import Any, Final
 
-from checker.objects.ground.clock import START
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, original, outside, redirect
-from checker.objects.world import disk
+from checker.objects.world import disk, listings
 from checker.objects.world.disk import File, OpenFile, fail, find, names, opened, resolve
+from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file, set_mode
 from checker.objects.world.guard import refuse
 from checker.objects.world.randomness import unique_bytes
 
-_ACCESS: Final = os.O_RDONLY | os.O_WRONLY | os.O_RDWR
+ACCESS: Final = os.O_RDONLY | os.O_WRONLY | os.O_RDWR
+STANDARD_STREAMS: Final = (0, 1, 2)
 _SYNCS: Final = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
 _UNNAMED: Final = getattr(os, "O_TMPFILE", -1)
-_ENTROPY: Final = ("/dev/random", "/dev/urandom")
-_TIMES_GAP: Final = "the code reads the times of files, which were all the same: keep a time in the file or in its name"
-_STANDARD_STREAMS: Final = (0, 1, 2)
-
-
-class Status:
-    """Does what `os.stat_result` does. Times are not kept: they would make every state a new one."""
-
-    st_dev = st_uid = st_gid = st_rdev = st_flags = st_file_attributes = st_reparse_tag = 0
-    st_nlink, st_blksize = 1, 4096
-    st_atime_ns = st_mtime_ns = st_ctime_ns = int(START) * 10**9
-
-    def __init__(self, path: str, file: File | None) -> None:
-        self.st_mode = modes.S_IFDIR | 0o755 if file is None else modes.S_IFREG | 0o644
-        self.st_size = 0 if file is None else len(file.data)
-        self.st_blocks = -(-self.st_size // 512)
-        first = path if file is None else next((name for name, one in names().items() if one is file), "")
-        self.st_ino = zlib.crc32(os.fsencode(first))
-
-    @property
-    def st_mtime(self) -> float:
-        """Return the time at which the node's clock began."""
-        RUNNING.node.gaps.add(_TIMES_GAP)
-        return START
-
-    st_atime = st_ctime = st_birthtime = st_mtime
-
-    def __getitem__(self, place: int) -> int:
-        fields = ("mode", "ino", "dev", "nlink", "uid", "gid", "size", "atime", "mtime", "ctime")
-        return int(getattr(self, f"st_{fields[place]}"))
-
-
-class FolderEntry:
-    """Does what `os.DirEntry` does."""
-
-    def __init__(self, name: Any, path: Any, absolute: str) -> None:
-        self.name, self.path, self._absolute = name, path, absolute
-
-    def __fspath__(self) -> Any:
-        return self.path
-
-    def is_dir(self, *, follow_symlinks: bool = True) -> bool:
-        """Check whether it is a folder."""
-        return disk.is_folder(self._absolute)
-
-    def is_file(self, *, follow_symlinks: bool = True) -> bool:
-        """Check whether it is a file."""
-        return names().get(self._absolute) is not None
-
-    def is_symlink(self) -> bool:
-        """Return False: a node has no symbolic links."""
-        return False
-
-    is_junction = is_symlink
-
-    def stat(self, *, follow_symlinks: bool = True) -> Any:
-        """Return its kind and size."""
-        return stat(self._absolute)
-
-    def inode(self) -> int:
-        """Return a number that no other file has."""
-        return int(self.stat().st_ino)
-
-
-class FolderEntries:
-    """The iterator that `os.scandir` returns."""
-
-    def __init__(self, entries: list[FolderEntry]) -> None:
-        self._entries = entries
-
-    def __iter__(self) -> Iterator[FolderEntry]:
-        return self
-
-    def __next__(self) -> FolderEntry:
-        if not self._entries:
-            raise StopIteration
-        return self._entries.pop(0)
-
-    def __enter__(self) -> FolderEntries:
-        return self
-
-    def close(self, *_error: object) -> None:
-        """End the iteration."""
-        self._entries = []
-
-    __exit__ = close
+_ONLY_FOLDER: Final = getattr(os, "O_DIRECTORY", 0)
+_SEEK_DATA, _SEEK_HOLE = getattr(os, "SEEK_DATA", None), getattr(os, "SEEK_HOLE", None)
+_DEVICES: Final = ("/dev/null", "/dev/random", "/dev/urandom")
+_OWNER_GAP: Final = "the code gives a file to another user or group, but all files kept their owner"
 
 
 def _is_installed(path: str) -> bool:
@@ -120,10 +38,10 @@ def _is_installed(path: str) -> bool:
 def _file_of(number: int, refused: int = -1) -> File:
     """Return the file of a descriptor that was not opened with the access mode *refused*."""
     target = opened(number)
+    if target.flags & ACCESS == refused:
+        fail(errno.EBADF)
     if target.file is None:
         fail(errno.EISDIR)
-    if target.flags & _ACCESS == refused:
-        fail(errno.EBADF)
     return target.file
 
 
@@ -135,47 +53,15 @@ def stat(path: Any, *, dir_fd: int | None = None, follow_symlinks: bool = True) 
     if isinstance(path, int):
         return fstat(path)
     name = resolve(path, dir_fd)
-    return original(os.stat)(name) if _is_installed(name) else Status(name, find(name, path))
+    return original(os.stat)(name) if _is_installed(name) or name in _DEVICES else Status(name, find(name, path))
 
 
-def access(path: Any, _mode: int, *, dir_fd: int | None = None, **_named: Any) -> bool:
-    """Check whether a file or folder exists: a node may do everything with its own."""
+def access(path: Any, mode: int, *, dir_fd: int | None = None, **_named: Any) -> bool:
+    """Check whether a file or folder exists, and its owner has the rights in *mode*."""
     try:
-        stat(path, dir_fd=dir_fd)
+        return not mode << 6 & ~stat(path, dir_fd=dir_fd).st_mode
     except OSError:
         return False
-    return True
-
-
-def listdir(path: Any = None) -> list[Any]:
-    """Return the names in a folder, sorted."""
-    path = "." if path is None else path
-    folder = resolve(path)
-    if _is_installed(folder):
-        with outside():
-            return sorted(os.listdir(path))  # noqa: PTH208
-    if not disk.exists(folder) and disk.is_real_folder(folder):
-        disk.note_real(folder)
-        return []
-    if find(folder, path) is not None:
-        fail(errno.ENOTDIR, path)
-    found = [os.path.basename(child) for child in disk.children(folder)]  # noqa: PTH119
-    if not found and folder not in names():
-        disk.note_real(folder)
-    return list(map(os.fsencode, found)) if not isinstance(path, int) and type(os.fspath(path)) is bytes else found
-
-
-def scandir(path: Any = None) -> Any:
-    """Return the entries of a folder, sorted."""
-    path = "." if path is None else path
-    folder, join = resolve(path), os.path.join
-    if _is_installed(folder):
-        with outside():
-            return os.scandir(path)
-    start = "" if isinstance(path, int) else os.fspath(path)
-    return FolderEntries(
-        [FolderEntry(name, join(start, name), join(folder, os.fsdecode(name))) for name in listdir(path)]
-    )
 
 
 def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
@@ -183,10 +69,15 @@ def mkdir(path: Any, mode: int = 0o777, *, dir_fd: int | None = None) -> None:
     name = resolve(path, dir_fd)
     if disk.exists(name):
         fail(errno.EEXIST, path)
+    _expect_parent(name, path)
+    disk.add(name, None)
+    set_mode(name, None, mode & ~RUNNING.node.memory.umask)
+
+
+def _expect_parent(name: str, given: Any) -> None:
     parent = disk.parent_of(name)
     if not disk.exists(parent) and not disk.is_real_folder(parent):
-        fail(errno.ENOENT, path)
-    disk.add(name, None)
+        fail(errno.ENOENT, given)
 
 
 def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
@@ -194,9 +85,12 @@ def rmdir(path: Any, *, dir_fd: int | None = None) -> None:
     name = resolve(path, dir_fd)
     if find(name, path) is not None:
         fail(errno.ENOTDIR, path)
+    if os.fsdecode(path).rpartition(os.sep)[2] == os.curdir:
+        fail(errno.EINVAL, path)
     if name not in names() or disk.children(name):
         fail(errno.ENOTEMPTY, path)
     del names()[name]
+    set_mode(name, None, FOLDER_MODE)
 
 
 def unlink(path: Any, *, dir_fd: int | None = None) -> None:
@@ -210,26 +104,62 @@ def unlink(path: Any, *, dir_fd: int | None = None) -> None:
 def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
     """Move a file or a folder, in the place of another one if there is one."""
     source, target = resolve(src, src_dir_fd), resolve(dst, dst_dir_fd)
-    file = find(source, src)
-    if source == target:
+    _expect_parent(target, src)
+    file, table = find(source, src), names()
+    if source == target or (file is not None and table.get(target) is file):
         return
-    if source not in names() or target.startswith(source + os.sep):
+    if source not in table or target.startswith(source + os.sep):
         fail(errno.EINVAL, src)
-    if file is not None and disk.is_folder(target):
-        fail(errno.EISDIR, dst)
-    if file is None and disk.exists(target):
+    if file is None:
+        _move_folder(source, target)
+        return
+    if os.fsdecode(dst).endswith(os.sep):
+        fail(errno.ENOTDIR, src)
+    if disk.is_folder(target):
+        fail(errno.ENOTEMPTY if source.startswith(target + os.sep) else errno.EISDIR, src)
+    disk.add(target, file)
+    del table[source]
+
+
+def _move_folder(source: str, target: str) -> None:
+    """Move a folder with all that is in it. Descriptors and the current folder follow."""
+    memory = RUNNING.node.memory
+
+    def moved(path: str) -> str:
+        return target + path.removeprefix(source) if (path + os.sep).startswith(source + os.sep) else path
+
+    if disk.exists(target):
         rmdir(target)
-    for path in [path for path in names() if path == source or path.startswith(source + os.sep)]:
-        disk.add(target + path.removeprefix(source), names()[path])
-        del names()[path]
+    for path in [path for path in names() if moved(path) != path]:
+        disk.add(moved(path), names().pop(path))
+    for one in disk.descriptors().values():
+        one.path = moved(one.path)
+    if memory.folder is not None:
+        memory.folder = moved(memory.folder)
+    if memory.folder_modes:
+        memory.folder_modes = dict(sorted((moved(path), mode) for path, mode in memory.folder_modes.items()))
 
 
 def link(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None, **_named: Any) -> None:
     """Give a file a second name."""
     file, target = find(resolve(src, src_dir_fd), src), resolve(dst, dst_dir_fd)
+    _expect_parent(target, src)
     if file is None or disk.exists(target):
-        fail(errno.EPERM if file is None else errno.EEXIST, dst)
+        fail(errno.EEXIST if disk.exists(target) else errno.EPERM, src)
     disk.add(target, file)
+
+
+def _with_both_names(function: Any) -> Any:
+    """Return *function*, whose errors then name its source and its target."""
+
+    def call(src: Any, dst: Any, **named: Any) -> None:
+        try:
+            function(src, dst, **named)
+        except OSError as error:
+            error.filename, error.filename2 = os.fspath(src), os.fspath(dst)
+            raise
+
+    return call
 
 
 def readlink(path: Any, *, dir_fd: int | None = None) -> None:
@@ -240,21 +170,45 @@ def readlink(path: Any, *, dir_fd: int | None = None) -> None:
 
 def truncate(path: Any, length: int) -> None:
     """Cut a file, or fill it with zeros."""
-    file = _file_of(path, os.O_RDONLY) if isinstance(path, int) else find(resolve(path), path)
-    if file is None or length < 0:
-        fail(errno.EISDIR if file is None else errno.EINVAL)
+    if length < 0 or (isinstance(path, int) and not opened(path).flags & ACCESS):
+        fail(errno.EINVAL)
+    file = _file_of(path) if isinstance(path, int) else find(resolve(path), path)
+    if file is None:
+        fail(errno.EISDIR, path)
     file.resize(length)
 
 
 def getcwd() -> str:
     """Return the node's current folder."""
-    return resolve(".")
+    folder = resolve(".")
+    return folder if disk.exists(folder) or disk.is_real_folder(folder) else fail(errno.ENOENT)
 
 
 def chdir(path: Any) -> None:
     """Change the node's current folder."""
-    listdir(path)
-    RUNNING.node.memory.folder = resolve(path)
+    folder = resolve(path)
+    listings.paths_in(folder, path)
+    RUNNING.node.memory.folder = folder
+
+
+def chmod(path: Any, mode: int, *, dir_fd: int | None = None, **_named: Any) -> None:
+    """Set the permissions of a file or folder."""
+    name = resolve(path, dir_fd)
+    set_mode(name, opened(path).file if isinstance(path, int) else find(name, path), mode)
+
+
+def chown(path: Any, uid: int, gid: int, *, dir_fd: int | None = None, **_named: Any) -> None:
+    """Leave the owner as it is."""
+    status = stat(path, dir_fd=dir_fd)
+    if uid not in (-1, status.st_uid) or gid not in (-1, status.st_gid):
+        RUNNING.node.gaps.add(_OWNER_GAP)
+
+
+def umask(mask: int) -> int:
+    """Set the permissions that new files lack, and return the old ones."""
+    old: int = RUNNING.node.memory.umask
+    disk.set_or_forget(RUNNING.node.memory, "umask", mask & 0o777)
+    return old
 
 
 # --- descriptors ------------------------------------------------------------------------------------------------------
@@ -263,36 +217,73 @@ def chdir(path: Any) -> None:
 def open(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """Return a descriptor."""
     name = resolve(path, dir_fd)
+    return disk.new_descriptor(OpenFile(name, file_to_open(name, path, flags, mode), flags))
+
+
+def file_to_open(name: str, given: Any, flags: int, mode: int) -> File | None:
+    """Return the file at the absolute path *name*, made or emptied as *flags* say. Return None for a folder."""
+    file = names().get(name)
     if flags & _UNNAMED == _UNNAMED:
-        fail(errno.EOPNOTSUPP, path)
-    if os.fspath(path) == os.devnull or name in _ENTROPY:
-        return disk.new_descriptor(OpenFile(name, File(unique_bytes(1 << 14) if name in _ENTROPY else b""), flags))
-    if _is_installed(name) and not flags & (_ACCESS | os.O_CREAT):
-        with outside(), os.fdopen(os.open(path, os.O_RDONLY), "rb") as real:
-            return disk.new_descriptor(OpenFile(name, File(real.read()), flags))
-    if flags & os.O_CREAT and not disk.exists(name):
+        listings.paths_in(name, given)
+        return _new_file(mode)
+    if file is None and not disk.is_folder(name):
+        return _missing_file(name, given, flags, mode)
+    if flags & os.O_CREAT and flags & os.O_EXCL:
+        fail(errno.EEXIST, given)
+    if file is None:
+        return fail(errno.EISDIR, given) if flags & (ACCESS | os.O_CREAT | os.O_TRUNC) else None
+    if flags & _ONLY_FOLDER:
+        fail(errno.ENOTDIR, given)
+    disk.settle_maps()
+    if flags & os.O_TRUNC:
+        file.resize(0)
+    return file
+
+
+def _missing_file(name: str, given: Any, flags: int, mode: int) -> File | None:
+    """Return what opens at a path that the node's disk does not have."""
+    if name in _DEVICES or os.fspath(given) == os.devnull:
+        return File(unique_bytes(1 << 14) if name.endswith("random") else b"")
+    if flags & os.O_CREAT:
+        if os.fsdecode(given).endswith(os.sep):
+            fail(errno.EISDIR, given)
         if not flags & (os.O_TRUNC | os.O_EXCL) and flags & os.O_RDWR:
             disk.note_real(name)
-        disk.add(name, File())
-    elif flags & os.O_CREAT and flags & os.O_EXCL:
-        fail(errno.EEXIST, path)
-    elif not disk.exists(name) and disk.is_real_folder(name):
+        disk.add(name, file := _new_file(mode))
+        return file
+    if disk.is_real_folder(name):
         disk.add(name, None)
-    file = find(name, path)
-    if file is None and flags & _ACCESS:
-        fail(errno.EISDIR, path)
-    if file is not None and flags & os.O_TRUNC:
-        file.resize(0)
-    return disk.new_descriptor(OpenFile(name, file, flags))
+        return file_to_open(name, given, flags, mode)
+    if is_installed(name) and not flags & ACCESS:
+        with outside(), os.fdopen(os.open(name, os.O_RDONLY), "rb") as real:
+            return File(real.read())
+    return find(name, given)
+
+
+def _new_file(mode: int) -> File:
+    file, mode = File(), mode & ~RUNNING.node.memory.umask
+    if mode != file.mode:
+        set_mode("", file, mode)
+    return file
+
+
+def dup2(fd: int, fd2: int, inheritable: bool = True) -> int:
+    """Let the descriptor *fd2* stand for the same open file as *fd*."""
+    if min(fd, fd2) < disk.FIRST_DESCRIPTOR:
+        refuse("redirects a descriptor of the real process (os.dup2): replace the call while the class is checked")
+    disk.descriptors()[fd2] = opened(fd)
+    return fd2
 
 
 def fstat(fd: int) -> Any:
     """Return the kind and size of an open file."""
-    return original(os.fstat)(fd) if fd in _STANDARD_STREAMS else Status(opened(fd).path, opened(fd).file)
+    return original(os.fstat)(fd) if fd in STANDARD_STREAMS else Status(opened(fd).path, opened(fd).file)
 
 
 def pread(fd: int, length: int, offset: int) -> bytes:
     """Return up to *length* bytes at *offset*."""
+    if min(length, offset) < 0:
+        fail(errno.EINVAL)
     return _file_of(fd, os.O_WRONLY).data[offset : offset + length]
 
 
@@ -305,36 +296,89 @@ def read(fd: int, length: int) -> bytes:
     return data
 
 
+def readv(fd: int, buffers: Any, offset: int | None = None, _flags: int = 0) -> int:
+    """Fill *buffers* with the next bytes, or with those at *offset*."""
+    size = 0
+    for view in [memoryview(buffer).cast("B") for buffer in buffers]:
+        data = read(fd, len(view)) if offset is None else pread(fd, len(view), offset + size)
+        view[: len(data)] = data
+        size += len(data)
+    return size
+
+
 def pwrite(fd: int, data: Any, offset: int) -> int:
-    """Write at *offset*."""
-    file, written = _file_of(fd, os.O_RDONLY), bytes(memoryview(data))
-    if written:
-        file.write(offset, written)
-    if opened(fd).flags & _SYNCS:
-        disk.sync_file(file)
-    return len(written)
+    """Write at *offset*. A descriptor that was opened to append writes at the end, as on Linux."""
+    target = opened(fd)
+    if offset < 0:
+        fail(errno.EINVAL)
+    position = target.position
+    try:
+        target.position = offset
+        return write_to(target, data)
+    finally:
+        target.position = position
 
 
 def write(fd: int, data: Any) -> int:
     """Write at the position of the descriptor, or at the end if it was opened to append."""
-    if fd in _STANDARD_STREAMS:
-        return int(original(os.write)(fd, data))
-    target = opened(fd)
-    if target.flags & os.O_APPEND:
-        target.position = len(_file_of(fd).data)
-    size = pwrite(fd, data, target.position)
-    target.position += size
-    return size
+    return int(original(os.write)(fd, data)) if fd in STANDARD_STREAMS else write_to(opened(fd), data)
+
+
+def write_to(target: OpenFile, data: Any) -> int:
+    """Do what `write` does, for the file behind a descriptor."""
+    file, flags, written = target.file, target.flags, data if type(data) is bytes else bytes(memoryview(data))
+    if file is None or not flags & ACCESS:
+        fail(errno.EBADF)
+    if written and target.path != os.devnull:
+        position = len(file.data) if flags & os.O_APPEND else target.position
+        file.write(position, written)
+        target.position = position + len(written)
+        if flags & _SYNCS:
+            disk.sync_file(file)
+    return len(written)
+
+
+def copy_file_range(
+    src: int, dst: int, count: int, offset_src: int | None = None, offset_dst: int | None = None
+) -> int:
+    """Copy bytes from one file to another."""
+    if opened(dst).flags & os.O_APPEND:
+        fail(errno.EBADF)
+    data = read(src, count) if offset_src is None else pread(src, count, offset_src)
+    return write(dst, data) if offset_dst is None else pwrite(dst, data, offset_dst)
+
+
+def sendfile(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
+    """Do the same, with the arguments in another order."""
+    return fail(errno.EINVAL) if opened(out_fd).flags & os.O_APPEND else copy_file_range(in_fd, out_fd, count, offset)
 
 
 def lseek(fd: int, position: int, whence: int) -> int:
-    """Move to another position."""
-    target = opened(fd)
-    position += (0, target.position, len(_file_of(fd).data))[whence]
-    if position < 0:
+    """Move to another position. A file has no holes."""
+    target, position = opened(fd), operator.index(position)
+    size = 0 if target.file is None else len(target.file.data)
+    if whence in (_SEEK_DATA, _SEEK_HOLE):
+        if not 0 <= position < size:
+            fail(errno.ENXIO)
+        position = position if whence == _SEEK_DATA else size
+    elif whence not in range(3) or (position := position + (0, target.position, size)[whence]) < 0:
         fail(errno.EINVAL)
     target.position = position
     return position
+
+
+def posix_fallocate(fd: int, offset: int, length: int) -> None:
+    """Make a file at least as long as the end of a part."""
+    if offset < 0 or length <= 0:
+        fail(errno.EINVAL)
+    file = _file_of(fd, os.O_RDONLY)
+    file.resize(max(offset + length, len(file.data)))
+
+
+def lockf(fd: int, command: int, _length: int, /) -> None:
+    """Grant a lock of the process, which has no other one to wait for."""
+    if opened(fd).flags & ACCESS == os.O_RDONLY and command in (os.F_LOCK, os.F_TLOCK):
+        fail(errno.EBADF)
 
 
 def fsync(fd: Any) -> None:
@@ -346,15 +390,8 @@ def fsync(fd: Any) -> None:
         disk.sync_file(target.file)
 
 
-def sync() -> None:
-    """Make everything survive a power failure."""
-    RUNNING.node.memory.synced = dict(names())
-    for file in filter(None, names().values()):
-        file.synced = file.data
-
-
-def _keep_attributes(path: Any, *_given: Any, dir_fd: int | None = None, **_named: Any) -> None:
-    """Take the place of `chmod` and the like: permissions, owners and times are not kept."""
+def _expect_file(path: Any, *_given: Any, dir_fd: int | None = None, **_named: Any) -> None:
+    """Take the place of `utime`, and of calls that change only the speed or what a new process would inherit."""
     stat(path, dir_fd=dir_fd)
 
 
@@ -368,23 +405,24 @@ def _is_kind(mode: int | None, path: Any) -> bool:
 
 def install() -> None:
     """Redirect the functions of `os`, as far as this system has them."""
-    own = (stat, access, listdir, scandir, mkdir, rmdir, unlink, rename, link, readlink, truncate, getcwd, chdir)
-    calls: dict[str, Any] = {call.__name__: call for call in (*own, open, fstat, pread, read, pwrite, write, lseek)}
-    calls |= {"lstat": stat, "remove": unlink, "replace": rename, "ftruncate": truncate, "fchdir": chdir}
-    calls |= {"fsync": fsync, "fdatasync": fsync, "sync": sync, "close": disk.close_descriptor}
-    calls |= dict.fromkeys(
-        ("chmod", "fchmod", "chown", "fchown", "utime", "lockf", "set_inheritable"), _keep_attributes
-    )
-    calls |= dict.fromkeys(("sendfile", "copy_file_range", "_fcopyfile"), lambda *_, **__: fail(errno.ENOTSUP))
+    for_names = (stat, access, listings.listdir, listings.scandir, mkdir, rmdir, unlink, readlink, truncate, getcwd)
+    for_descriptors = (open, dup2, fstat, pread, read, readv, pwrite, write, lseek, copy_file_range, sendfile)
+    own = (*for_names, chdir, chmod, chown, umask, *for_descriptors, posix_fallocate, lockf, fsync)
+    calls: dict[str, Any] = {call.__name__: call for call in own}
+    calls |= {"rename": _with_both_names(rename), "replace": _with_both_names(rename), "link": _with_both_names(link)}
+    calls |= {"lstat": stat, "remove": unlink, "ftruncate": truncate, "fchdir": chdir, "preadv": readv}
+    calls |= {"fchmod": chmod, "fchown": chown, "lchown": chown}
+    calls |= {"fdatasync": fsync, "sync": disk.sync_all, "close": disk.close_descriptor}
+    calls |= dict.fromkeys(("utime", "set_inheritable", "set_blocking", "posix_fadvise"), _expect_file)
     calls |= {
         "dup": lambda fd: disk.new_descriptor(opened(fd)),
+        "_fcopyfile": lambda *_given: fail(errno.ENOTSUP),
         "getcwdb": lambda: os.fsencode(getcwd()),
-        "listxattr": lambda *_, **__: [],
-        "posix_fadvise": _keep_attributes,
-        "posix_fallocate": lambda fd, offset, size: truncate(fd, max(offset + size, len(_file_of(fd).data))),
-        "umask": lambda _mask: 0o022,
+        "listxattr": lambda path=".", **_named: _expect_file(path) or [],  # type: ignore[func-returns-value]  # it raises
+        "readinto": lambda fd, buffer: readv(fd, [buffer]),
         "writev": lambda fd, buffers: write(fd, b"".join(buffers)),
     }
+    redirect(os.path.samestat, is_same_file)
     kinds = {"exists": None, "lexists": None, "isdir": modes.S_IFDIR, "isfile": modes.S_IFREG, "islink": modes.S_IFLNK}
     calls |= {f"_path_{name}": partial(_is_kind, mode) for name, mode in kinds.items()}  # Windows has these in C
     system = __import__(os.name)

@@ -1,27 +1,31 @@
-"""File objects for the disk of the running node: what `open` and `mmap` return.
+"""File objects for the disk of the running node: what `open` returns.
 
 Buffers and text come from `_pyio`, the twin of `io` that is written in Python. So they behave as the real ones, and a
-snapshot can read them.
+snapshot can read them. Most steps of a durable service write a file, so plain writing has shortcuts.
 """
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import importlib
 import io
 import itertools
-import mmap
 import os
 import tempfile
 import weakref
+from functools import lru_cache
+from pathlib import Path
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, redirect
-from checker.objects.world import disk, file_calls
+from checker.objects.ground.redirects import RUNNING, original, redirect
+from checker.objects.world import disk, file_calls, file_maps
 
 _FLAGS: Final = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL, "a": os.O_CREAT | os.O_APPEND}
+_REPLACES: Final = os.O_WRONLY | _FLAGS["w"]
+_UTF8: Final = (None, "utf-8", "locale") if os.linesep == "\n" else ()  # the encodings for which text has a shortcut
+_OPEN_PATH: Final = Path.open  # a subclass or a mock can replace it
 _python_io: Any = importlib.import_module("_pyio")
-REAL_MAP: Final = mmap.mmap
 
 
 class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no types
@@ -40,7 +44,8 @@ class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no typ
     @property
     def closed(self) -> bool:
         """Check whether the file can no longer be used."""
-        return self._target is None or not RUNNING.is_here or disk.descriptors().get(self._number) is not self._target
+        target = self._target
+        return target is None or not RUNNING.is_here or disk.descriptors().get(self._number) is not target
 
     def close(self) -> None:
         """Free the descriptor."""
@@ -48,6 +53,10 @@ class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no typ
             self._target = None
             if self.closefd:
                 disk.close_descriptor(self._number)
+
+    def __del__(self) -> None:
+        if self._target is not None:
+            self.close()
 
     def fileno(self) -> int:
         """Return the descriptor."""
@@ -57,15 +66,15 @@ class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no typ
 
     def readable(self) -> bool:
         """Check whether the file was opened for reading."""
-        return "r" in self.mode or "+" in self.mode
+        return bool(self.fileno()) and ("r" in self.mode or "+" in self.mode)
 
     def writable(self) -> bool:
         """Check whether the file was opened for writing."""
-        return "r" not in self.mode or "+" in self.mode
+        return bool(self.fileno()) and ("r" not in self.mode or "+" in self.mode)
 
     def seekable(self) -> bool:
         """Return True."""
-        return True
+        return bool(self.fileno())
 
     def readinto(self, buffer: Any) -> int:
         """Fill *buffer*, and return how many bytes there were."""
@@ -86,12 +95,129 @@ class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no typ
 
     def truncate(self, size: int | None = None) -> int:
         """Cut the file at *size*, or at the current position."""
+        self._checkWritable()
         size = self.tell() if size is None else size
         file_calls.truncate(self.fileno(), size)
         return size
 
     def __repr__(self) -> str:
         return f"<file {self.name!r}>"
+
+
+class Reader(_python_io.BufferedReader):  # type: ignore[misc]  # `_pyio` has no types
+    """Does what `io.BufferedReader` does."""
+
+    def _expect_open(self) -> None:
+        if self.closed:
+            raise ValueError("read of closed file")
+
+    def read(self, size: int | None = None) -> Any:
+        """Return the next bytes. Unlike its base class, a closed file has none in its buffer."""
+        self._expect_open()
+        return super().read(size)
+
+    def peek(self, size: int = 0) -> Any:
+        """Return some of the next bytes, and stay in front of them."""
+        self._expect_open()
+        return super().peek(size)
+
+
+class Writer(_python_io.BufferedWriter):  # type: ignore[misc]  # `_pyio` has no types
+    """Does what `io.BufferedWriter` does, in fewer calls than its base class."""
+
+    _write_lock = contextlib.nullcontext()  # a node has one thread
+
+    def __init__(self, raw: RawFile, buffer_size: int) -> None:
+        self._raw, self.buffer_size, self._write_buf = raw, buffer_size, b""
+
+    def write(self, data: Any) -> int:
+        """Add *data* to the buffer, and flush that if it is full."""
+        if self._raw.closed:
+            raise ValueError("write to closed file")
+        data = data if type(data) is bytes else bytes(memoryview(data))
+        self._write_buf += data
+        if len(self._write_buf) > self.buffer_size:
+            self.flush()
+        return len(data)
+
+    def flush(self) -> None:
+        """Write the buffer into the file."""
+        raw = self._raw
+        if raw.closed:
+            raise ValueError("flush of closed file")
+        if self._write_buf:
+            disk.settle_maps()
+            file_calls.write_to(raw._target, self._write_buf)  # type: ignore[arg-type]  # it is open
+            self._write_buf = b""
+
+    _flush_unlocked = flush
+
+    def close(self, *_error: object) -> None:
+        """Flush and close the file."""
+        raw = self._raw
+        if raw is not None and raw._target is not None:
+            try:
+                if self._write_buf and not raw.closed:
+                    self.flush()
+            finally:
+                raw.close()
+
+    __exit__ = close
+
+    def __del__(self) -> None:
+        with contextlib.suppress(OSError) if self._write_buf else self._write_lock:
+            self.close()
+
+
+class TextFile(_python_io.TextIOWrapper):  # type: ignore[misc]  # `_pyio` has no types
+    """Does what `io.TextIOWrapper` does."""
+
+    def read(self, size: int | None = None) -> Any:
+        """Return the next characters. Unlike its base class, a closed file has none in its buffer."""
+        self._checkClosed()
+        return super().read(size)
+
+    def tell(self) -> Any:
+        """Return the position."""
+        self._checkClosed()
+        return super().tell()
+
+
+class TextWriter(TextFile):
+    """Does what `io.TextIOWrapper` does for a `Writer`, in UTF-8 and without a change of line ends."""
+
+    def __init__(self, buffer: Writer) -> None:
+        self._buffer = buffer
+
+    def write(self, text: str) -> int:
+        """Write *text*."""
+        if self._buffer is None:
+            raise ValueError("underlying buffer has been detached")
+        if self._encoder is not None:  # `reconfigure` or `seek` has made it
+            return int(super().write(text))
+        self._buffer.write(str.encode(text))
+        return len(text)
+
+    def reconfigure(self, **settings: Any) -> None:
+        """Change the encoding, the line ends or the buffering."""
+        super().reconfigure(**settings)
+        self._get_encoder()
+
+    def close(self, *_error: object) -> None:
+        """Flush and close the file."""
+        if self._buffer is not None:
+            self._buffer.close()
+
+    __exit__ = close
+
+    def __del__(self) -> None:
+        if self._buffer is not None:
+            self._buffer.__del__()
+
+
+for _name, _value in vars(_python_io.TextIOWrapper(io.BytesIO(), "utf-8")).items():
+    if not isinstance(_value, io.BytesIO):
+        setattr(TextWriter, _name, _value)  # all that `__init__` of the base class would set
 
 
 def open_file(
@@ -105,153 +231,87 @@ def open_file(
     opener: Any = None,
 ) -> Any:
     """Do what `open` does. The encoding of the locale is UTF-8."""
-    kinds = [letter for letter in mode if letter in _FLAGS]
-    if len(kinds) != 1 or set(mode) - set("rwxabt+") or len(set(mode)) < len(mode) or {"b", "t"} <= set(mode):
-        raise ValueError(f"invalid mode: {mode!r}")
-    if "b" in mode and (encoding, errors, newline) != (None, None, None):
+    flags, raw_mode, buffered = _parse_mode(mode)
+    is_binary = "b" in mode
+    if is_binary and (encoding, errors, newline) != (None, None, None):
         raise ValueError("binary mode doesn't take an encoding, errors or newline argument")
-    if buffering == 0 and "b" not in mode:
-        raise ValueError("can't have unbuffered text I/O")
-    raw = _open_raw(file, kinds[0], "+" in mode, closefd, opener or file_calls.open)
+    raw = _open_raw(file, flags, raw_mode, closefd, opener)
     if buffering == 0:
+        if not is_binary:
+            raw.close()
+            raise ValueError("can't have unbuffered text I/O")
         return raw
-    buffered = "Random" if "+" in mode else "Reader" if "r" in mode else "Writer"
-    binary = getattr(_python_io, f"Buffered{buffered}")(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
-    if "b" in mode:
+    binary = buffered(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
+    if is_binary:
         return binary
-    encoding = "utf-8" if encoding in (None, "locale") else encoding
-    text = _python_io.TextIOWrapper(binary, encoding, errors, newline, buffering == 1)
+    if buffered is Writer and encoding in _UTF8 and errors is None and newline is None and buffering != 1:
+        text: TextFile = TextWriter(binary)
+    else:
+        encoding = "utf-8" if encoding in (None, "locale") else encoding
+        text = TextFile(binary, encoding, errors, newline, buffering == 1)
     text.mode = mode
     return text
 
 
-def _open_raw(file: Any, kind: str, updates: bool, closefd: bool, opener: Any) -> RawFile:
-    flags = _FLAGS[kind] | (os.O_RDWR if updates else os.O_RDONLY if kind == "r" else os.O_WRONLY)
-    name = file if isinstance(file, int) else os.fspath(file)
-    number = name if isinstance(name, int) else opener(name, flags)
-    if disk.opened(number).file is None:
-        disk.close_descriptor(number)
+@lru_cache
+def _parse_mode(mode: str) -> tuple[int, str, Any]:
+    """Return the flags of `os.open`, the mode of the raw file, and the class of the buffer."""
+    kinds = [letter for letter in mode if letter in _FLAGS]
+    if len(kinds) != 1 or set(mode) - set("rwxabt+") or len(set(mode)) < len(mode) or {"b", "t"} <= set(mode):
+        raise ValueError(f"invalid mode: {mode!r}")
+    kind = kinds[0]
+    if "+" in mode:
+        return _FLAGS[kind] | os.O_RDWR, f"{kind.replace('w', 'r')}b+", _python_io.BufferedRandom
+    return (os.O_RDONLY, "rb", Reader) if kind == "r" else (_FLAGS[kind] | os.O_WRONLY, f"{kind}b", Writer)
+
+
+def _open_raw(file: Any, flags: int, mode: str, closefd: bool, opener: Any) -> RawFile:
+    if isinstance(file, int):
+        name = number = file
+    elif not closefd:
+        raise ValueError("Cannot use closefd=False with file name")
+    else:
+        name = os.fspath(file)
+        number = file_calls.open(name, flags, 0o666) if opener is None else opener(name, flags)
+    target = disk.opened(number)
+    if target.file is None:
+        if number is not file:
+            disk.close_descriptor(number)
         disk.fail(errno.EISDIR, file)
-    if kind == "a":
-        file_calls.lseek(number, 0, os.SEEK_END)
-    return RawFile(name, number, f"{kind}b{'+' * updates}", closefd)
+    if flags & os.O_APPEND:
+        target.position = len(target.file.data)
+    return RawFile(name, number, mode, closefd)
 
 
-class MemoryMap:
-    """Does what `mmap.mmap` does. A change is in the file at once, and `flush` syncs it."""
-
-    def __init__(self, fileno: int, length: int, *_given: Any, access: int = 0, offset: int = 0, **_named: Any) -> None:
-        file = disk.File(bytes(length)) if fileno == -1 else disk.opened(fileno).file
-        if file is None or not file.data or offset + length > len(file.data):
-            raise ValueError("cannot mmap an empty file, or more than its size")
-        self._file = disk.File(file.data) if access == mmap.ACCESS_COPY else file
-        self._offset, self._length, self._position = offset, length or len(file.data) - offset, 0
-        self._is_read_only, self.closed = access == mmap.ACCESS_READ, False
-
-    def __len__(self) -> int:
-        return self._length
-
-    def __getitem__(self, place: Any) -> Any:
-        if self.closed:
-            raise ValueError("mmap closed or invalid")
-        return self._file.data[self._offset : self._offset + self._length][place]
-
-    def __setitem__(self, place: Any, data: Any) -> None:
-        if self._is_read_only:
-            raise TypeError("mmap can't modify a readonly memory map.")
-        contents = bytearray(self[:])
-        contents[place] = data
-        if len(contents) != self._length:
-            raise IndexError("mmap slice assignment is wrong size")
-        self._file.write(self._offset, bytes(contents))
-
-    def __enter__(self) -> MemoryMap:
-        return self
-
-    def size(self) -> int:
-        """Return the size of the file."""
-        return len(self._file.data)
-
-    def resize(self, size: int) -> None:
-        """Make the map and the file longer or shorter."""
-        self._length = size
-        self._file.resize(self._offset + size)
-
-    def tell(self) -> int:
-        """Return the position."""
-        return self._position
-
-    def seek(self, position: int, whence: int = 0) -> None:
-        """Move to another position."""
-        self._position = position + (0, self._position, self._length)[whence]
-
-    def read(self, size: int | None = None) -> bytes:
-        """Return the next bytes."""
-        data: bytes = self[self._position :][: None if size is None or size < 0 else size]
-        self._position += len(data)
-        return data
-
-    def readline(self) -> bytes:
-        """Return the next line."""
-        return self.read(self[self._position :].find(b"\n") + 1 or None)
-
-    def write(self, data: bytes) -> int:
-        """Write at the position."""
-        self[self._position : self._position + len(data)] = data
-        self._position += len(data)
-        return len(data)
-
-    def find(self, wanted: bytes, *limits: int) -> int:
-        """Return the first place of *wanted*, or -1."""
-        return int(self[:].find(wanted, *(limits or (self._position,))))
-
-    def flush(self, *_range: int) -> None:
-        """Make the file survive a power failure."""
-        disk.sync_file(self._file)
-
-    def close(self, *_error: object) -> None:
-        """Close the map."""
-        self.closed = True
-
-    __exit__ = close
+def _write_bytes(path: Path, data: Any) -> int:
+    """Do what `Path.write_bytes` does, without a file object."""
+    if type(data) is not bytes or type(path).open is not _OPEN_PATH:
+        return int(original(Path.write_bytes)(path, data))
+    given = str(path)
+    name = disk.resolve(given)
+    file = file_calls.file_to_open(name, given, _REPLACES, 0o666)
+    return file_calls.write_to(disk.OpenFile(name, file, _REPLACES), data)
 
 
-class _AnyMap(type):
-    def __instancecheck__(cls, thing: object) -> bool:
-        return isinstance(thing, REAL_MAP | MemoryMap) if cls is Map else super().__instancecheck__(thing)
-
-
-class Map(REAL_MAP, metaclass=_AnyMap):  # type: ignore[misc,valid-type]  # a variable as base class
-    """Takes the place of `mmap.mmap`: a class, unlike a function, cannot be redirected in place."""
-
-    def __new__(cls, *given: Any, **named: Any) -> Any:
-        if RUNNING.is_here and cls is Map:
-            return MemoryMap(*given, **named)
-        return REAL_MAP.__new__(REAL_MAP if cls is Map else cls, *given, **named)
+def _write_text(path: Path, data: Any, encoding: str | None = None, *given: Any, **named: Any) -> int:
+    """Do the same for `Path.write_text`."""
+    is_plain = type(data) is str and data.isascii() and encoding in _UTF8 and not given and not named
+    if is_plain and type(path).open is _OPEN_PATH:
+        return _write_bytes(path, data.encode())
+    return int(original(Path.write_text)(path, data, encoding, *given, **named))
 
 
 def install() -> None:
     """Redirect `open`, `mmap`, the functions of `os`, and the names of temporary files."""
     tempfile.gettempdir()  # the first call probes the real disk
     file_calls.install()
+    file_maps.install()
     redirect(io.open, open_file)
     redirect(io.open_code, lambda path: open_file(path, "rb"))
-    vars(mmap)["mmap"] = Map
+    redirect(Path.write_bytes, _write_bytes)
+    redirect(Path.write_text, _write_text)
     # `tempfile` takes the first name that is free. Random names would make every state a new one.
     redirect(vars(tempfile)["_get_candidate_names"], lambda: (f"{number:08}" for number in itertools.count()))
-
-
-def install_locks(fcntl: Any) -> None:
-    """Redirect the locks of files, which no other process can hold, and macOS's way to sync."""
-
-    def control(fd: Any, command: int, *_given: Any) -> int:
-        if command == getattr(fcntl, "F_FULLFSYNC", None):
-            file_calls.fsync(fd)
-        return 0
-
-    redirect(fcntl.fcntl, control)
-    for lock in (fcntl.flock, fcntl.lockf):
-        redirect(lock, lambda *_given: None)
 
 
 def install_dbm(module: Any) -> None:

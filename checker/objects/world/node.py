@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Hashable, Iterable
 from contextvars import Context
 from typing import Any, TypeVar
 
 from checker.model.system import Send
 from checker.objects.ground.choices import Choices
-from checker.objects.ground.clock import START, Instant
+from checker.objects.ground.clock import START, Instant, monotonic_start
 from checker.objects.memory.lifetimes import Finalizers
 from checker.objects.memory.messages import pack
+from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.node_memory import NodeMemory
-from checker.objects.world.time_jumps import is_read_by_service
 
 T = TypeVar("T")
 
@@ -21,7 +22,7 @@ T = TypeVar("T")
 class Node:
     """Stands for the machine that an object runs on. The object sends and reads the clock here.
 
-    The clock is the node's own, and moves only when the node sleeps.
+    The clocks are the node's own, and move only when the node sleeps. `now` is the time of its wall clock.
     """
 
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
@@ -35,6 +36,7 @@ class Node:
         self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
         self.interleave = "awaits"  # see ObjectSystem
         self.has_read_clock = False
+        self._first_lead_s = START - monotonic_start(name)
         self.explores_random = False
         self.folder = ""  # in which its process begins
         self.given_folders: frozenset[str] = frozenset()  # that exist on its empty disk
@@ -73,14 +75,35 @@ class Node:
         return self.choices.choose(options)
 
     def time(self) -> float:
-        """Return the time of this node's clock, in seconds."""
+        """Return the time of this node's wall clock, in seconds."""
         if not self.has_read_clock:
-            self.has_read_clock = is_read_by_service()
+            self.has_read_clock = is_called_by_service()
         return Instant(self.now)
 
+    @property
+    def lead_s(self) -> float:
+        """Return how far the wall clock is ahead of the monotonic one."""
+        return self._first_lead_s + self.memory.set_back_s
+
+    def monotonic(self) -> float:
+        """Return the time of this node's monotonic clock, which says nothing about that of any other clock."""
+        if not self.has_read_clock:
+            self.has_read_clock = is_called_by_service()
+        return Instant(self.now - self.lead_s)
+
     def sleep(self, seconds: float) -> None:
-        """Advance this node's clock. Nothing else happens in the meantime."""
+        """Advance this node's clocks. Nothing else happens in the meantime."""
         self.now += max(0.0, float(seconds))
+
+    def sleep_until(self, monotonic_time: float) -> None:
+        """Advance this node's clocks until the monotonic one has reached a time."""
+        self.now = max(self.now, float(monotonic_time) + self.lead_s)
+        if self.now - self.lead_s < monotonic_time:  # after years, the wall clock rounds more coarsely
+            self.now = math.nextafter(self.now, math.inf)
+
+    def show_times(self) -> None:
+        """Let instants be shown by their distance from this node's clocks."""
+        Instant.now, Instant.monotonic_now = self.now, self.now - self.lead_s
 
     def __repr__(self) -> str:
         return f"Node({self.name!r})"

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from random import Random
+from types import MappingProxyType
 from typing import Any, Final
 
 from checker.model.system import Send
 from checker.objects.memory.variables import Changes, IgnoredChanges
 
-_OF_THE_PROCESS: Final = ("open", "databases", "folder", "random", "context", "unsent", "jumped_to")
+_OF_THE_PROCESS: Final = ("open", "databases", "folder", "random", "context", "unsent", "maps", "umask")
 
 
 class NodeMemory:
@@ -31,7 +32,12 @@ class NodeMemory:
     databases: Any = None  # what the connections of sqlite3 share
     draws = 0  # of unique bytes
     random: Random | None = None  # behind the functions of the module `random`, once it has been seeded
-    jumped_to: float | None = None  # the clock after a time jump that nothing else would show
+    jumped_s = 0.0  # by all time jumps together
+    set_back_s = 0.0  # how far power failures have set the monotonic clock back
+    maps: tuple[Any, ...] = ()  # weak references to the shared maps of files
+    umask = 0o022
+    folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual
+    inodes = 0  # that files have got
 
     def __init__(self) -> None:
         self.files: dict[str, Any] = {}  # by absolute path; None is a folder
@@ -51,7 +57,10 @@ class NodeMemory:
         return field in self.__dict__
 
     def end_process(self) -> None:
-        """Forget what a crash destroys."""
+        """Forget what a crash destroys. What a shared map has is in its file."""
+        for reference in self.maps:
+            if (found := reference()) is not None:
+                found.store_changes()
         self.object = None
         for field in _OF_THE_PROCESS:
             self.__dict__.pop(field, None)

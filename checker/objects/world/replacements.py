@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+import types
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -13,32 +14,61 @@ from checker.objects.ground.redirects import RUNNING, original, redirect
 class LoopTimer:
     """Does what `threading.Timer` does, in the event loop of the node. So it fires when the search lets it."""
 
-    daemon = True
+    daemon, name, ident, native_id = False, "Timer", None, None
 
     def __init__(self, interval: float, function: Callable[..., Any], args: Any = None, kwargs: Any = None) -> None:
         self.interval, self.function, self.args, self.kwargs = interval, function, args or (), kwargs or {}
         self._handle: asyncio.TimerHandle | None = None
+        self._is_started = self._is_finished = False
 
     def __repr__(self) -> str:
         return f"Timer({self.interval:g} s)" if self.is_alive() else "Timer(off)"
 
+    @property
+    def finished(self) -> Any:
+        """Return an event that is set once the timer has fired or was cancelled."""
+        return types.SimpleNamespace(is_set=lambda: self._is_finished, set=self.cancel)
+
     def start(self) -> None:
         """Call the function after the interval."""
-        self._handle = asyncio.get_running_loop().call_later(self.interval, self._call)
+        if self._is_started:
+            raise RuntimeError("threads can only be started once")
+        self._is_started = True
+        if not self._is_finished:
+            self._handle = asyncio.get_running_loop().call_later(self.interval, self._call)
 
     def cancel(self) -> None:
         """Never call the function, if the interval is not over."""
+        self._is_finished = True
         if self._handle is not None:
             self._handle.cancel()
             self._handle = None
+
+    def join(self, timeout: float | None = None) -> None:
+        """Sleep until the timer fires, or until *timeout* is over."""
+        if not self._is_started:
+            raise RuntimeError("cannot join thread before it is started")
+        if self._handle is not None:
+            left_s = self._handle.when() - asyncio.get_running_loop().time()
+            RUNNING.node.sleep(left_s if timeout is None else min(left_s, timeout))
+            if timeout is None or left_s <= timeout:
+                self._handle.cancel()
+                self._call()
 
     def is_alive(self) -> bool:
         """Check whether the function will still be called."""
         return self._handle is not None
 
+    def setDaemon(self, daemonic: bool) -> None:  # the name is that of `threading`
+        """Set `daemon`, which has no effect."""
+        self.daemon = daemonic
+
     def _call(self) -> None:
         self._handle = None
-        self.function(*self.args, **self.kwargs)
+        try:
+            self.function(*self.args, **self.kwargs)
+        finally:
+            self._is_finished = True
 
 
 def _new_timer(kind: type[threading.Timer], *given: Any, **named: Any) -> Any:

@@ -3,15 +3,16 @@
 The event `time_jump` advances the clock of one node. The search tries each amount that the node's code may tell apart:
 just beyond each moment that the node has stored, and just beyond each duration that its code names, counted from now
 and from each stored moment. It also tries a long time, after which everything has expired.
+
+A node's state includes how far it has jumped. So a jump also reaches a deadline that nothing can find: in a compressed
+file, or in a message that will come back.
 """
 
 from __future__ import annotations
 
-import datetime
-import sys
 import types
 from collections.abc import Iterable, Iterator
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
 from attrs import frozen
 
@@ -19,23 +20,8 @@ from checker.model.real_types import codes_in
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.paths import MAX_OBJECTS, attributes, identity, parts
-from checker.objects.world.node_memory import NodeMemory
-
-
-class NodeWithClock(Protocol):
-    """The part of `Node` that a jump uses."""
-
-    memory: NodeMemory
-    now: float
-    gaps: set[str]
-    has_read_clock: bool
-
-    def choose(self, options: Iterable[Amount]) -> Amount:
-        """Return one of *options*."""
-
-    def sleep(self, seconds: float) -> None:
-        """Advance the clock."""
-
+from checker.objects.world.node import Node
+from checker.objects.world.plain_times import DAY_S, PlainTime, times_in
 
 TIME_JUMP: Final = "time_jump"
 TIME_JUMPS: Final = "time_jumps"
@@ -44,13 +30,14 @@ CLOCK_GAP: Final = (
     "there: the budget time_jumps lets time pass (--bound time_jumps=1)"
 )
 PLAIN_TIME_GAP: Final = (
-    "the code keeps a time as a date or a rounded number, so states that differ only in how long ago it was counted "
-    "as one: the budget time_jumps tries a later time, and a float from time.time() or time.monotonic() is exact"
+    "the code keeps a time as a date, a rounded number or a text, or in a file, so states that differ only in how long "
+    "ago it was counted as one: the budget time_jumps tries a later time, and so do timers and events with a budget"
 )
 MARGIN_S: Final = 0.001  # beyond a deadline, so that both `>` and `>=` see it
-LONG_S: Final = 366 * 86_400.0
+LONG_S: Final = 366 * DAY_S
 MAX_AMOUNTS: Final = 32
-_UNITS: Final = (1, 10**3, 10**6, 10**9)  # in a second
+MAX_FREE_SLEEPS: Final = 4  # of a node with a plain time: each later one would make new states for ever
+_SET_BACK_S: Final = 5 * DAY_S  # before the earliest time that a node has kept from before a power failure
 _CLOCK_NAMES: Final = frozenset(
     {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "perf_counter_ns", "now", "utcnow"}
 )
@@ -66,43 +53,50 @@ class Amount:
         return "a year" if self.seconds == LONG_S else f"{self.seconds:.10g} s"
 
 
-def is_read_by_service() -> bool:
-    """Check whether the service's own code has called the clock. Event loops and loggers read it too."""
-    frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and str(frame.f_globals.get("__name__")).startswith("checker.objects."):
-        frame = frame.f_back
-    return frame is not None and is_service_module(frame.f_globals.get("__name__"))
-
-
-def jump(node: NodeWithClock) -> None:
-    """Advance the clock of *node* by an amount that the search chooses."""
+def jump(node: Node) -> None:
+    """Advance the clocks of *node* by an amount that the search chooses."""
     things = list(_reachable([node.memory.object, node.memory.variables]))
-    distances = {float(thing) - node.now for thing in things if isinstance(thing, Instant)}
+    times = _stored_times(node, things)
+    distances = {time - node.now for time in _of_clock(node, times, 0)}
+    distances |= {time + node.lead_s - node.now for time in _of_clock(node, times, node.lead_s)}
     durations = {number for thing in things for number in _durations_of(thing)}
     deadlines = distances | {start + length for start in (0.0, *distances) for length in durations}
     amounts = sorted({round(deadline + MARGIN_S, 6) for deadline in deadlines if 0 <= deadline < LONG_S - 1})
     if len(amounts) > MAX_AMOUNTS:
         node.gaps.add(f"a time jump could end behind more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
-    node.sleep(node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds)
-    if any(_is_plain_time(thing, node.now) for thing in things):
-        node.memory.jumped_to = float(node.now)  # else nothing would tell this state from the one before
+    seconds = node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds
+    node.sleep(seconds)
+    node.memory.jumped_s = round(node.memory.jumped_s + seconds, 6)
 
 
-def note_plain_times(node: NodeWithClock) -> None:
-    """Name the gap if a node whose timer has fired keeps a time that is no `Instant`."""
-    if node.has_read_clock and node.memory.jumped_to is None and PLAIN_TIME_GAP not in node.gaps:
-        things = _reachable([node.memory.object, node.memory.variables])
-        if any(_is_plain_time(thing, node.now) for thing in things):
-            node.gaps.add(PLAIN_TIME_GAP)
+def restart_monotonic_clock(node: Node) -> None:
+    """Set the monotonic clock back, as a reboot does. That matters only to a node that has kept one of its times."""
+    kept = _of_clock(node, _stored_times(node, _reachable([node.memory.variables])), node.lead_s)
+    if kept:
+        now = node.now - node.lead_s
+        node.memory.set_back_s += round(now - min(now, *kept) + _SET_BACK_S)
 
 
-def _is_plain_time(thing: Any, now: float) -> bool:
-    """Check whether *thing* is a date or a plain number that was computed from the clock."""
-    if isinstance(thing, datetime.datetime):
-        thing = (thing if thing.tzinfo else thing.replace(tzinfo=datetime.UTC)).timestamp()
-    return type(thing) in (int, float) and any(
-        (START - LONG_S) * unit <= thing <= (now + 10 * LONG_S) * unit for unit in _UNITS
-    )
+def has_slept_with_plain_times(node: Node, times: Iterable[PlainTime]) -> bool:
+    """Check whether timers or sleeps have moved the clocks of *node*, and one of *times* may come from them."""
+    if abs(node.now - START - node.memory.jumped_s) < 1e-6:
+        return False
+    times = list(times)
+    return bool(times and (_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s)))
+
+
+def _stored_times(node: Node, things: Iterable[Any]) -> list[PlainTime]:
+    """Return the possible times among *things*, and in the names and contents of the node's files."""
+    files = [part for path, file in node.memory.files.items() for part in (path, file and file.data)]
+    found: list[PlainTime] = []
+    for thing in (*things, *files):
+        found += [PlainTime(float(thing))] if isinstance(thing, Instant) else times_in(thing)
+    return found
+
+
+def _of_clock(node: Node, times: Iterable[PlainTime], lead_s: float) -> list[float]:
+    """Return those *times* that may come from the clock which is *lead_s* behind the wall clock."""
+    return [time.seconds for time in times if time.is_near(START - lead_s, node.now - lead_s)]
 
 
 def _reachable(things: list[Any]) -> Iterator[Any]:

@@ -3,7 +3,7 @@
 SQLite then takes its own locks, writes its own journals, and syncs exactly where its settings say. The structures and
 their functions are those of https://www.sqlite.org/c3ref/vfs.html and https://www.sqlite.org/c3ref/io_methods.html.
 
-A connection can outlive its run, and die in the step of another one. Then every call for it fails, and has no effect.
+A connection can outlive its run, and die in the step of another one. If it had a lock, every call for it then fails.
 """
 
 from __future__ import annotations
@@ -20,7 +20,17 @@ from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.world import disk
-from checker.objects.world.database_disk import MAIN_DATABASE, OK, Handle
+from checker.objects.world.clocks import wall_time
+from checker.objects.world.database_disk import (
+    JOURNAL,
+    LOG,
+    MAIN_DATABASE,
+    OK,
+    DatabaseHandle,
+    Handle,
+    JournalHandle,
+    store_copies,
+)
 from checker.objects.world.guard import GUARD, refuse
 
 NAME: Final = "raftframe"
@@ -60,25 +70,29 @@ _METHODS: Final = _Methods(2)
 _VFS: Final = _Vfs()
 
 
-def last_database() -> Handle:
+def last_database() -> DatabaseHandle:
     """Return the file of the database that SQLite has opened last."""
-    return next(handle for handle in reversed(_HANDLES.values()) if handle.copy.kind == MAIN_DATABASE)
+    return next(handle for handle in reversed(_HANDLES.values()) if isinstance(handle, DatabaseHandle))
 
 
 # --- calls for a file -------------------------------------------------------------------------------------------------
 
 
 def _read(handle: Handle, target: int, size: int, offset: int) -> int:
-    data = bytes(handle.copy.data[offset : offset + size])
+    data = handle.read(size, offset)
     ctypes.memmove(target, data.ljust(size, b"\0"), size)
     return OK if len(data) == size else _SHORT_READ
 
 
+def _close(handle: Handle) -> int:
+    return handle.close()
+
+
 def _control(handle: Handle, operation: int, argument: Any) -> int:
     if operation == _HAS_MOVED:
-        return _answer(argument, handle.has_moved)
+        return _answer(argument, isinstance(handle, DatabaseHandle) and handle.has_moved)
     if operation == _HAS_COMMITTED:
-        handle.databases.store()
+        store_copies()
     return _NOT_FOUND
 
 
@@ -88,30 +102,29 @@ def _answer(target: Any, value: int | None) -> int:
 
 
 _FILE_CALLS: Final[tuple[tuple[Any, ...], ...]] = (  # each function with its arguments in C, in SQLite's order
-    (Handle.close,),
+    (_close,),
     (_read, c_void_p, c_int, c_int64),
     (lambda handle, data, size, offset: handle.write(ctypes.string_at(data, size), offset), c_void_p, c_int, c_int64),
-    (Handle.truncate, c_int64),
+    (lambda handle, size: handle.truncate(size), c_int64),
     (lambda handle, _flags: handle.sync(), c_int),
-    (lambda handle, size: _answer(size, len(handle.copy.data)), _INT64),
-    (Handle.lock, c_int),
-    (Handle.unlock, c_int),
+    (lambda handle, size: _answer(size, handle.size()), _INT64),
+    (lambda handle, level: handle.lock(level), c_int),
+    (lambda handle, level: handle.unlock(level), c_int),
     (lambda handle, result: _answer(result, handle.has_writer()), _INT),
     (_control, c_int, _INT),
     (lambda _handle: _SECTOR_BYTES,),
     (lambda _handle: _POWERSAFE_OVERWRITE,),
     (lambda handle, *given: _answer(given[3], handle.map_region(*given[:3])), c_int, c_int, c_int, _ADDRESS),
-    (Handle.lock_slots, c_int, c_int, c_int),
+    (DatabaseHandle.lock_slots, c_int, c_int, c_int),
     (lambda _handle: OK,),  # a barrier for threads
-    (Handle.unmap, c_int),
+    (DatabaseHandle.unmap, c_int),
 )
 
 
 def _for_file(function: Callable[..., int]) -> Callable[..., int]:
     def call(is_in_step: bool, address: int, *given: Any) -> int:
-        handle = _HANDLES.pop(address) if function is Handle.close else _HANDLES[address]
-        is_current = is_in_step and RUNNING.node.memory.databases is handle.databases
-        return function(handle, *given) if is_current else _IO_ERROR
+        handle = _HANDLES.pop(address) if function is _close else _HANDLES[address]
+        return function(handle, *given) if is_in_step and handle.is_current else _IO_ERROR
 
     return call
 
@@ -131,7 +144,13 @@ def _open(name: bytes | None, address: int, flags: int, flags_taken: Any) -> int
     file = disk.names().get(path) if path else disk.File()
     if file is None:
         return _CANNOT_OPEN
-    _HANDLES[address], methods.value = Handle(path, file, flags), ctypes.addressof(_METHODS)
+    if flags & MAIN_DATABASE:
+        _HANDLES[address] = DatabaseHandle(path, file)
+    elif path and flags & (JOURNAL | LOG):
+        _HANDLES[address] = JournalHandle(path, file, is_log=bool(flags & LOG))
+    else:
+        _HANDLES[address] = Handle(path, file)
+    methods.value = ctypes.addressof(_METHODS)
     return _answer(flags_taken, flags) if flags_taken else OK
 
 
@@ -151,7 +170,10 @@ def _access(name: bytes, _flags: int, result: Any) -> int:
 
 
 def _full_path(name: bytes, size: int, target: int) -> int:
-    path = os.fsencode(disk.resolve(name)) + b"\0"
+    try:
+        path = os.fsencode(disk.resolve(name)) + b"\0"
+    except OSError:
+        return _CANNOT_OPEN
     if len(path) > size:
         return _CANNOT_OPEN
     ctypes.memmove(target, path, len(path))
@@ -170,7 +192,7 @@ _SYSTEM_CALLS: Final[dict[str, tuple[Any, ...]]] = {
     "access": (_access, c_char_p, c_int, _INT),
     "full_path": (_full_path, c_char_p, c_int, c_void_p),
     "sleep": (_sleep, c_int),
-    "time_ms": (lambda result: _answer(result, _UNIX_EPOCH_MS + round(RUNNING.node.time() * 1000)), _INT64),
+    "time_ms": (lambda result: _answer(result, _UNIX_EPOCH_MS + round(wall_time() * 1000)), _INT64),
 }
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import datetime
+import fcntl
 import gc
 import io
 import logging
@@ -26,7 +27,7 @@ import numpy
 import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
-from checker.objects.ground.clock import START
+from checker.objects.ground.clock import START, monotonic_start
 
 
 class Subject:
@@ -98,6 +99,12 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
         (lambda: signal.alarm(0), "calls signal.alarm"),
         (lambda: ctypes.string_at(b"text"), "calls ctypes."),
         (lambda: sqlite3.connect(":memory:").execute("ATTACH 'new.db' AS new"), "attaches the database 'new.db'"),
+        (lambda: sqlite3.connect("").execute("VACUUM INTO 'file:new.db?vfs=unix'"), "attaches the database"),
+        (
+            lambda: [fcntl.flock(os.open("data", os.O_RDONLY), fcntl.LOCK_EX) for _ in "12"],
+            "waits for a lock on 'data'",
+        ),
+        (lambda: fcntl.fcntl(os.open("data", os.O_RDONLY), fcntl.F_GETOWN), "calls fcntl.fcntl with the command"),
         (lambda: sqlite3.Connection("new.db"), "calls sqlite3.connect"),
     ],
 )
@@ -218,7 +225,9 @@ def test_a_real_file_is_not_seen_and_the_advice_shows_it(folder):
 
 
 def test_files_can_be_given_by_their_contents(folder):
-    assert run(lambda: os.listdir("etc"), files={"etc/b": "text", "etc/a": b"bytes"})[1] == ["a", "b"]  # noqa: PTH208
+    files = {"etc/b": "text", "etc/a": b"bytes"}
+
+    assert run(lambda: sorted(os.listdir("etc")), files=files)[1] == ["a", "b"]  # noqa: PTH208
 
 
 @pytest.mark.parametrize(
@@ -233,8 +242,7 @@ def test_wrong_files_are_refused(files, words, folder):
     "clock",
     [
         time.time,
-        time.perf_counter,
-        lambda: time.monotonic_ns() / 1e9,
+        lambda: time.time_ns() / 1e9,
         lambda: time.mktime(time.localtime()),
         lambda now=datetime.datetime.now: now().timestamp(),
         lambda: sqlite3.connect(":memory:").execute("SELECT strftime('%s', CURRENT_TIMESTAMP)").fetchone()[0],
@@ -242,6 +250,11 @@ def test_wrong_files_are_refused(files, words, folder):
 )
 def test_every_clock_is_that_of_the_node(clock):
     assert run(lambda: float(clock()))[1] == START
+
+
+@pytest.mark.parametrize("clock", [time.monotonic, time.perf_counter, lambda: time.monotonic_ns() / 1e9])
+def test_every_monotonic_clock_is_that_of_the_node(clock):
+    assert run(lambda: float(clock()))[1] == monotonic_start("a")
 
 
 def test_between_steps_the_functions_are_the_real_ones(folder):
@@ -265,11 +278,24 @@ def test_names_differ_between_draws_and_nodes_in_every_part():
     assert len({name[start : start + 4] for name in names for start in range(0, 16, 4)}) == 12 * 4
 
 
+def size_of_a_log():
+    with closing(sqlite3.connect("db")) as database:
+        database.executescript("PRAGMA journal_mode = WAL; CREATE TABLE log (n)")
+        return Path("db-wal").stat().st_size
+
+
 @pytest.mark.parametrize(
     ("act", "words"),
     [
         (lambda: Path("missing/file").write_text(""), "the folder 'missing' was taken to exist"),
         (lambda: Path().stat().st_mtime, "times of files"),
+        (lambda: Path().stat().st_ctime_ns, "times of files"),
+        (lambda: Path("key").touch(0o400), "takes rights"),
+        (lambda: os.chown(".", 12345, -1), "all files kept their owner"),
+        (time.time, "a real one can be set back"),
+        (time.process_time, "time of the processor"),
+        (lambda: sqlite3.connect("file:db?cache=shared", uri=True).close(), "without the option cache=shared"),
+        (size_of_a_log, "write-ahead log"),
         (lambda: os.urandom(1), "random bytes had one value"),
         (lambda: float(numpy.random.rand()), "numpy.random gave each node one sequence"),
         (random.random, "explore_random=True"),

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import fcntl
+import mmap
 import os
 import sqlite3
+import struct
 from pathlib import Path
 
 import pytest
@@ -39,7 +42,7 @@ def found_after(crash, save, load=lambda: Path("vote").read_text(), files={"vote
             self.kept, self.has_saved = save(), True
 
     system = ObjectSystem(["a"], Voter, events={"save": Voter.save}, files=files)
-    assert check(system, bounds=Bounds({"save": 1, f"{crash}s": 1})).verdict == "pass"
+    assert check(system, bounds=Bounds({"save": 1, f"{crash}s": 1})).violations == ()
     result = system.step("a", system.step("a", system.initial("a"), Local("save")).state, Local(crash))
     return {step.state.found for step in (result if isinstance(result, tuple) else [result])}
 
@@ -60,6 +63,46 @@ def found_after(crash, save, load=lambda: Path("vote").read_text(), files={"vote
 def test_a_crash_keeps_what_a_machine_would(save, after_restart, after_power_failure):
     assert found_after("restart", save) == after_restart
     assert found_after("power_failure", save) == after_power_failure
+
+
+def test_a_name_that_only_the_sync_of_its_file_has_kept_is_named():
+    def gaps(save):
+        system = ObjectSystem(["a"], lambda _name, _node: [], events={"save": lambda _thing: save() and None})
+        return check(system, bounds=Bounds({"save": 1, "power_failures": 1})).not_explored or ""
+
+    assert "only if its folder is synced" in gaps(lambda: write("vote"))
+    assert gaps(lambda: (write("vote"), os.fsync(os.open(".", os.O_RDONLY)))) == ""
+
+
+def test_a_map_keeps_what_was_written_into_its_buffer_and_syncs_only_the_pages_that_are_flushed():
+    def save():
+        shared = mmap.mmap(os.open("vote", os.O_RDWR), 0)
+        struct.pack_into("c", shared, 0, b"1")
+        shared[-1:] = b"1"
+        shared.flush(0, 1)
+        struct.pack_into("c", shared, 1, b"1")
+        return shared
+
+    def load():
+        data = Path("vote").read_text()
+        return data[:2] + data[-1]
+
+    files = {"vote": "0" * (mmap.PAGESIZE + 1)}
+
+    assert found_after("restart", save, load, files) == {"111"}
+    assert found_after("power_failure", save, load, files) == {"111", "100"}
+
+
+def test_a_restart_frees_the_locks():
+    def lock():
+        fcntl.flock(descriptor := os.open("vote", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
+        sqlite3.connect("log.db", timeout=0).executescript("BEGIN EXCLUSIVE; COMMIT")
+        return descriptor
+
+    def save():
+        return sqlite3.connect("log.db").execute("BEGIN EXCLUSIVE")
+
+    assert len(found_after("restart", save, lock)) == 1
 
 
 def rows():
@@ -113,7 +156,7 @@ def test_a_restart_takes_back_a_transaction_that_has_spilled_into_the_file(mode)
     def save():
         start = f"PRAGMA journal_mode = {mode}; PRAGMA cache_size = 1; PRAGMA cache_spill = 1; {INSERT} BEGIN;"
         cursor = sqlite3.connect("log.db").executescript(f"{start} UPDATE log SET n = 2; {fill} {fill}")
-        assert max(path.stat().st_size for path in Path().glob("log.db*")) > 50_000 or mode == "WAL"
+        assert mode == "WAL" or Path("log.db").stat().st_size > 50_000
         return cursor
 
     def load():
@@ -151,3 +194,28 @@ def test_equal_rows_are_one_state_however_many_commits_made_them(settings, state
     report = check(ObjectSystem(["a"], make, events={"flip": flip}, unbounded=["flip"]), bounds=Bounds({}))
 
     assert (report.verdict, report.states) == ("pass", states)
+
+
+def test_open_cursors_and_transactions_tell_states_apart():
+    def make(_name, _node):
+        database = sqlite3.connect("log.db")
+        database.executescript("CREATE TABLE log (n); INSERT INTO log VALUES (2), (3), (4)")
+        return database.execute("SELECT n FROM log")
+
+    def count_states(act):
+        system = ObjectSystem(["a"], make, events={"act": lambda cursor: act(cursor) and None}, unbounded=["act"])
+        return check(system, bounds=Bounds({})).states
+
+    assert count_states(lambda cursor: cursor.fetchone()) == 4
+    assert count_states(lambda cursor: cursor.connection.execute("UPDATE log SET n = (n - 1) % 3 + 2")) == 4
+
+
+@pytest.mark.parametrize("settings", ["PRAGMA synchronous = EXTRA;", WAL])
+def test_connections_that_nobody_closes_make_no_new_states(settings):
+    def flip(_thing):
+        script = "CREATE TABLE IF NOT EXISTS vote AS SELECT 2 AS n; UPDATE vote SET n = 5 - n"
+        sqlite3.connect("log.db").executescript(settings + script)
+
+    system = ObjectSystem(["a"], lambda _name, _node: [], events={"flip": flip}, unbounded=["flip"])
+
+    assert check(system, bounds=Bounds({})).states == 3

@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import pickle
+import sqlite3
+import struct
 import time
-from datetime import datetime, timedelta
+import zlib
+from contextlib import closing
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 
 from checker import Bounds, ObjectSystem, check
+from checker.objects.world.time_jumps import MAX_FREE_SLEEPS
 
 SUSPECT_S = 5
 
@@ -85,3 +93,136 @@ class Poller(Dates):
 
 def test_a_date_that_timers_leave_behind_is_named():
     assert "keeps a time as a date" in search(Poller).not_explored
+
+
+def in_file(encode, decode):
+    return lambda time: Path("lease").write_bytes(encode(time)) and None, lambda _: decode(Path("lease").read_bytes())
+
+
+def in_database(convert):
+    def ask(sql, *values):
+        with closing(sqlite3.connect("db", isolation_level=None)) as database:
+            return database.execute(sql, values).fetchone()
+
+    return lambda time: ask("CREATE TABLE t AS SELECT ?", convert(time)), lambda _: ask("SELECT * FROM t")[0]
+
+
+PLACES = {  # how a time is stored, and how it is read
+    "json": in_file(lambda time: json.dumps({"at": time}).encode(), lambda data: json.loads(data)["at"]),
+    "pickle": in_file(pickle.dumps, pickle.loads),
+    "struct": in_file(lambda time: struct.pack("<q", int(time * 1e3)), lambda data: struct.unpack("<q", data)[0] / 1e3),
+    "name": (lambda time: Path(f"{time}").touch(), lambda _: float(next(Path().iterdir()).name)),
+    "real column": in_database(lambda time: time + 0.25),
+    "integer column": in_database(int),
+    "text": (str, float),
+    "date": (
+        lambda time: datetime.fromtimestamp(time, UTC).isoformat(),
+        lambda text: datetime.fromisoformat(text).timestamp(),
+    ),
+    "tuple": (lambda time: ([], int(time)), lambda kept: kept[1]),
+}
+HIDDEN = in_file(
+    lambda time: zlib.compress(b"%f" % time * 9, 1)[::-1], lambda data: float(zlib.decompress(data[::-1])[:12])
+)
+
+
+def stored(place):
+    """Return a class that is `late` only between 5 and 20 seconds after a time that it has stored."""
+    store, load = place
+
+    class Stored:
+        def __init__(self):
+            self.kept, self.verdict = store(time.time()), ""
+
+        def look(self):
+            self.verdict = "late" if 5 < time.time() - load(self.kept) < 20 else ""
+
+    return Stored
+
+
+@pytest.mark.parametrize(("place", "clock"), [*((place, time.time) for place in PLACES), ("json", time.monotonic)])
+def test_a_jump_ends_just_after_a_stored_deadline(place, clock):
+    store, load = PLACES[place]
+
+    class Lease:
+        def __init__(self):
+            self.kept, self.verdict = store(clock() + 3600), ""
+
+        def look(self):
+            self.verdict = "late" if clock() > load(self.kept) else ""
+
+    assert search(Lease, time_jumps=1).violations[0].trace.schedule[0].startswith("time_jump it (3600.")
+
+
+def test_a_jump_reaches_a_deadline_that_cannot_be_found():
+    store, load = HIDDEN
+
+    class Lease:
+        def __init__(self):
+            self.verdict = store(time.time() + 3600)
+
+        def look(self):
+            self.verdict = time.time() > load(None)
+
+    assert search(Lease, time_jumps=1).verdict == "fail"
+
+
+def test_a_jump_reaches_a_deadline_in_a_message():
+    def on_message(node, sender, message):
+        if node.name == "client":
+            node.send(sender, message)
+        elif time.time() > message:
+            raise TimeoutError
+
+    events = {"grant": lambda node: node.name == "server" and node.send("client", time.time() + 5)}
+    system = ObjectSystem(["server", "client"], lambda _name, node: node, on_message, events=events)
+
+    assert check(system, bounds=Bounds({"grant": 1})).verdict == "pass"
+    assert check(system, bounds=Bounds({"grant": 1, "time_jumps": 1})).verdict == "fail"
+
+
+async def wait(_thing):
+    await asyncio.sleep(3)
+
+
+@pytest.mark.parametrize("place", PLACES)
+@pytest.mark.parametrize("sleep", [lambda _thing: time.sleep(3), wait], ids=["sleep", "timer"])
+def test_sleeps_and_timers_let_a_stored_time_age(place, sleep):
+    kind = stored(PLACES[place])
+    system = ObjectSystem(["it"], lambda _name, _node: kind(), events={"look": kind.look, "sleep": sleep})
+
+    def verdict(sleeps):
+        bounds = Bounds({"look": 1, "sleep": sleeps})
+        return check(system, properties=[lambda nodes: not nodes["it"].verdict], bounds=bounds).verdict
+
+    assert (verdict(1), verdict(2)) == ("pass", "fail")
+
+
+def test_sleeps_without_a_budget_end_and_name_the_stored_time():
+    kind = stored(PLACES["json"])
+    events = {"sleep": lambda _thing: time.sleep(3)}
+
+    report = check(ObjectSystem(["it"], lambda *_: kind(), events=events, unbounded=["sleep"]), bounds=Bounds({}))
+
+    assert (report.states, "keeps a time as a date" in report.not_explored) == (1 + MAX_FREE_SLEEPS, True)
+
+
+def test_the_monotonic_clocks_of_two_nodes_are_unrelated():
+    system = ObjectSystem(["a", "b"], lambda _name, _node: [time.monotonic(), time.time()])
+    one, other = system.initial("a"), system.initial("b")
+
+    assert (abs(one[0] - other[0]) > 3600, one[1] == other[1]) == (True, True)
+
+
+def test_a_power_failure_sets_the_monotonic_clock_back_and_a_restart_does_not():
+    def make(_name, _node):
+        if not Path("since").exists():
+            Path("since").write_text(str(time.monotonic()))
+        return [time.monotonic() >= float(Path("since").read_text())]
+
+    def verdict(crashes):
+        return check(
+            ObjectSystem(["a"], make), properties=[lambda nodes: nodes["a"][0]], bounds=Bounds(crashes)
+        ).verdict
+
+    assert (verdict({"restarts": 1}), verdict({"power_failures": 1})) == ("pass", "fail")

@@ -199,7 +199,7 @@ class Clocked(Toy):
 
     def __init__(self, node: Node) -> None:
         super().__init__(node)
-        self.due = time.time() + 5
+        self.due = time.monotonic() + 5
         self.began = datetime.now()
         self.drawn = random.random()
         self.id = uuid.uuid4()
@@ -217,7 +217,7 @@ class Clocked(Toy):
 
 @dataclass
 class Stamp:
-    at: float = field(default_factory=time.monotonic)
+    at: float = field(default_factory=time.time)
 
 
 @attrs.frozen

@@ -10,11 +10,9 @@ from __future__ import annotations
 
 import asyncio
 import bisect
-import gc
 import itertools
 import logging
 import sys
-import types
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -23,8 +21,9 @@ from typing import Any, Final, NoReturn
 
 from attrs import frozen
 
-from checker.objects.ground.clock import Instant
+from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
+from checker.objects.runtimes.aio.failed_tasks import can_be_awaited
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
 from checker.objects.runtimes.aio.sockets import SPLIT_GAP, Sockets
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
@@ -42,7 +41,6 @@ from checker.objects.world.guard import StepInterrupted
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
 
-_CONTAINERS: Final = (list, tuple, set, frozenset, dict, types.CoroutineType, types.GeneratorType)
 _SAID_BY_GARBAGE: Final = ("was never retrieved", "was destroyed but it is pending!")  # when it is collected: any time
 PAUSED: Final = "the loop pauses"
 TURN_GAP: Final = (
@@ -247,7 +245,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         possible = self.timers[:1] if in_order else self.timers
         chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
         timer = self.timers.pop(chosen.place)
-        self.node.now = max(self.node.now, float(timer.when()))
+        self.node.sleep_until(timer.when())
         self._ready.append(timer)
 
     def has_unfinished_work(self) -> bool:
@@ -333,7 +331,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         if calls:
             calls[0].finish()
         elif self.timers and not self.sockets.connections and not self.sockets.endpoints:
-            self.node.now = max(self.node.now, float(self.timers[0].when()))
+            self.node.sleep_until(self.timers[0].when())
             self._ready.append(self.timers.pop(0))
         else:
             self.close_tasks()
@@ -390,24 +388,11 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         failed: list[Any] = [task for task in done if not task.cancelled() and task._log_traceback]
         self.tasks.difference_update(done)
         for task in sorted(failed, key=lambda one: (one.get_name(), repr(one._exception))):
-            if self._is_in_a_frame(task):
+            if can_be_awaited(task, [one for one in self.tasks if not one.done()], self.node.gaps):
                 self.tasks.add(task)
             else:
                 message = f"{task.get_name()} raised, and nobody awaits it"
                 self.call_exception_handler({"message": message, "exception": task.exception(), "task": task})
-
-    def _is_in_a_frame(self, wanted: asyncio.Task[Any]) -> bool:
-        """Check whether a coroutine that still runs has *wanted* in a variable, or in a list there."""
-        found: list[Any] = [task.get_coro() for task in self.tasks if not task.done()]
-        known = set(map(id, found))
-        while found:
-            for part in gc.get_referents(found.pop()):
-                if part is wanted:
-                    return True
-                if isinstance(part, _CONTAINERS) and id(part) not in known:
-                    known.add(id(part))
-                    found.append(part)
-        return False
 
     # --- callbacks and timers -----------------------------------------------------------------------------------------
 
@@ -426,9 +411,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
     def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
         """Call *callback* when the search fires the timer, or in this step if it is due."""
         timer = asyncio.TimerHandle(Instant(when), callback, args, self, context)
-        if when <= self.time():
+        now = float(self.time())
+        if when <= now:
             self._due.append(timer)
-        else:
+        elif when < now + NEVER_S:  # else it means "for ever", or is a time of the wall clock
             bisect.insort_right(self.timers, timer, key=lambda one: one.when())
         return timer
 
@@ -436,8 +422,8 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         self.timers = [timer for timer in self.timers if timer is not handle]
 
     def time(self) -> float:
-        """Return the time of the node's clock."""
-        return self.node.time()
+        """Return the time of the node's monotonic clock."""
+        return self.node.monotonic()
 
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
         """Return the future of func(*args), which runs in this step or in a later one."""
@@ -551,7 +537,7 @@ def _name_of(timer: asyncio.TimerHandle) -> str:
         return f"timeout in {place_of(getattr(owner, '_host_task', None))}"
     if isinstance(owner, LoopTimer):
         return str(getattr(owner.function, "__qualname__", "timer"))
-    if getattr(callback, "__module__", "").partition(".")[0] != "asyncio":
+    if str(getattr(callback, "__module__", "")).partition(".")[0] != "asyncio":
         return str(name)
     futures = [one for one in timer._args if isinstance(one, asyncio.Future)]
     tasks = [getattr(waiting, "__self__", None) for future in futures for waiting, _ in future._callbacks or ()]

@@ -1,0 +1,131 @@
+"""Leads every clock of Python, and every way to wait, to the running node.
+
+The wall clock and the monotonic clock advance together. They are years apart, as on a real machine.
+"""
+
+from __future__ import annotations
+
+import datetime
+import errno
+import math
+import operator
+import select
+import threading
+import time
+import types
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_class_method, referrers
+from checker.objects.world.callers import is_called_by_service
+from checker.objects.world.disk import fail
+from checker.objects.world.refusals import REPLACE, refusal
+
+WALL_GAP: Final = (
+    "the code reads the wall clock, which only went forward and was right, but a real one can be set back: measure "
+    "durations with time.monotonic()"
+)
+_PROCESSOR_GAP: Final = "the code reads the time of the processor, which stood still"
+_PROCESSOR_S: Final = 0.125
+
+
+def wall_time() -> float:
+    """Return what `time.time` does."""
+    node = RUNNING.node
+    if WALL_GAP not in node.gaps and is_called_by_service():
+        node.gaps.add(WALL_GAP)
+    now: float = node.time()
+    return now
+
+
+def _monotonic_time() -> float:
+    now: float = RUNNING.node.monotonic()
+    return now
+
+
+def _processor_time() -> float:
+    RUNNING.node.gaps.add(_PROCESSOR_GAP)
+    return _PROCESSOR_S
+
+
+def _clock_named(name: str) -> Callable[[], float]:
+    if "CPU" in name:
+        return _processor_time
+    return wall_time if name in ("CLOCK_REALTIME", "CLOCK_TAI") else _monotonic_time
+
+
+_BY_NUMBER: Final = {getattr(time, name): _clock_named(name) for name in dir(time) if name.startswith("CLOCK_")}
+
+
+def _numbered_time(number: int, /) -> float:
+    return _BY_NUMBER[number]() if number in _BY_NUMBER else fail(errno.EINVAL)
+
+
+def install() -> None:
+    """Redirect the clocks and the waits."""
+    clocks: dict[str, Callable[..., float]] = {"time": wall_time, "clock_gettime": _numbered_time}
+    clocks |= dict.fromkeys(("monotonic", "perf_counter"), _monotonic_time)
+    clocks |= dict.fromkeys(("process_time", "thread_time"), _processor_time)
+    for name, clock in clocks.items():
+        if hasattr(time, name):
+            redirect(getattr(time, name), clock)
+            redirect(getattr(time, f"{name}_ns"), partial(_in_nanoseconds, clock))
+    for convert in (time.gmtime, time.localtime, time.ctime):
+        redirect(convert, partial(_at_present, convert))
+    redirect(time.asctime, lambda moment=None: original(time.asctime)(moment or time.localtime()))
+    redirect(time.strftime, lambda form, moment=None: original(time.strftime)(form, moment or time.localtime()))
+    redirect(time.sleep, _sleep)
+    redirect(select.select, _select)
+    redirect(threading.Condition.wait, _wait)
+    methods = {"now": _now, "utcnow": _utcnow, "today": _today}
+    for found in referrers(datetime.datetime, datetime.date):  # such as `default_factory=datetime.now`
+        if type(found) is types.BuiltinFunctionType and found.__name__ in methods:
+            redirect(found, partial(methods[found.__name__], found.__self__))
+    for name, method in methods.items():
+        redirect_class_method(datetime.date if name == "today" else datetime.datetime, name, method)
+
+
+def _in_nanoseconds(clock: Callable[..., float], *given: Any) -> int:
+    return round(clock(*given) * 10**6) * 1000
+
+
+def _at_present(convert: Function, seconds: float | None = None) -> Any:
+    return original(convert)(wall_time() if seconds is None else seconds)
+
+
+def _now(kind: Any, tz: Any = None) -> Any:
+    return kind.fromtimestamp(wall_time(), tz)
+
+
+def _utcnow(kind: Any) -> Any:
+    return _now(kind, datetime.UTC).replace(tzinfo=None)
+
+
+def _today(kind: Any) -> Any:
+    return kind.fromtimestamp(wall_time())
+
+
+def _sleep(seconds: float, /) -> None:
+    if not isinstance(seconds, float):
+        seconds = operator.index(seconds)
+    if math.isinf(seconds):
+        raise OverflowError("timestamp too large to convert to C _PyTime_t")
+    if not seconds >= 0:
+        raise ValueError("sleep length must be non-negative")
+    RUNNING.node.sleep(seconds)
+
+
+def _select(read: Any, write: Any, error: Any, timeout: float | None = None) -> tuple[Any, Any, Any]:
+    """Wait for files. Without any, this is another way to sleep."""
+    if read or write or error or timeout is None:
+        refusal(f"waits for a real file or socket (select.select), and nobody would answer: {REPLACE}")()
+    _sleep(timeout or 0)
+    return [], [], []
+
+
+def _wait(condition: threading.Condition, timeout: float | None = None) -> Any:
+    """Wait for another thread. A node has none, so the time runs out."""
+    if timeout is not None:
+        RUNNING.node.sleep(timeout)
+    return original(threading.Condition.wait)(condition, None if timeout is None else 0)

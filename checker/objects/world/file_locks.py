@@ -1,0 +1,101 @@
+"""The functions of `fcntl` for the files of the running node.
+
+A lock of `flock` belongs to an open file, so two files of one process exclude each other. A lock of `lockf` belongs to
+the process, and a node has only one: it is always granted.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import struct
+import sys
+from typing import Any, Final
+
+from checker.objects.ground.redirects import original, redirect
+from checker.objects.world import disk, file_calls
+from checker.objects.world.guard import refuse
+from checker.objects.world.refusals import REPLACE
+
+_WAITS: Final = (
+    "waits for a lock on {!r} that another open file of the same node holds, and nothing can free it during a step: "
+    "ask with fcntl.LOCK_NB, and try again later"
+)
+_CLONE_FILE: Final = 0x40049409  # the request FICLONE, which most file systems lack
+
+
+def install(fcntl: Any) -> None:
+    """Redirect the functions of the module *fcntl*."""
+    for function in (flock, lockf, ioctl):
+        redirect(getattr(fcntl, function.__name__), function)
+    redirect(fcntl.fcntl, control)
+
+
+def _number_of(fd: Any) -> int:
+    number: int = fd if isinstance(fd, int) else fd.fileno()
+    if number < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({number})")
+    return number
+
+
+def flock(fd: Any, operation: int, /) -> None:
+    """Take or free the lock of an open file. A change of its kind frees the old lock first, as on Linux."""
+    import fcntl
+
+    target, wanted = disk.opened(_number_of(fd)), operation & ~fcntl.LOCK_NB
+    if wanted not in (fcntl.LOCK_SH, fcntl.LOCK_EX, fcntl.LOCK_UN):
+        disk.fail(errno.EINVAL)
+    disk.set_or_forget(target, "lock", 0)
+    if wanted == fcntl.LOCK_UN:
+        return
+    subject = target.file or target.path
+    held = {other.lock for other in disk.descriptors().values() if (other.file or other.path) == subject} - {0}
+    if held and fcntl.LOCK_EX in (wanted, *held):
+        if not operation & fcntl.LOCK_NB:
+            refuse(_WAITS.format(disk.shown_path(target.path)))
+        disk.fail(errno.EWOULDBLOCK)
+    target.lock = wanted
+
+
+def lockf(fd: Any, command: int, *_range: int) -> None:
+    """Grant a lock of the process, if the file was opened for the access that it guards."""
+    import fcntl
+
+    access = disk.opened(_number_of(fd)).flags & file_calls.ACCESS
+    if command != fcntl.LOCK_UN:
+        if not command & (fcntl.LOCK_SH | fcntl.LOCK_EX):
+            raise ValueError("unrecognized lockf argument")
+        if access == (os.O_WRONLY if command & fcntl.LOCK_SH else os.O_RDONLY):
+            disk.fail(errno.EBADF)
+
+
+def control(fd: Any, command: int, argument: Any = 0, /) -> Any:
+    """Do what `fcntl.fcntl` does."""
+    import fcntl
+
+    number = _number_of(fd)
+    if number in file_calls.STANDARD_STREAMS and command in (fcntl.F_GETFL, fcntl.F_GETFD):
+        return original(fcntl.fcntl)(number, command)
+    target, changeable = disk.opened(number), os.O_APPEND | os.O_NONBLOCK
+    if command == fcntl.F_GETFL:
+        return target.flags & ~(os.O_CREAT | os.O_EXCL | os.O_TRUNC | os.O_CLOEXEC)
+    if command == fcntl.F_GETFD:
+        return fcntl.FD_CLOEXEC
+    if command in (fcntl.F_SETLK, fcntl.F_SETLKW):
+        return bytes(argument)
+    if command == fcntl.F_GETLK and sys.platform == "linux":  # its structure begins with the kind of the lock
+        return struct.pack("h", fcntl.F_UNLCK) + bytes(argument)[2:]
+    if command == fcntl.F_SETFL:
+        target.flags = target.flags & ~changeable | argument & changeable
+    elif command == getattr(fcntl, "F_FULLFSYNC", None):
+        file_calls.fsync(number)
+    elif command != fcntl.F_SETFD:  # a node starts no process that could inherit the file
+        refuse(f"calls fcntl.fcntl with the command {command}, which the files of a node lack: {REPLACE}")
+    return 0
+
+
+def ioctl(_fd: Any, request: int, *_given: Any) -> None:
+    """Decline to clone a file, so that the caller copies it. Refuse every other request."""
+    if request != _CLONE_FILE:
+        refuse(f"calls fcntl.ioctl, which would reach the real machine: {REPLACE}")
+    disk.fail(errno.EOPNOTSUPP)

@@ -1,0 +1,113 @@
+"""What `os.stat` says of a node's file or folder, and its permissions."""
+
+from __future__ import annotations
+
+import os
+import stat as modes
+import zlib
+from collections.abc import Iterator
+from typing import Any, Final
+
+from checker.objects.ground.clock import START
+from checker.objects.ground.redirects import RUNNING, original
+from checker.objects.world import disk
+from checker.objects.world.callers import calling_module
+from checker.objects.world.database_files import is_log
+from checker.objects.world.disk import File
+
+FOLDER_MODE: Final = 0o755
+_TIMES_GAP: Final = "the code reads the times of files, which were all the same: keep a time in the file or in its name"
+_RIGHTS_GAP: Final = "the code takes rights to a file or folder from its owner, who could still use it, as root can"
+_LOG_GAP: Final = (
+    "the code reads the size of a write-ahead log of SQLite, which had each page once: a real one has every version"
+)
+_FOLDER_INODES: Final = 1 << 32  # and above; those of files count from 1
+_FIELDS: Final = ("mode", "ino", "dev", "nlink", "uid", "gid", "size", "atime", "mtime", "ctime")
+
+
+class Status:
+    """Does what `os.stat_result` does. Times are not kept: they would make every state a new one."""
+
+    st_dev = st_rdev = st_flags = st_file_attributes = st_reparse_tag = 0
+    st_uid, st_gid = (os.getuid(), os.getgid()) if hasattr(os, "getuid") else (0, 0)
+    st_blksize = 4096
+
+    def __init__(self, path: str, file: File | None) -> None:
+        self._subject = path if file is None else file
+        if file is None:
+            self.st_mode, self._size = modes.S_IFDIR | RUNNING.node.memory.folder_modes.get(path, FOLDER_MODE), 4096
+            self.st_nlink = 2 + sum(map(disk.is_folder, disk.children(path)))
+        else:
+            self.st_mode, self._size = modes.S_IFREG | file.mode, len(file.data)
+            self.st_nlink = list(disk.names().values()).count(file)
+        self.st_blocks = -(-self._size // self.st_blksize) * 8
+
+    @property
+    def st_ino(self) -> int:
+        """Return a number that no other file of the node has ever had. A file gets it when code first asks."""
+        file, memory = self._subject, RUNNING.node.memory
+        if isinstance(file, str):
+            return _FOLDER_INODES + zlib.crc32(os.fsencode(file))
+        if not file.inode:
+            file.inode = memory.inodes = memory.inodes + 1
+        return file.inode
+
+    @property
+    def st_size(self) -> int:
+        """Return the number of bytes."""
+        if isinstance(self._subject, File) and is_log(self._subject.data):
+            _note(_LOG_GAP)
+        return self._size
+
+    @property
+    def st_mtime(self) -> float:
+        """Return the time at which the node's clock began."""
+        _note(_TIMES_GAP)
+        return START
+
+    @property
+    def st_mtime_ns(self) -> int:
+        """Return the same in nanoseconds."""
+        return int(self.st_mtime) * 10**9
+
+    st_atime = st_ctime = st_birthtime = st_mtime
+    st_atime_ns = st_ctime_ns = st_mtime_ns
+
+    def __len__(self) -> int:
+        return len(_FIELDS)
+
+    def __iter__(self) -> Iterator[int]:
+        return map(self.__getitem__, range(len(_FIELDS)))
+
+    def __getitem__(self, place: Any) -> Any:
+        return tuple(self)[place] if isinstance(place, slice) else int(getattr(self, f"st_{_FIELDS[place]}"))
+
+    def __eq__(self, other: Any) -> bool:
+        return isinstance(other, Status | tuple) and tuple(self) == tuple(other)
+
+    def __hash__(self) -> int:
+        return hash(tuple(self))
+
+
+def _note(gap: str) -> None:
+    if calling_module() != "shutil":  # it only copies what it reads
+        RUNNING.node.gaps.add(gap)
+
+
+def is_same_file(one: Any, other: Any) -> bool:
+    """Do what `os.path.samestat` does, without giving the files numbers: `shutil` asks before each copy."""
+    if type(one) is Status and type(other) is Status:
+        return one._subject == other._subject
+    return bool(original(os.path.samestat)(one, other))
+
+
+def set_mode(path: str, file: File | None, mode: int) -> None:
+    """Set the permissions of a file, or of the folder at *path*."""
+    mode, memory = modes.S_IMODE(mode), RUNNING.node.memory
+    if ~mode & (0o700 if file is None else 0o600):
+        RUNNING.node.gaps.add(_RIGHTS_GAP)
+    if file is not None:
+        disk.set_or_forget(file, "mode", mode)
+    else:
+        found = sorted({**memory.folder_modes, path: mode}.items())
+        disk.set_or_forget(memory, "folder_modes", {name: one for name, one in found if one != FOLDER_MODE})

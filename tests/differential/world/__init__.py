@@ -1,0 +1,1 @@
+"""Calls that must give the same results on the real machine and in a step."""

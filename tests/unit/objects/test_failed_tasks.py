@@ -1,0 +1,76 @@
+"""The exception of a task is a violation once no running task can await it."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+import pytest
+
+from checker import Bounds, ObjectSystem, check
+
+
+async def fail():
+    raise TimeoutError
+
+
+class Service:
+    def __init__(self):
+        self.count = self.calls = 0
+
+    async def gathers(self):
+        await asyncio.gather(fail(), asyncio.sleep(1), return_exceptions=True)
+
+    def gathers_in_the_background(self):
+        self.gathered = asyncio.gather(fail(), asyncio.sleep(1), return_exceptions=True)
+
+    async def awaits_an_attribute(self):
+        self.task = asyncio.create_task(fail())
+        await asyncio.sleep(1)
+        with suppress(TimeoutError):
+            await self.task
+
+    async def gathers_without_collecting(self):
+        await asyncio.gather(fail(), asyncio.sleep(1))
+
+    async def only_waits_for_the_end(self):
+        await asyncio.wait([asyncio.create_task(fail()), asyncio.create_task(asyncio.sleep(1))])
+
+    async def only_cancels_an_attribute(self):
+        self.task = asyncio.create_task(fail())
+        await asyncio.Event().wait()
+        self.task.cancel()
+
+    async def adds_across_a_look_up(self):
+        count = self.count
+        await asyncio.get_running_loop().getaddrinfo("peer", 80)
+        self.count, self.calls = count + 1, self.calls + 1
+
+
+def search(event, count=1, **named):
+    system = ObjectSystem(["a"], lambda _name, _node: Service(), events={"go": event})
+    return check(system, bounds=Bounds({"go": count}), **named)
+
+
+@pytest.mark.parametrize("event", [Service.gathers, Service.gathers_in_the_background, Service.awaits_an_attribute])
+def test_an_exception_that_is_collected_later_is_no_violation(event):
+    report = search(event)
+
+    assert report.verdict == "pass", report
+    assert ("through an attribute" in (report.not_explored or "")) == (event is Service.awaits_an_attribute)
+
+
+@pytest.mark.parametrize(
+    "event", [Service.gathers_without_collecting, Service.only_waits_for_the_end, Service.only_cancels_an_attribute]
+)
+def test_an_exception_that_nothing_collects_is_a_violation(event):
+    assert "TimeoutError" in search(event).violations[0].reason
+
+
+def test_other_events_come_during_the_look_up_of_a_name():
+    def counts_each_call(nodes):
+        return nodes["a"].count == nodes["a"].calls
+
+    report = search(Service.adds_across_a_look_up, 2, properties=[counts_each_call])
+
+    assert report.violations[0].property == "counts_each_call"

@@ -1,0 +1,68 @@
+"""A folder is listed in no fixed order."""
+
+from __future__ import annotations
+
+import glob
+import itertools
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, ObjectSystem, check
+
+LISTINGS = {
+    "listdir": lambda: os.listdir("log"),  # noqa: PTH208
+    "scandir": lambda: [entry.name for entry in os.scandir("log")],
+    "walk": lambda: next(os.walk("log"))[2],
+    "fwalk": lambda: [name for _, _, names, _ in os.fwalk("log") for name in names],
+    "glob": lambda: glob.glob("*", root_dir="log"),  # noqa: PTH207
+    "iterdir": lambda: [path.name for path in Path("log").iterdir()],
+    "rglob": lambda: [path.name for path in Path("log").rglob("?")],
+}
+
+
+def search(act, names):
+    """Return the report of one step that calls *act* beside files with *names*, and all its results."""
+    files = {f"log/{name}": "" for name in names}
+    events = {"list": lambda found: found.extend(act())}
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, files=files)
+    report = check(system, bounds=Bounds({"list": 1}))
+    return report, {"".join(state) for state in system.states("a")[1:]}
+
+
+@pytest.mark.parametrize("name", LISTINGS)
+def test_three_names_come_in_every_order(name):
+    report, found = search(LISTINGS[name], "abc")
+
+    assert found == set(map("".join, itertools.permutations("abc")))
+    assert report.not_explored is None
+
+
+def test_more_names_come_in_some_orders_and_the_report_says_so():
+    report, found = search(LISTINGS["listdir"], "abcd")
+
+    assert found == {"abcd", "dcba", "bdac"}
+    assert "any order" in report.not_explored
+
+
+def test_code_that_sorts_the_names_gets_no_further_state():
+    assert search(lambda: sorted(LISTINGS["listdir"]()), "abc")[0].states == 2
+
+
+def test_removing_a_tree_has_one_outcome():
+    report, _ = search(lambda: shutil.rmtree("log") or "", "abcd")
+
+    assert (report.transitions, report.not_explored) == (1, None)
+
+
+def test_the_first_make_names_its_order_and_a_restart_tries_another():
+    system = ObjectSystem(["a"], lambda _name, _node: LISTINGS["listdir"](), files={"log/a": "", "log/b": ""})
+    passed, failed = (
+        check(system, properties=[lambda nodes: nodes["a"][0] == "a"], bounds=Bounds({budget: 1}))
+        for budget in ("time_jumps", "restarts")
+    )
+
+    assert "any order" in passed.not_explored
+    assert failed.violations[0].trace.schedule == ("restart a (lists folders in reverse)",)
