@@ -8,8 +8,8 @@ _LAYERS: Final = {
     "snapshots survey variables",
     "views": "attributes frozen_copies pictures pure_methods",
     "world": "databases disk file_calls files guard node output randomness refusals replacements time_jumps",
-    "world.network": "addresses packets payloads",
-    "runtimes.aio": "event_loop executors loop_network raw_sockets sockets stand_ins transports turns",
+    "world.network": "addresses packets payloads raw_sockets sockets",
+    "runtimes.aio": "event_loop executors loop_network stand_ins transports turns",
     "steps": "control runner state",
     "audit": "differences fresh judge superfluous",
 }
@@ -19,13 +19,21 @@ MODULES: Final = {
     for name in names.split()
 }
 
-# Two modules have left their names to the packages that they are in.
-_MOVED_DOWN: Final = {
-    "views.object_view": "ABSENT Items ObjectReader ObjectView Question ViewParts as_view base_of member_of parts_of "
-    "remember",
-    "world.boundary": "LIBRARY_HOOKS LibraryHooks install",
+# The names that an old module had, by the module that has them now.
+_MOVED_NAMES: Final = {
+    "event_loop": {"runtimes.base": "LOOP_TURN"},
+    "runner": {"runtimes.base": "TIMER", "steps.driver": "Make OnMessage POWER_FAILURE RESTART START"},
+    "sockets": {"runtimes.aio.transports": "SPLIT_GAP StreamServer"},
+    "turns": {"ground.choices": "Unfinished"},
+    "views": {
+        "views.object_view": "ABSENT Items ObjectReader ObjectView Question ViewParts as_view base_of member_of "
+        "parts_of remember"
+    },
+    "world": {"world.boundary": "LIBRARY_HOOKS LibraryHooks install"},
 }
 NAMES: Final = {
-    f"checker.objects.{module.partition('.')[0]}": {name: f"checker.objects.{module}:{name}" for name in names.split()}
-    for module, names in _MOVED_DOWN.items()
+    f"checker.objects.{old}": {
+        name: f"checker.objects.{module}:{name}" for module, names in homes.items() for name in names.split()
+    }
+    for old, homes in _MOVED_NAMES.items()
 }

@@ -34,6 +34,17 @@ class Chosen:
 NodeEvent: TypeAlias = Event | Chosen
 
 
+@frozen(repr=False)
+class Unfinished:
+    """An option of the event `loop_turn`: work that an earlier step has left."""
+
+    name: str
+    finish: Callable[[], None]
+
+    def __repr__(self) -> str:
+        return self.name
+
+
 def without_options(event: NodeEvent) -> Event:
     """Return what happens to the node, whatever it chooses."""
     return event.event if isinstance(event, Chosen) else event

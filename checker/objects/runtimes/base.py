@@ -32,10 +32,11 @@ class Runtime(Protocol):
     def start(self, node: Node, make: Action) -> Any:
         """Start a process, and return the object that *make* gives."""
 
-    def handle(self, node: Node, act: Action, name: str) -> Any:
+    def handle(self, node: Node, act: Action, name: str | None) -> Any:
         """Call *act*, and run the node until all of its code waits. Return False if *act* did.
 
-        Raise the first exception that the code does not handle. *name* is that of the event, for errors.
+        Raise the first exception that the code does not handle. *name* is that of the event. It is None for an
+        action of the sockets or of the runtime itself.
         """
 
     def pending_events(self, node: Node) -> Mapping[str, Action]:

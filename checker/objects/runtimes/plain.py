@@ -21,7 +21,7 @@ class PlainRuntime:
         """Return the object that *make* gives."""
         return self.handle(node, make, "make")
 
-    def handle(self, node: Node, act: Action, name: str) -> Any:
+    def handle(self, node: Node, act: Action, name: str | None) -> Any:
         """Return what *act* returns. Raise UsageError for a coroutine, which nobody would run."""
         result = act()
         if type(result) is types.CoroutineType:

@@ -19,7 +19,6 @@ from checker.errors import CheckerError
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
 from checker.objects.runtimes.aio.runtime import AsyncioRuntime
-from checker.objects.runtimes.aio.sockets import Sockets
 from checker.objects.runtimes.aio.stand_ins import redirect_loops
 from checker.objects.runtimes.base import Action, Runtime
 from checker.objects.runtimes.plain import PlainRuntime
@@ -29,6 +28,7 @@ from checker.objects.world import disk
 from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.addresses import AddressBook
 from checker.objects.world.network.packets import Datagram, Segment
+from checker.objects.world.network.sockets import Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.randomness import FIXED
@@ -229,15 +229,24 @@ class NodeDriver:
         if node.memory.unsent:
             node.sends += node.memory.unsent
             del node.memory.unsent
-        name = event.kind if isinstance(event, Local) else "on_message"
-        return self.control.context.run(self.runtime.handle, node, self._action(node, event, unpack), name) is not False
+        act, name = self._own_action(node, event), None
+        if act is None:
+            act, name = self._action(node, event, unpack), getattr(event, "kind", "on_message")
+        return self.control.context.run(self.runtime.handle, node, act, name) is not False
+
+    def _own_action(self, node: Node, event: Event) -> Action | None:
+        """Return the action for an event of the sockets or of the runtime, and None for any other."""
+        if isinstance(event, Deliver):
+            is_packet = type(event.message) in (Datagram, Segment)
+            return partial(node.memory.sockets.receive, event.source, event.message) if is_packet else None
+        if type(event) is Local and event.kind in self.runtime.kinds and event.kind not in self.program.events:
+            return self.runtime.pending_events(node).get(event.kind, _impossible)
+        return None
 
     def _action(self, node: Node, event: Event, unpack: Callable[[Any], Any]) -> Action:
         memory = node.memory
         program = self._program_for(type(memory.object))
         if isinstance(event, Deliver):
-            if type(event.message) in (Datagram, Segment):
-                return partial(memory.sockets.receive, event.source, event.message)
             return partial(_always_possible, program.on_message, memory.object, event.source, unpack(event.message))
         if isinstance(event, Disconnected):
             return partial(self._disconnect, program, memory, event.peer)
@@ -250,9 +259,7 @@ class NodeDriver:
             return partial(program.events[event.kind], memory.object)
         if event.kind == START:
             return lambda: bool(node.sends)
-        if event.kind == TIME_JUMP:
-            return partial(jump, node)
-        return self.runtime.pending_events(node).get(event.kind, _impossible)
+        return partial(jump, node) if event.kind == TIME_JUMP else _impossible
 
     def _disconnect(self, program: UserProgram, memory: NodeMemory, peer: ActorId) -> Any:
         """Tell the sockets of the node and its object that the connection to *peer* was lost."""

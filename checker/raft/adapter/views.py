@@ -16,7 +16,7 @@ from checker.model.description import describe_as_message, show
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.memory.messages import pack, unpack
-from checker.objects.runtimes.aio.sockets import Datagram, Segment
+from checker.objects.world.network.packets import Datagram, Segment
 from checker.raft.view import (
     APPEND,
     APPENDED,

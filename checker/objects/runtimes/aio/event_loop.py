@@ -21,15 +21,15 @@ from typing import Any, Final, NoReturn
 
 from attrs import frozen
 
+from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
 from checker.objects.runtimes.aio.failed_tasks import can_be_awaited
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
-from checker.objects.runtimes.aio.sockets import SPLIT_GAP, Sockets
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
+from checker.objects.runtimes.aio.transports import SPLIT_GAP
 from checker.objects.runtimes.aio.turns import (
     STEP,
-    Unfinished,
     is_service_callback,
     name_of,
     place_of,
@@ -38,6 +38,7 @@ from checker.objects.runtimes.aio.turns import (
     task_of,
 )
 from checker.objects.world.guard import StepInterrupted
+from checker.objects.world.network.sockets import Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
 
@@ -121,13 +122,15 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
     # --- what the search calls ----------------------------------------------------------------------------------------
 
-    def run(self, act: Callable[[], Any]) -> Any:
+    def run(self, act: Callable[[], Any], *, is_service: bool = True) -> Any:
         """Call *act*, then run everything that is ready. If *act* returned a coroutine, return its task.
 
+        Without *is_service*, *act* belongs to the loop or the sockets.
         Raise the first exception that nobody handles: in a callback, or in a task that nobody awaits.
         """
         self.node.numbers = itertools.count()
         STEP.begin()
+        STEP.has_run_service = is_service
         with self._running():
             result = self._run_step(act)
         self._is_made = True
@@ -241,7 +244,6 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
 
         It is the next timer if they fire *in_order*. Otherwise the search chooses.
         """
-        STEP.has_run_service = False
         possible = self.timers[:1] if in_order else self.timers
         chosen = self.node.choose([PendingTimer(_name_of(timer), place) for place, timer in enumerate(possible)])
         timer = self.timers.pop(chosen.place)
@@ -257,7 +259,6 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         work = [*self._threads.unfinished(), *self.sockets.unfinished()]
         if self._ready or self._due:
             work.append(Unfinished(self._name_of_next_turn(), _continue))
-        STEP.has_run_service = False
         self.node.choose(work).finish()
 
     def _name_of_next_turn(self) -> str:

@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, Final
 
-from checker.objects.runtimes.aio.turns import STEP, Unfinished, name_of
+from checker.objects.ground.choices import Unfinished
+from checker.objects.runtimes.aio.turns import STEP, name_of
 from checker.objects.world.node import Node
 
 AWAIT_GAP: Final = (

@@ -7,13 +7,14 @@ import inspect
 import socket
 import sys
 import types
+from functools import partial
 from typing import Any, Final
 
 from checker.errors import UsageError
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
-from checker.objects.runtimes.aio.raw_sockets import VirtualSocket
-from checker.objects.runtimes.aio.sockets import Sockets
-from checker.objects.runtimes.aio.transports import StreamConnection, StreamServer
+from checker.objects.runtimes.aio.transports import Endpoint, StreamConnection, StreamServer
+from checker.objects.world.network.raw_sockets import VirtualSocket
+from checker.objects.world.network.sockets import Sockets
 
 TLS_GAP: Final = "connections with TLS carried plain data: no handshake and no certificate was checked"
 
@@ -29,7 +30,9 @@ class LoopNetwork:
         """Open a datagram endpoint."""
         if sock is not None:
             local_addr, remote_addr = _virtual(sock).local, sock.remote
-        opened = self.sockets.open_endpoint(protocol_factory(), local_addr, remote_addr)
+        endpoint = Endpoint(self.sockets, protocol_factory(), local_addr, remote_addr)
+        opened = endpoint, endpoint.protocol
+        endpoint.protocol.connection_made(endpoint)
         await _pause()
         return opened
 
@@ -38,7 +41,7 @@ class LoopNetwork:
     ) -> StreamServer:
         """Listen for connections."""
         sock = named.get("sock")
-        server = self.sockets.listen(protocol_factory, *((host, port) if sock is None else _address_of(sock)))
+        server = StreamServer(self.sockets, protocol_factory, *((host, port) if sock is None else _address_of(sock)))
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
             server.start()
@@ -92,7 +95,7 @@ class LoopNetwork:
     async def sock_accept(self, sock: Any) -> tuple[VirtualSocket, Any]:
         """Return the socket and the address of the next client."""
         if _virtual(sock).server is None:
-            sock.server = self.sockets.listen(None, *_address_of(sock))
+            sock.server = StreamServer(self.sockets, None, *_address_of(sock))
             sock.server.start()
         await sock.server.wait_until(sock.server.accepted.__len__)
         accepted: VirtualSocket = sock.server.accepted.pop(0).socket
@@ -116,7 +119,7 @@ class LoopNetwork:
         return len(data)
 
     async def _connect(self, host: Any, port: Any) -> StreamConnection:
-        connection = self.sockets.connect(host, port)
+        connection = self.sockets.connect(partial(StreamConnection, self.sockets), host, port)
         try:
             await connection.established
         except asyncio.CancelledError:

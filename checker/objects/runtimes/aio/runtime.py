@@ -35,9 +35,9 @@ class AsyncioRuntime:
             )
         return made.result()
 
-    def handle(self, node: Node, act: Action, name: str) -> Any:
+    def handle(self, node: Node, act: Action, name: str | None) -> Any:
         """Call *act* in the loop. A coroutine that it returns becomes a task."""
-        return node.memory.runtime.run(act)
+        return node.memory.runtime.run(act, is_service=name is not None)
 
     def pending_events(self, node: Node) -> Mapping[str, Action]:
         """Return `timer` if the loop has one, and `loop_turn` if a step has left work unfinished."""

@@ -20,8 +20,8 @@ from typing import Any, Final
 from checker.objects.ground.redirects import original, redirect
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
-from checker.objects.runtimes.aio.raw_sockets import VirtualSocket
 from checker.objects.runtimes.aio.turns import STEP, read_stream
+from checker.objects.world.network.raw_sockets import VirtualSocket
 
 _ABSENT: Final = object()
 _TASK: Final = asyncio.Task

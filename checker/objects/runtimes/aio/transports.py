@@ -1,12 +1,4 @@
-"""The transports and servers of asyncio, on the network of the search.
-
-A connection begins with `connect` and `accept`. Each side sends `data`, then one `end`. The number of a connection is
-free again when both ends were sent. `reset` ends both directions at once; it is also the answer to data for a side that
-was closed. `refuse` is the answer to a segment for which there is no connection.
-
-Segments that have arrived wait in the `backlog` of their connection until its protocol reads them. The search can leave
-them there for a while. So the bytes of several writes arrive together, and one connection overtakes another.
-"""
+"""The transports and servers of asyncio, on the sockets of a node."""
 
 from __future__ import annotations
 
@@ -15,47 +7,25 @@ import errno
 import socket
 import sys
 from collections.abc import Callable
-from typing import Any, Final, Protocol
+from functools import partial
+from typing import Any, Final
 
 from attrs import evolve
 
 from checker.model.system import ActorId
-from checker.objects.runtimes.aio.raw_sockets import VirtualSocket
+from checker.objects.ground.libraries import is_service_module
+from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, waits_for_any_bytes
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.packets import Datagram, Segment
-from checker.objects.world.network.payloads import HTTP_REQUEST
-from checker.objects.world.node import Node
+from checker.objects.world.network.raw_sockets import VirtualSocket
+from checker.objects.world.network.sockets import DELAYED, Connection, Sockets
 
+SPLIT_GAP: Final = (
+    "the code reads whatever bytes a stream has; several writes arrived together, but none arrived in pieces"
+)
 MAX_DATAGRAM: Final = 65_507  # bytes, over IPv4
 HIGH_WATER: Final = 64 * 1024  # as in asyncio
 FLOW_GAP: Final = "a write was larger than the buffer of its connection, but `drain()` never had to wait for the peer"
-
-
-class SocketTable(Protocol):
-    """The part of `Sockets` that transports and servers use."""
-
-    node: Node
-    endpoints: dict[int, Endpoint]
-    servers: dict[int, StreamServer]
-    connections: dict[tuple[ActorId, bool, int], StreamConnection]
-
-    def node_at(self, address: Any) -> ActorId | None:
-        """Return the node that has *address*."""
-
-    def send(self, target: Any, message: Datagram) -> None:
-        """Send a datagram."""
-
-    def send_segment(self, connection: StreamConnection, kind: str) -> None:
-        """Send a segment without data."""
-
-    def send_data(self, connection: StreamConnection, data: bytes) -> None:
-        """Send data."""
-
-    def free_number(self, connection: StreamConnection) -> None:
-        """Forget *connection* if it is over on both sides."""
-
-    def retire(self, connection: StreamConnection) -> None:
-        """Never use the number of *connection* again."""
 
 
 def _as_bytes(data: Any) -> bytes:
@@ -64,10 +34,9 @@ def _as_bytes(data: Any) -> bytes:
     return bytes(data)
 
 
-class TransportBase:
+class TransportBase(ProtocolOwner):
     """The members that streams and datagrams have in common. Whatever is written is sent at once."""
 
-    protocol: Any = None
     limits = (HIGH_WATER // 4, HIGH_WATER)
 
     def get_protocol(self) -> Any:
@@ -103,10 +72,12 @@ class TransportBase:
 class Endpoint(TransportBase, asyncio.DatagramTransport):
     """Sends and receives the datagrams of one local port."""
 
-    def __init__(self, sockets: SocketTable, address: Address, remote: Address | None) -> None:
+    def __init__(self, sockets: Sockets, protocol: Any, local: Any, remote: Address | None) -> None:
+        address = sockets.bind_datagrams(local)
         self.socket = VirtualSocket(type=socket.SOCK_DGRAM).at(address, remote)
         super().__init__({"sockname": address, "peername": remote, "socket": self.socket})
-        self.sockets, self.address, self.remote = sockets, address, remote
+        self.sockets, self.protocol, self.address, self.remote = sockets, protocol, address, remote
+        sockets.endpoints[address[1]] = self
 
     def __repr__(self) -> str:
         return f"datagrams of port {self.address[1]}"
@@ -127,6 +98,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
 
     def receive(self, source: ActorId, datagram: Datagram) -> None:
         """Hand *datagram* to the protocol. An endpoint with a remote address hears only that one."""
+        STEP.has_run_service = is_service_module(type(self.protocol).__module__)
         if self.remote is None or (self.sockets.node_at(self.remote), self.remote[1]) == (source, datagram.source[1]):
             try:
                 self.protocol.datagram_received(datagram.data, datagram.source)
@@ -146,25 +118,26 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
     abort = close
 
 
-class StreamConnection(TransportBase, asyncio.Transport):
-    """One side of a connection. `has_sent_end` and `has_got_end` say which directions are over."""
+class StreamConnection(TransportBase, Connection, asyncio.Transport):
+    """A connection that hands its data to a protocol. Without a *server* that has accepted it, it is a client's."""
 
     is_paused = False
-    is_http = False  # it carries requests, and was not upgraded to another protocol
-    is_broken = False  # a reset has come after the end of the data; only a write can notice it
-    server: StreamServer | None = None  # that has accepted it
 
-    def __init__(self, sockets: SocketTable, peer: ActorId, number: int, is_client: bool, info: dict[str, Any]) -> None:
-        self.socket = VirtualSocket().at(info["sockname"], info["peername"])
-        super().__init__({**info, "socket": self.socket})
-        self.socket.connection = self
-        self.sockets, self.peer, self.number, self.is_client = sockets, peer, number, is_client
-        self.established: Any = None  # a future, until there is an answer
-        self.backlog: list[Segment] = []
-        self.has_sent_end = self.has_got_end = self.was_closed = False
-
-    def __repr__(self) -> str:
-        return f"connection to {self.peer}"
+    def __init__(
+        self,
+        sockets: Sockets,
+        peer: ActorId,
+        number: int,
+        local: Address,
+        remote: Address,
+        server: StreamServer | None = None,
+    ) -> None:
+        self.socket = VirtualSocket().at(local, remote)
+        Connection.__init__(self, sockets, peer, number, server is None)
+        info = {"peername": remote, "sockname": local, "socket": self.socket}
+        asyncio.Transport.__init__(self, info if server is None else {**server.extra, **info})
+        self.socket.connection, self.server = self, server
+        self.established: Any = asyncio.get_running_loop().create_future() if server is None else None
 
     def begin(self, protocol: Any) -> None:
         """Hand the connection to *protocol*."""
@@ -183,14 +156,9 @@ class StreamConnection(TransportBase, asyncio.Transport):
             raise RuntimeError("Cannot call write() after write_eof()")
         if not data or self.was_closed:
             return
-        if self.is_broken:
-            self.write_eof()
-            self.lose(BrokenPipeError(errno.EPIPE, "Broken pipe"))
-            return
-        if len(data) > HIGH_WATER:
+        if len(data) > HIGH_WATER and not self.is_broken:
             self.sockets.node.gaps.add(FLOW_GAP)
-        self._note_request(data)
-        self.sockets.send_data(self, data)
+        self.send(data)
 
     def writelines(self, list_of_data: Any) -> None:
         """Send each of *list_of_data*."""
@@ -199,25 +167,6 @@ class StreamConnection(TransportBase, asyncio.Transport):
     def can_write_eof(self) -> bool:
         """Return True."""
         return True
-
-    def write_eof(self) -> None:
-        """Say that no more data follows. The peer may still send."""
-        if not self.has_sent_end:
-            self.has_sent_end = True
-            self.sockets.send_segment(self, "end")
-
-    def close(self) -> None:
-        """End this side of the connection. Data that still arrives is answered with a reset."""
-        if not self.was_closed:
-            self.write_eof()
-            self.lose(None)
-
-    def abort(self) -> None:
-        """End both directions."""
-        if not self.was_closed:
-            self.has_sent_end = True
-            self.sockets.send_segment(self, "reset")
-            self.lose(None)
 
     def is_closing(self) -> bool:
         """Check whether the connection was closed or lost."""
@@ -244,17 +193,25 @@ class StreamConnection(TransportBase, asyncio.Transport):
         """Check whether a segment of the backlog can be read now."""
         return bool(self.backlog) and self.protocol is not None and self.is_reading()
 
-    def receive(self, segment: Segment) -> None:
-        """Put *segment* into the backlog, unless nobody will read it."""
-        if self.established is not None:
-            self._connect(segment.kind)
-        elif self.was_closed:
-            self._discard(segment)
-        elif segment.kind == "data" and self.backlog:
-            self.backlog[-1] = evolve(segment, data=self.backlog[-1].data + segment.data)
+    def read_or_delay(self, *, may_delay: bool) -> None:
+        """Let the search decide whether the protocol reads its backlog in this step."""
+        node, is_data, is_sure = self.sockets.node, self.backlog[-1].kind == "data", None
+        # Whether the reader of a stream takes whatever has arrived shows only when the step has run.
+        if not may_delay and is_data and isinstance(self.protocol, asyncio.StreamReaderProtocol):
+            may_delay, STEP.delay_place = True, len(node.choices.taken)
+            is_sure = partial(waits_for_any_bytes, self.protocol)
+        elif is_data and is_service_module(type(self.protocol).__module__):
+            may_delay = True
+            node.gaps.add(SPLIT_GAP)
+        if may_delay and node.choices.decide(DELAYED, is_sure):
+            STEP.delay_place = None
         else:
-            self._note_request(segment.data)
-            self.backlog.append(segment)
+            self.read_delayed()
+
+    def read_delayed(self) -> None:
+        """Read as the first thing of a step."""
+        STEP.has_run_service = is_service_module(type(self.protocol).__module__)
+        self.read()
 
     def read(self) -> None:
         """Hand the first segment of the backlog to the protocol."""
@@ -295,58 +252,19 @@ class StreamConnection(TransportBase, asyncio.Transport):
         if self.can_read:
             asyncio.get_running_loop().call_soon(self.read)
 
-    def _note_request(self, data: bytes) -> None:
-        if HTTP_REQUEST.match(data):
-            self.is_http = b"\r\nupgrade:" not in data.partition(b"\r\n\r\n")[0].lower()
-
-    def _connect(self, answer: str) -> None:
-        """Handle the answer to `connect`. A reset belongs to an earlier connection with this number."""
-        if answer == "accept":
-            waiting, self.established = self.established, None
-            if waiting.done():  # whoever wanted to connect has given up
-                self.close()
-            else:
-                waiting.set_result(None)
-        elif answer == "refuse":
-            self.fail(answer)
-
-    def _discard(self, segment: Segment) -> None:
-        """Handle a segment for a side that was closed."""
-        if segment.kind == "data":
-            self.sockets.send_segment(self, "reset")
-        else:
-            if segment.kind == "refuse":
-                self.sockets.retire(self)
-            self.has_got_end = True
-            self.sockets.free_number(self)
-
-    def fail(self, reason: str) -> None:
-        """Tell the user's code that the connection is no more: *reason* is `reset`, `refuse` or `lost`."""
-        if reason == "reset" and self.has_got_end:
-            self.is_broken = True
-            return
-        if reason == "reset":
-            self.write_eof()  # so that the peer knows when the number is free
-        if reason == "refuse" and self.established is None:
-            self.sockets.retire(self)
-        self.has_sent_end = self.has_got_end = True
-        self.backlog.clear()
+    def tell_answer(self, error: OSError | None) -> bool:
+        """Complete the future `established`. Return False if it was cancelled."""
         waiting, self.established = self.established, None
-        if waiting is not None and not waiting.done():
-            waiting.set_exception(ConnectionRefusedError(errno.ECONNREFUSED, f"{self.peer} refused the connection"))
-        if not self.was_closed:
-            self.lose(ConnectionResetError(errno.ECONNRESET, f"the connection to {self.peer} was lost"))
+        if waiting.done():
+            return False
+        waiting.set_result(None) if error is None else waiting.set_exception(error)
+        return True
 
-    def lose(self, error: Exception | None) -> None:
-        """Close this side, and tell its protocol after everything that is ready now."""
-        self.was_closed = True
+    def tell_end(self, error: Exception | None) -> None:
+        """Tell the protocol, after everything that is ready now."""
         if self.protocol is not None:
             asyncio.get_running_loop().call_soon(self.protocol.connection_lost, error)
             asyncio.get_running_loop().call_soon(self.set_protocol, None)  # its contents tell no states apart any more
-        unread, self.backlog = self.backlog, []
-        for segment in unread:
-            self._discard(segment)
-        self.sockets.free_number(self)
         if self.server is not None:
             self.server.wake()
 
@@ -354,9 +272,10 @@ class StreamConnection(TransportBase, asyncio.Transport):
 class StreamServer(asyncio.AbstractServer):
     """Accepts connections to one port, once it serves."""
 
-    def __init__(self, sockets: SocketTable, factory: Callable[[], Any] | None, address: Address) -> None:
-        self.factory, self.address, self._sockets = factory, address, sockets
-        self.socket = VirtualSocket().at(address, None)
+    def __init__(self, sockets: Sockets, factory: Callable[[], Any] | None, host: Any, port: Any) -> None:
+        self.factory, self.address, self._sockets = factory, sockets.bind_streams(host, port), sockets
+        sockets.servers[self.address[1]] = self
+        self.socket = VirtualSocket().at(self.address, None)
         self.extra: dict[str, Any] = {}  # for `get_extra_info` of its connections
         self.accepted: list[StreamConnection] = []  # without a factory, they wait here for `sock_accept`
         self._is_started = False
@@ -377,6 +296,18 @@ class StreamServer(asyncio.AbstractServer):
     def is_serving(self) -> bool:
         """Check whether new connections are accepted."""
         return self._is_started and not self._is_closed()
+
+    def new_connection(self, source: ActorId, segment: Segment) -> StreamConnection:
+        """Return this side of the connection that *segment* asks for."""
+        return StreamConnection(self._sockets, source, segment.number, self.address, segment.source, self)
+
+    def take(self, connection: StreamConnection) -> None:
+        """Give *connection* a protocol, or keep it for `sock_accept`."""
+        if self.factory is None:
+            self.accepted.append(connection)
+            self.wake()
+        else:
+            connection.begin(self.factory())
 
     def start(self) -> None:
         """Accept connections from now on."""
@@ -436,5 +367,6 @@ class StreamServer(asyncio.AbstractServer):
     def _has_ended(self) -> bool:
         return self._is_closed() and not self._clients()
 
-    def _clients(self) -> list[StreamConnection]:
-        return [one for one in self._sockets.connections.values() if one.server is self and not one.was_closed]
+    def _clients(self) -> list[Connection]:
+        connections = self._sockets.connections.values()
+        return [one for one in connections if getattr(one, "server", None) is self and not one.was_closed]

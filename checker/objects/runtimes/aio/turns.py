@@ -15,10 +15,7 @@ import types
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from attrs import frozen
-
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.runtimes.aio.transports import TransportBase
 
 _READ: Final = asyncio.StreamReader.read
 _WRAPPERS: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
@@ -45,15 +42,10 @@ _RETURNS_WHEN_WOKEN: Final[dict[types.CodeType, Callable[[Any], Any]]] = {
 }
 
 
-@frozen(repr=False)
-class Unfinished:
-    """Work that an earlier step has left for the event `loop_turn`."""
+class ProtocolOwner:
+    """A base class of transports. Their callbacks count as code of the service if their protocol does."""
 
-    name: str
-    finish: Callable[[], None]
-
-    def __repr__(self) -> str:
-        return self.name
+    protocol: Any = None
 
 
 class StepNotes:
@@ -125,7 +117,7 @@ def is_service_callback(callback: Any) -> bool:
     while isinstance(callback, functools.partial):
         callback = callback.func
     owner = getattr(callback, "__self__", None)
-    served = owner.protocol if isinstance(owner, TransportBase) else None
+    served = owner.protocol if isinstance(owner, ProtocolOwner) else None
     return is_service_module(getattr(callback, "__module__", None) if served is None else type(served).__module__)
 
 

@@ -1,4 +1,4 @@
-"""Datagrams and streams between nodes, for their event loops: what the operating system does in a real process.
+"""Datagrams and streams between nodes: what the operating system does in a real process, for any runtime.
 
 All connections of two nodes share the channel between them. So the network of the search must keep the order of
 messages (`fifo` or `tcp`), and each segment names its connection. A real network has less order than this channel. The
@@ -9,33 +9,190 @@ A delay multiplies states, so a segment is only delayed where that is known to m
 
 from __future__ import annotations
 
-import asyncio
 import errno
 import itertools
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Protocol, TypeVar
 
 from attrs import evolve
 
 from checker.model.system import ActorId, Send
-from checker.objects.ground.libraries import is_service_module
-from checker.objects.runtimes.aio.transports import Endpoint, StreamConnection, StreamServer
-from checker.objects.runtimes.aio.turns import STEP, Unfinished, waits_for_any_bytes
+from checker.objects.ground.choices import Unfinished
 from checker.objects.world.network.addresses import Address, AddressBook
 from checker.objects.world.network.packets import Datagram, Segment
+from checker.objects.world.network.payloads import HTTP_REQUEST
 from checker.objects.world.node import Node
 
 FIRST_OWN_PORT: Final = 49152  # for endpoints that ask for none
 DELAYED: Final = "not read yet"
-SPLIT_GAP: Final = (
-    "the code reads whatever bytes a stream has; several writes arrived together, but none arrived in pieces"
-)
 OVERTAKING_GAP: Final = (
     "a node opened a second connection to a peer, which overtook the end of the first one but not its data: "
     'ObjectSystem(..., interleave="all") tries that'
 )
 DUPLICATE_GAP: Final = "datagrams beside streams were reordered and delayed without end, but never duplicated"
+
+AnyConnection = TypeVar("AnyConnection", bound="Connection")
+
+
+class Receiver(Protocol):
+    """The part of a runtime that takes the datagrams of one port."""
+
+    def receive(self, source: ActorId, datagram: Datagram) -> None:
+        """Hand *datagram* to the user's code."""
+
+
+class Listener(Protocol):
+    """The part of a runtime that accepts the connections to one port."""
+
+    def is_serving(self) -> bool:
+        """Check whether new connections are accepted."""
+
+    def new_connection(self, source: ActorId, segment: Segment) -> Connection:
+        """Return this side of the connection that *segment* asks for."""
+
+    def take(self, connection: Any) -> None:
+        """Hand a new connection to the user's code."""
+
+
+class Connection:
+    """One side of a stream. A runtime has a subclass, which hands what arrives to the user's code.
+
+    A connection begins with `connect` and `accept`. Each side sends `data`, then one `end`. The number of a connection
+    is free again when both ends were sent. `reset` ends both directions at once; it is also the answer to data for a
+    side that was closed. `refuse` is the answer to a segment for which there is no connection.
+
+    Segments that have arrived wait in the `backlog` until they are read. The search can leave them there for a while.
+    So the bytes of several writes arrive together, and one connection overtakes another.
+    """
+
+    is_http = False  # it carries requests, and was not upgraded to another protocol
+    is_broken = False  # a reset has come after the end of the data; only a write can notice it
+
+    def __init__(self, sockets: Sockets, peer: ActorId, number: int, is_client: bool) -> None:
+        self.sockets, self.peer, self.number, self.is_client = sockets, peer, number, is_client
+        self.backlog: list[Segment] = []
+        self.is_connecting = is_client  # until there is an answer
+        self.has_sent_end = self.has_got_end = self.was_closed = False
+
+    def __repr__(self) -> str:
+        return f"connection to {self.peer}"
+
+    # --- what a runtime adds ------------------------------------------------------------------------------------------
+
+    @property
+    def can_read(self) -> bool:
+        """Check whether a segment of the backlog can be read now."""
+        raise NotImplementedError
+
+    def read_or_delay(self, *, may_delay: bool) -> None:
+        """Let the search decide whether the segment that has just arrived is read in this step."""
+        raise NotImplementedError
+
+    def read_delayed(self) -> None:
+        """Read the first segment of the backlog, in a step of its own."""
+        raise NotImplementedError
+
+    def tell_answer(self, error: OSError | None) -> bool:
+        """Say whether the peer has accepted. Return False if nobody waits for that any more."""
+        raise NotImplementedError
+
+    def tell_end(self, error: Exception | None) -> None:
+        """Say that this side is closed."""
+        raise NotImplementedError
+
+    # --- sending ------------------------------------------------------------------------------------------------------
+
+    def send(self, data: bytes) -> None:
+        """Send *data*. What one step writes arrives together."""
+        if self.is_broken:
+            self.write_eof()
+            self.lose(BrokenPipeError(errno.EPIPE, "Broken pipe"))
+        else:
+            self._note_request(data)
+            self.sockets.send_data(self, data)
+
+    def write_eof(self) -> None:
+        """Say that no more data follows. The peer may still send."""
+        if not self.has_sent_end:
+            self.has_sent_end = True
+            self.sockets.send_segment(self, "end")
+
+    def close(self) -> None:
+        """End this side of the connection. Data that still arrives is answered with a reset."""
+        if not self.was_closed:
+            self.write_eof()
+            self.lose(None)
+
+    def abort(self) -> None:
+        """End both directions."""
+        if not self.was_closed:
+            self.has_sent_end = True
+            self.sockets.send_segment(self, "reset")
+            self.lose(None)
+
+    # --- receiving ----------------------------------------------------------------------------------------------------
+
+    def receive(self, segment: Segment) -> None:
+        """Put *segment* into the backlog, unless nobody will read it."""
+        if self.is_connecting:
+            self._connect(segment.kind)
+        elif self.was_closed:
+            self._discard(segment)
+        elif segment.kind == "data" and self.backlog:
+            self.backlog[-1] = evolve(segment, data=self.backlog[-1].data + segment.data)
+        else:
+            self._note_request(segment.data)
+            self.backlog.append(segment)
+
+    def _note_request(self, data: bytes) -> None:
+        if HTTP_REQUEST.match(data):
+            self.is_http = b"\r\nupgrade:" not in data.partition(b"\r\n\r\n")[0].lower()
+
+    def _connect(self, answer: str) -> None:
+        """Handle the answer to `connect`. A reset belongs to an earlier connection with this number."""
+        if answer == "accept":
+            self.is_connecting = False
+            if not self.tell_answer(None):
+                self.close()
+        elif answer == "refuse":
+            self.fail(answer)
+
+    def _discard(self, segment: Segment) -> None:
+        """Handle a segment for a side that was closed."""
+        if segment.kind == "data":
+            self.sockets.send_segment(self, "reset")
+        else:
+            if segment.kind == "refuse":
+                self.sockets.retire(self)
+            self.has_got_end = True
+            self.sockets.free_number(self)
+
+    def fail(self, reason: str) -> None:
+        """Tell the user's code that the connection is no more: *reason* is `reset`, `refuse` or `lost`."""
+        if reason == "reset" and self.has_got_end:
+            self.is_broken = True
+            return
+        if reason == "reset":
+            self.write_eof()  # so that the peer knows when the number is free
+        if reason == "refuse" and not self.is_connecting:
+            self.sockets.retire(self)
+        self.has_sent_end = self.has_got_end = True
+        self.backlog.clear()
+        if self.is_connecting:
+            self.is_connecting = False
+            self.tell_answer(ConnectionRefusedError(errno.ECONNREFUSED, f"{self.peer} refused the connection"))
+        if not self.was_closed:
+            self.lose(ConnectionResetError(errno.ECONNRESET, f"the connection to {self.peer} was lost"))
+
+    def lose(self, error: Exception | None) -> None:
+        """Close this side, and tell the user's code."""
+        self.was_closed = True
+        self.tell_end(error)
+        unread, self.backlog = self.backlog, []
+        for segment in unread:
+            self._discard(segment)
+        self.sockets.free_number(self)
 
 
 class Sockets:
@@ -43,10 +200,10 @@ class Sockets:
 
     def __init__(self, node: Node, addresses: AddressBook, first_number: int = 0) -> None:
         self.node, self._addresses, self._first_number = node, addresses, first_number
-        self.endpoints: dict[int, Endpoint] = {}
-        self.servers: dict[int, StreamServer] = {}
+        self.endpoints: dict[int, Receiver] = {}
+        self.servers: dict[int, Listener] = {}
         # The key has the peer, whether this side is the client, and the number.
-        self.connections: dict[tuple[ActorId, bool, int], StreamConnection] = {}
+        self.connections: dict[tuple[ActorId, bool, int], Connection] = {}
         self._delayed: list[tuple[ActorId, Datagram]] = []
 
     def after_crash(self) -> Sockets:
@@ -72,7 +229,6 @@ class Sockets:
 
     def receive(self, source: ActorId, message: Datagram | Segment) -> None:
         """Handle what arrives from the node *source*."""
-        STEP.has_run_service = False
         if isinstance(message, Datagram):
             self._receive_datagram(source, message)
             return
@@ -80,7 +236,7 @@ class Sockets:
         if connection is not None and message.kind != "connect":
             connection.receive(message)
             if connection.can_read and len(connection.backlog) == 1:  # else it waits behind what was delayed
-                self._read_or_delay(connection)
+                connection.read_or_delay(may_delay=self._may_delay(connection))
         elif message.kind == "connect" and message.port in self.servers and self.servers[message.port].is_serving():
             self._accept(source, message)
         elif message.kind not in ("refuse", "reset"):
@@ -92,17 +248,13 @@ class Sockets:
             yield Unfinished(f"read a datagram from {source}", partial(self._read_delayed, source, datagram))
         for connection in self.connections.values():
             if connection.can_read:
-                yield Unfinished(f"read from {connection.peer}", partial(self._read, connection))
+                yield Unfinished(f"read from {connection.peer}", connection.read_delayed)
 
     # --- datagrams ----------------------------------------------------------------------------------------------------
 
-    def open_endpoint(self, protocol: Any, local: Any, remote: Any) -> tuple[Endpoint, Any]:
-        """Return a new endpoint with its protocol."""
-        address = self._bind(self.endpoints, *(local or (None, 0))[:2])
-        endpoint = self.endpoints[address[1]] = Endpoint(self, address, remote)
-        endpoint.protocol = protocol
-        protocol.connection_made(endpoint)
-        return endpoint, protocol
+    def bind_datagrams(self, local: Any) -> Address:
+        """Return the address of a new endpoint, which the caller adds to `endpoints`."""
+        return self._bind(self.endpoints, *(local or (None, 0))[:2])
 
     def send(self, target: Any, message: Datagram | Segment) -> None:
         """Send *message* to the node that has the address *target*."""
@@ -127,33 +279,32 @@ class Sockets:
     def _read_datagram(self, source: ActorId, datagram: Datagram) -> None:
         endpoint = self.endpoints.get(datagram.port)
         if endpoint is not None:
-            STEP.has_run_service = is_service_module(type(endpoint.protocol).__module__)
             endpoint.receive(source, datagram)
 
     # --- streams ------------------------------------------------------------------------------------------------------
 
-    def listen(self, factory: Callable[[], Any] | None, host: Any, port: Any) -> StreamServer:
-        """Return a server, which accepts connections once it is started."""
+    def bind_streams(self, host: Any, port: Any) -> Address:
+        """Return the address of a new server, which the caller adds to `servers`."""
         hosts = list(host) if isinstance(host, list | tuple) else [host]
         address = self._bind(self.servers, hosts[0], port)
         for other in hosts[1:]:
             self._addresses.bind(self.node.name, other, address[1])
         self._addresses.has_streams |= not self._addresses.is_complete
-        server = self.servers[address[1]] = StreamServer(self, factory, address)
-        return server
+        return address
 
-    def connect(self, host: Any, port: Any) -> StreamConnection:
-        """Ask a node for a connection. `established` of the result is done when there is an answer."""
+    def connect(
+        self, make: Callable[[ActorId, int, Address, Address], AnyConnection], host: Any, port: Any
+    ) -> AnyConnection:
+        """Ask a node for a connection. Return make(peer, number, own address, address of the peer)."""
         port = int(port)
         peer = self.node_at((host, port))
         others = [one for one in self.connections.values() if one.is_client and one.peer == peer]
-        if self.node.interleave != "all" and any(not one.is_http and one.established is None for one in others):
+        if self.node.interleave != "all" and any(not one.is_http and not one.is_connecting for one in others):
             self.node.gaps.add(OVERTAKING_GAP)
         taken = {one.number for one in others}
         number = next(number for number in itertools.count(self._first_number) if number not in taken)
         own = self._addresses.of(self.node.name, FIRST_OWN_PORT + number)
-        connection = StreamConnection(self, peer, number, True, {"peername": (str(host), port), "sockname": own})
-        connection.established = asyncio.get_running_loop().create_future()
+        connection = make(peer, number, own, (str(host), port))
         if peer is not None:
             self._add(connection)
             self.node.sends.append(Send(peer, Segment("connect", number, True, port=port, source=own)))
@@ -167,12 +318,12 @@ class Sockets:
             self.connections.pop(key, None)
         return bool(lost)
 
-    def send_segment(self, connection: StreamConnection, kind: str, data: bytes = b"") -> None:
+    def send_segment(self, connection: Connection, kind: str, data: bytes = b"") -> None:
         """Send a segment on *connection*."""
         segment = Segment(kind, connection.number, connection.is_client, data)
         self.node.sends.append(Send(connection.peer, segment))
 
-    def send_data(self, connection: StreamConnection, data: bytes) -> None:
+    def send_data(self, connection: Connection, data: bytes) -> None:
         """Send *data*, together with what the same step has written before."""
         sends = self.node.sends
         for place in reversed(range(len(sends))):
@@ -184,35 +335,19 @@ class Sockets:
                 break
         self.send_segment(connection, "data", data)
 
-    def free_number(self, connection: StreamConnection) -> None:
+    def free_number(self, connection: Connection) -> None:
         """Forget *connection* if it is over on both sides."""
         key = connection.peer, connection.is_client, connection.number
         is_over = connection.was_closed and connection.has_sent_end and connection.has_got_end
         if is_over and self.connections.get(key) is connection:
             del self.connections[key]
 
-    def retire(self, connection: StreamConnection) -> None:
+    def retire(self, connection: Connection) -> None:
         """Never use the number of *connection* again: the peer has restarted, and may refuse it once more."""
         if connection.is_client:
             self._first_number = max(self._first_number, connection.number + 1)
 
-    def _read_or_delay(self, connection: StreamConnection) -> None:
-        """Let the search decide whether the protocol reads its backlog in this step."""
-        choices, is_data = self.node.choices, connection.backlog[-1].kind == "data"
-        place, may_delay, is_sure = len(choices.taken), self._may_delay(connection), None
-        # Whether the reader of a stream takes whatever has arrived shows only when the step has run.
-        if not may_delay and is_data and isinstance(connection.protocol, asyncio.StreamReaderProtocol):
-            may_delay, STEP.delay_place = True, place
-            is_sure = partial(waits_for_any_bytes, connection.protocol)
-        elif is_data and is_service_module(type(connection.protocol).__module__):
-            may_delay = True
-            self.node.gaps.add(SPLIT_GAP)
-        if may_delay and choices.decide(DELAYED, is_sure):
-            STEP.delay_place = None
-        else:
-            self._read(connection)
-
-    def _may_delay(self, connection: StreamConnection) -> bool:
+    def _may_delay(self, connection: Connection) -> bool:
         """Check whether something that the peer sends later could overtake the last segment of *connection*.
 
         A client of HTTP repeats a request on a new connection, and other clients reconnect when they have closed one.
@@ -225,23 +360,13 @@ class Sockets:
         others = [one for key, one in self.connections.items() if key[:2] == side and one is not connection]
         return any(not one.was_closed and all(part.kind == "data" for part in one.backlog) for one in others)
 
-    def _read(self, connection: StreamConnection) -> None:
-        STEP.has_run_service = is_service_module(type(connection.protocol).__module__)
-        connection.read()
-
     def _accept(self, source: ActorId, segment: Segment) -> None:
         server = self.servers[segment.port]
-        names = {**server.extra, "peername": segment.source, "sockname": server.address}
         self._renumber(source, segment.number)
-        connection = StreamConnection(self, source, segment.number, False, names)
-        connection.server = server
+        connection = server.new_connection(source, segment)
         self._add(connection)
         self.send_segment(connection, "accept")
-        if server.factory is None:
-            server.accepted.append(connection)
-            server.wake()
-        else:
-            connection.begin(server.factory())
+        server.take(connection)
 
     def _renumber(self, peer: ActorId, number: int) -> None:
         """Make room for a new connection. The client has ended the old one, whose backlog may still be unread."""
@@ -250,7 +375,7 @@ class Sockets:
             old.number = next(free for free in itertools.count(-1, -1) if (peer, False, free) not in self.connections)
             self._add(old)
 
-    def _add(self, connection: StreamConnection) -> None:
+    def _add(self, connection: Connection) -> None:
         """Add *connection*. The order must not depend on which one was there first."""
         self.connections[connection.peer, connection.is_client, connection.number] = connection
         self.connections = dict(sorted(self.connections.items(), key=lambda item: repr(item[0])))
@@ -261,6 +386,3 @@ class Sockets:
         if number in used:
             raise OSError(errno.EADDRINUSE, f"port {number} of {self.node.name} is in use already")
         return self._addresses.bind(self.node.name, host, number)
-
-
-__all__ = ["Datagram", "Segment", "Sockets", "StreamServer"]
