@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 import sys
-from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -46,8 +45,19 @@ def failures_of(results):
     return {name: [failure.check for failure in result.failures] for name, result in results.items() if not result.ok}
 
 
-def passed(results):
-    return Counter(str(result.verdict) for result in results.values())["pass"]
+def skipped_in(results):
+    return {name for name, result in results.items() if result.verdict == "skip"}
+
+
+def files_that_need_more(features):
+    """Return the files that a usual Raft with only *features* skips. Every other file must run on it."""
+    having = {*features.split(), *CONDITIONS.keys() - {"slow_disks"}}
+    return {
+        f"{path.parent.name}/{path.stem}"
+        for path in FILES
+        for line in re.findall(r"(?m)^requires:([^#\n]*)", path.read_text(encoding="utf-8"))
+        if not having.issuperset(re.findall(r"\w+", line))
+    }
 
 
 def command(*words, cwd=ROOT):
@@ -56,8 +66,9 @@ def command(*words, cwd=ROOT):
     )
 
 
-def test_the_suite_has_a_hundred_files_in_its_topics():
-    assert len(FILES) >= 100
+def test_each_file_of_the_suite_is_in_a_topic_and_each_topic_has_files():
+    assert set(FILES) == {path for path in FOLDER.rglob("*.scenario") if path.parent.name != "lib"}
+    assert {path.parent.name for path in FILES} == set(TOPICS)
     assert {path.name for path in FOLDER.iterdir() if path.is_dir()} == {*TOPICS, "lib"}
 
 
@@ -77,22 +88,25 @@ def test_the_language_knows_each_rule_of_figure_2():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "options",
+    ("options", "features"),
     [
-        Options(),
-        Options(batch=1),
-        Options(noop=False, announce_commit=False),
-        Options(noop=False, batch=1),
-        Options(async_storage=True, snapshots=True),
-        Options(check_quorum=True, linearizable_reads=True, lease_reads=True, pipelining=True, membership=True),
+        (Options(), ""),
+        (Options(batch=1), ""),
+        (Options(noop=False, announce_commit=False), ""),
+        (Options(noop=False, batch=1), ""),
+        (Options(async_storage=True, snapshots=True), "slow_disks snapshots"),
+        (
+            Options(check_quorum=True, linearizable_reads=True, lease_reads=True, pipelining=True, membership=True),
+            "check_quorum reads membership learners joint",
+        ),
     ],
     ids=["default", "batch", "no no-op", "no no-op, batch", "async storage", "leases"],
 )
-def test_the_built_in_raft_passes(run, options):
+def test_the_built_in_raft_passes(run, options, features):
     results = run(adapt(options))
 
     assert failures_of(results) == {}
-    assert passed(results) >= 100
+    assert skipped_in(results) == files_that_need_more(f"persistence reordering {features}")
 
 
 class Unhurried(small_raft.Server):
@@ -114,7 +128,7 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     )
 
     assert failures_of(results) == {}
-    assert passed(results) >= 100
+    assert skipped_in(results) == files_that_need_more("persistence" if network == "tcp" else "persistence reordering")
 
 
 SKIPPED_FOR_A_HABIT = {
@@ -204,7 +218,10 @@ def test_a_library_in_another_language_passes(run, example, fetch, name):
     results = run(getattr(pytest.importorskip(f"examples.{example}.adapter"), name))
 
     assert failures_of(results) == {}
-    assert passed(results) >= 150
+    optional = {"prevote": name == "raft", "joint": example == "etcd_raft"}
+    features = " ".join(feature for feature, is_there in optional.items() if is_there)
+    common = "persistence reordering snapshots reads transfer membership learners"
+    assert skipped_in(results) == files_that_need_more(f"{common} {features}")
 
 
 @pytest.mark.slow
@@ -216,7 +233,15 @@ def test_the_lost_entry_of_pysyncobj_is_found(run):
 
     assert len(Path(adapter.__file__).read_text(encoding="utf-8").splitlines()) <= 40
     assert {"truncation", "commit_on_majority"} <= set(failures["replication/repeated_repair_keeps_entries"])
-    assert len(failures) == 7
+    assert sorted(failures) == [
+        "clients/replaced_command_is_not_confirmed",
+        "commit/next_leader_commits_no_stale_entry",
+        "messages/slow_acknowledgement_of_an_earlier_term",
+        "replication/repeated_repair_keeps_entries",
+        "replication/short_conflict_under_a_long_log",
+        "snapshots/entries_behind_a_conflicting_snapshot",
+        "snapshots/snapshot_replaces_a_conflict",
+    ]
 
 
 KILLERS = {
