@@ -157,7 +157,8 @@ def ignored_names(kind: type, ignore: Iterable[str]) -> set[str]:
     """Return the names of the attributes that *ignore* (`attribute`, or `Class.attribute`) means in a class."""
     classes = {base.__name__ for base in kind.__mro__}
     pairs = [name.rpartition(".") for name in ignore]
-    return {name for owner, _, name in pairs if not owner or owner in classes}
+    is_own = kind.__module__.startswith("checker.objects.")  # `data` must not mean the contents of the node's files
+    return {name for owner, _, name in pairs if owner in classes or not (owner or is_own)}
 
 
 def is_python_class(kind: type, slots: tuple[str, ...]) -> bool:

@@ -94,7 +94,8 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
     future: Future[Any] = Future()
     future.set_running_or_notify_cancel()
     try:
-        result = function(*given, **named)
+        with RUNNING.node.in_thread():
+            result = function(*given, **named)
     except Exception as error:
         future.set_exception(error)
     else:

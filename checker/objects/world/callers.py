@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import sys
 import types
+from typing import Final
 
 from checker.objects.ground.libraries import is_service_module
 
+# These only pass on what the clock says, so their caller counts.
+_GO_BETWEENS: Final = ("checker.objects.", "_pydatetime", "email.utils", "http.cookiejar", "sched.")
+
 
 def calling_module() -> str:
-    """Return the name of the innermost module on the stack that is not the checker's."""
+    """Return the name of the innermost module on the stack that is neither the checker's nor a go-between."""
     frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and str(frame.f_globals.get("__name__")).startswith("checker.objects."):
+    while frame is not None and f"{frame.f_globals.get('__name__')}.".startswith(_GO_BETWEENS):
         frame = frame.f_back
     return "builtins" if frame is None else str(frame.f_globals.get("__name__"))
 

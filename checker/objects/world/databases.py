@@ -34,6 +34,10 @@ _SETTINGS: Final = frozenset(  # the pragmas that belong to a connection, and ch
 _IN_MEMORY: Final = ("", ":memory:")
 _VACUUM_INTO: Final = re.compile(r"\bvacuum\s+(\w+\s+)?into\b", re.IGNORECASE)
 _ATTACH: Final = "attaches the database {!r}, which would be a real file: open it with a connection of its own"
+_THREAD_GAP: Final = (
+    "a connection of SQLite was used in another thread than the one that made it, and worked there: a real one "
+    "raises ProgrammingError, unless it has check_same_thread=False"
+)
 _OPTION_GAP: Final = "SQLite opened a file without the option {}={}, and so with a cache and locks of its own"
 
 
@@ -48,6 +52,11 @@ class Cursor(sqlite3.Cursor):
         self._statement, self._fetched = (sql, parameters), 0
         self.connection._settings.note_statement(sql)
         return super().execute(sql, parameters)
+
+    def executemany(self, sql: str, parameters: Any, /) -> Any:
+        """Run one statement for each of *parameters*."""
+        self.connection._settings.note_statement(sql)
+        return super().executemany(sql, parameters)
 
     def executescript(self, script: str, /) -> Any:
         """Run several statements."""
@@ -84,10 +93,12 @@ class _Settings:
     def __init__(self) -> None:
         self.pragmas: dict[str, str] = {}
         self.schemas: set[str] = set()  # beside the main one: temporary tables, and attached databases in memory
-        self.may_attach = self.is_inspected = False
+        self.may_attach = self.is_inspected = self.is_bound_to_thread = self.was_made_in_thread = False
 
     def note_statement(self, sql: object) -> None:
-        """Allow `VACUUM INTO`, which attaches its file for the time of the statement."""
+        """Note the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""
+        if self.is_bound_to_thread and self.was_made_in_thread != RUNNING.node.is_in_thread:
+            RUNNING.node.gaps.add(_THREAD_GAP)
         self.may_attach = isinstance(sql, str) and _VACUUM_INTO.search(sql) is not None
 
     def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> int:
@@ -228,6 +239,8 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
         address, **named | {"factory": kind, "uri": True, "check_same_thread": False}
     )
     connection._join_node(handle or vfs.last_database())
+    connection._settings.is_bound_to_thread = named.get("check_same_thread", True)
+    connection._settings.was_made_in_thread = RUNNING.node.is_in_thread
     return connection
 
 

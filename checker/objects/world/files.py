@@ -16,7 +16,7 @@ import tempfile
 import weakref
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, NoReturn
 
 from checker.objects.ground.redirects import RUNNING, original, redirect
 from checker.objects.world import disk, file_calls, file_maps
@@ -28,12 +28,24 @@ _OPEN_PATH: Final = Path.open  # a subclass or a mock can replace it
 _python_io: Any = importlib.import_module("_pyio")
 
 
-class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no types
+class _StandIn:
+    """A file object that `isinstance` and pickle take for one of the class `REAL`."""
+
+    REAL: type
+    __class__ = property(lambda self: self.REAL)  # type: ignore[assignment]  # unittest.mock does the same
+
+    def __reduce_ex__(self, _protocol: object) -> NoReturn:
+        raise TypeError(f"cannot pickle {self.REAL.__name__!r} instances")
+
+
+class RawFile(_StandIn, _python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.FileIO` does.
 
     Outside of the process that has opened it, it counts as closed. So no finalizer flushes a buffer after a restart, or
     when the search forgets a state.
     """
+
+    REAL = io.FileIO
 
     def __init__(self, name: Any, number: int, mode: str, closefd: bool) -> None:
         self.name, self.mode, self.closefd = name, mode, closefd
@@ -104,8 +116,10 @@ class RawFile(_python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` has no typ
         return f"<file {self.name!r}>"
 
 
-class Reader(_python_io.BufferedReader):  # type: ignore[misc]  # `_pyio` has no types
+class Reader(_StandIn, _python_io.BufferedReader):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.BufferedReader` does."""
+
+    REAL = io.BufferedReader
 
     def _expect_open(self) -> None:
         if self.closed:
@@ -122,9 +136,10 @@ class Reader(_python_io.BufferedReader):  # type: ignore[misc]  # `_pyio` has no
         return super().peek(size)
 
 
-class Writer(_python_io.BufferedWriter):  # type: ignore[misc]  # `_pyio` has no types
+class Writer(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.BufferedWriter` does, in fewer calls than its base class."""
 
+    REAL = io.BufferedWriter
     _write_lock = contextlib.nullcontext()  # a node has one thread
 
     def __init__(self, raw: RawFile, buffer_size: int) -> None:
@@ -169,8 +184,16 @@ class Writer(_python_io.BufferedWriter):  # type: ignore[misc]  # `_pyio` has no
             self.close()
 
 
-class TextFile(_python_io.TextIOWrapper):  # type: ignore[misc]  # `_pyio` has no types
+class Updater(_StandIn, _python_io.BufferedRandom):  # type: ignore[misc]  # `_pyio` has no types
+    """Does what `io.BufferedRandom` does."""
+
+    REAL = io.BufferedRandom
+
+
+class TextFile(_StandIn, _python_io.TextIOWrapper):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.TextIOWrapper` does."""
+
+    REAL = io.TextIOWrapper
 
     def read(self, size: int | None = None) -> Any:
         """Return the next characters. Unlike its base class, a closed file has none in its buffer."""
@@ -261,7 +284,7 @@ def _parse_mode(mode: str) -> tuple[int, str, Any]:
         raise ValueError(f"invalid mode: {mode!r}")
     kind = kinds[0]
     if "+" in mode:
-        return _FLAGS[kind] | os.O_RDWR, f"{kind.replace('w', 'r')}b+", _python_io.BufferedRandom
+        return _FLAGS[kind] | os.O_RDWR, f"{kind.replace('w', 'r')}b+", Updater
     return (os.O_RDONLY, "rb", Reader) if kind == "r" else (_FLAGS[kind] | os.O_WRONLY, f"{kind}b", Writer)
 
 

@@ -32,6 +32,8 @@ _START_GAP: Final = (
 class FolderEntry:
     """Does what `os.DirEntry` does. It knows its kind, and keeps its first status."""
 
+    __class__ = property(lambda _self: os.DirEntry)  # type: ignore[assignment]  # for `isinstance`
+
     def __init__(self, name: Any, path: Any, absolute: str) -> None:
         self.name, self.path, self._absolute = name, path, absolute
         self._is_folder = disk.is_folder(absolute)

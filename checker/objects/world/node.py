@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Hashable, Iterable
+from collections.abc import Hashable, Iterable, Iterator
+from contextlib import contextmanager
 from contextvars import Context
 from typing import Any, TypeVar
 
@@ -38,6 +39,7 @@ class Node:
         self.has_read_clock = False
         self._first_lead_s = START - monotonic_start(name)
         self.explores_random = False
+        self.is_in_thread = False  # the running code would have a thread of its own
         self.folder = ""  # in which its process begins
         self.given_folders: frozenset[str] = frozenset()  # that exist on its empty disk
         self.reset()
@@ -100,6 +102,15 @@ class Node:
         self.now = max(self.now, float(monotonic_time) + self.lead_s)
         if self.now - self.lead_s < monotonic_time:  # after years, the wall clock rounds more coarsely
             self.now = math.nextafter(self.now, math.inf)
+
+    @contextmanager
+    def in_thread(self) -> Iterator[None]:
+        """Note that a real process would run the code of this context in another thread."""
+        was_in_thread, self.is_in_thread = self.is_in_thread, True
+        try:
+            yield
+        finally:
+            self.is_in_thread = was_in_thread
 
     def show_times(self) -> None:
         """Let instants be shown by their distance from this node's clocks."""

@@ -14,6 +14,7 @@ from checker.objects.ground.redirects import RUNNING, original, redirect
 class LoopTimer:
     """Does what `threading.Timer` does, in the event loop of the node. So it fires when the search lets it."""
 
+    __class__ = property(lambda _self: threading.Timer)  # type: ignore[assignment]  # for `isinstance`
     daemon, name, ident, native_id = False, "Timer", None, None
 
     def __init__(self, interval: float, function: Callable[..., Any], args: Any = None, kwargs: Any = None) -> None:
@@ -66,7 +67,8 @@ class LoopTimer:
     def _call(self) -> None:
         self._handle = None
         try:
-            self.function(*self.args, **self.kwargs)
+            with RUNNING.node.in_thread():
+                self.function(*self.args, **self.kwargs)
         finally:
             self._is_finished = True
 

@@ -12,6 +12,7 @@ import logging.config
 import os
 import pickle
 import random
+import sched
 import shutil
 import signal
 import socket
@@ -20,6 +21,7 @@ import tempfile
 import time
 import uuid
 import weakref
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
 
@@ -296,6 +298,8 @@ def size_of_a_log():
         (time.process_time, "time of the processor"),
         (lambda: sqlite3.connect("file:db?cache=shared", uri=True).close(), "without the option cache=shared"),
         (size_of_a_log, "write-ahead log"),
+        (lambda: ThreadPoolExecutor().submit(sqlite3.connect("db").execute, "SELECT 1").done(), "check_same_thread"),
+        (lambda: sched.scheduler().enter(1, 0, print).priority, "time_jumps"),
         (lambda: os.urandom(1), "random bytes had one value"),
         (lambda: float(numpy.random.rand()), "numpy.random gave each node one sequence"),
         (random.random, "explore_random=True"),
@@ -318,3 +322,14 @@ def test_an_event_that_returns_false_after_an_effect_is_named():
     report = check(ObjectSystem(["a"], lambda _name, _node: Subject(), events={"go": go}), bounds=Bounds({"go": 1}))
 
     assert "go returned False after it had changed its node" in report.not_explored
+
+
+def test_an_ignored_name_does_not_mean_the_attributes_of_files():
+    def append(_subject):
+        with Path("log").open("a") as file:
+            file.write("x")
+
+    system = ObjectSystem(["a"], lambda _name, _node: Subject(), events={"append": append}, ignore=["data"])
+    check(system, bounds=Bounds({"append": 3}))
+
+    assert len(system.states("a")) == 4

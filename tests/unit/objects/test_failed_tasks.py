@@ -14,6 +14,11 @@ async def fail():
     raise TimeoutError
 
 
+class Call:
+    def __init__(self, task):
+        self.task = task
+
+
 class Service:
     def __init__(self):
         self.count = self.calls = 0
@@ -29,6 +34,26 @@ class Service:
         await asyncio.sleep(1)
         with suppress(TimeoutError):
             await self.task
+
+    async def awaits_attributes_in_a_loop(self):
+        self.tasks = [asyncio.create_task(asyncio.sleep(1)), asyncio.create_task(fail())]
+        for number in range(2):
+            with suppress(TimeoutError):
+                await self.tasks[number]
+
+    async def awaits_each_call_later(self):
+        calls = [Call(asyncio.create_task(fail()))]
+        await asyncio.sleep(1)
+        for call in calls:
+            task = call.task
+            with suppress(TimeoutError):
+                await task
+
+    async def keeps_a_set_of_background_tasks(self):
+        self.tasks = {task := asyncio.create_task(fail())}
+        task.add_done_callback(self.tasks.discard)
+        del task
+        await asyncio.Event().wait()
 
     async def gathers_without_collecting(self):
         await asyncio.gather(fail(), asyncio.sleep(1))
@@ -52,16 +77,25 @@ def search(event, count=1, **named):
     return check(system, bounds=Bounds({"go": count}), **named)
 
 
-@pytest.mark.parametrize("event", [Service.gathers, Service.gathers_in_the_background, Service.awaits_an_attribute])
+THROUGH_ATTRIBUTES = (Service.awaits_an_attribute, Service.awaits_attributes_in_a_loop, Service.awaits_each_call_later)
+
+
+@pytest.mark.parametrize("event", [Service.gathers, Service.gathers_in_the_background, *THROUGH_ATTRIBUTES])
 def test_an_exception_that_is_collected_later_is_no_violation(event):
     report = search(event)
 
     assert report.verdict == "pass", report
-    assert ("through an attribute" in (report.not_explored or "")) == (event is Service.awaits_an_attribute)
+    assert ("through an attribute" in (report.not_explored or "")) == (event in THROUGH_ATTRIBUTES)
 
 
 @pytest.mark.parametrize(
-    "event", [Service.gathers_without_collecting, Service.only_waits_for_the_end, Service.only_cancels_an_attribute]
+    "event",
+    [
+        Service.gathers_without_collecting,
+        Service.only_waits_for_the_end,
+        Service.only_cancels_an_attribute,
+        Service.keeps_a_set_of_background_tasks,
+    ],
 )
 def test_an_exception_that_nothing_collects_is_a_violation(event):
     assert "TimeoutError" in search(event).violations[0].reason

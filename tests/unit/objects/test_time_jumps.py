@@ -226,3 +226,16 @@ def test_a_power_failure_sets_the_monotonic_clock_back_and_a_restart_does_not():
         ).verdict
 
     assert (verdict({"restarts": 1}), verdict({"power_failures": 1})) == ("pass", "fail")
+
+
+def test_a_jump_ends_a_lease_that_only_sql_knows():
+    class Lease:
+        def __init__(self):
+            self.database, self.verdict = sqlite3.connect("db"), ""
+            self.database.executescript("CREATE TABLE lease AS SELECT datetime('now', '+90 seconds') AS until")
+
+        def look(self):
+            self.verdict = self.database.execute("SELECT until <= CURRENT_TIMESTAMP FROM lease").fetchone()[0]
+
+    assert "time_jumps=1" in search(Lease).not_explored
+    assert search(Lease, time_jumps=1).violations[0].trace.schedule[0] == "time_jump it (90.001 s)"

@@ -13,6 +13,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.objects.ground.choices import Unfinished
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.runtimes.aio.turns import STEP, name_of
 from checker.objects.world.node import Node
 
@@ -94,7 +95,8 @@ def _run(call: ThreadCall) -> None:
     """Run the function as a thread does: without the context variables of the loop."""
     STEP.has_run_service = True
     try:
-        call.outcome = contextvars.Context().run(call.function), None
+        with RUNNING.node.in_thread():
+            call.outcome = contextvars.Context().run(call.function), None
     except StopIteration as error:  # a future cannot carry it
         call.outcome = None, RuntimeError(f"{call!r} raised {error!r}")
     except Exception as error:

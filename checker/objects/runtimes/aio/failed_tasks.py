@@ -9,8 +9,9 @@ from __future__ import annotations
 import asyncio
 import dis
 import gc
+import itertools
 import types
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any, Final
 
@@ -18,8 +19,8 @@ from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.paths import attributes, identity
 
 AWAITED_GAP: Final = (
-    "a task raised while another one was still to await it through an attribute, so the exception counted only if that "
-    "await raised it"
+    "a task raised while another one could await it through an attribute, so the exception counted only if that await "
+    "raised it, or the other task ended"
 )
 _CARRIERS: Final = ("builtins", "_asyncio", "asyncio", "collections", "_collections", "itertools")
 _NO_DATA: Final = (type, types.ModuleType, types.CodeType, types.BuiltinFunctionType, BaseException)
@@ -29,48 +30,49 @@ def can_be_awaited(failed: asyncio.Task[Any], running: Iterable[asyncio.Task[Any
     """Check whether a *running* task leads to the *failed* one.
 
     It can do so through its variables, through collections and iterators, through `gather` and the like, and through an
-    attribute that it is yet to await.
+    attribute that its code awaits.
     """
     found: list[Any] = [part for task in running for part in (task.get_coro(), task._callbacks)]
-    if _leads_to(failed, found):
+    if _leads_to(failed, found, set()):
         return True
-    awaited = [value for thing in found if type(thing) is types.CoroutineType for value in _awaited_attributes(thing)]
-    if _leads_to(failed, [awaited]):
+    names = {name for thing in found if type(thing) is types.CoroutineType for name in _awaited_names(thing.cr_code)}
+    if names and _leads_to(failed, found, names):
         gaps.add(AWAITED_GAP)
         return True
     return False
 
 
-def _leads_to(wanted: Any, found: list[Any]) -> bool:
-    """Check whether *found* leads to *wanted*. The list gets all that was passed on the way."""
+def _leads_to(wanted: Any, found: list[Any], names: set[str]) -> bool:
+    """Check whether *found* leads to *wanted*, also through attributes with *names*. The list gets all on the way."""
     known = set(map(identity, found))
     for thing in found:
-        is_function = type(thing) is types.FunctionType
-        for part in thing.__closure__ or () if is_function else gc.get_referents(thing):
+        for part in _parts_of(thing, names):
             if part is wanted:
                 return True
-            module = part.__module__ if type(part) is types.FunctionType else type(part).__module__
-            if (
-                identity(part) not in known
-                and str(module).partition(".")[0] in _CARRIERS
-                and not isinstance(part, _NO_DATA)
-            ):
+            if identity(part) not in known and not issubclass(type(part), _NO_DATA):
                 known.add(identity(part))
                 found.append(part)
     return False
 
 
-def _awaited_attributes(coroutine: Any) -> Iterator[Any]:
-    """Yield the attributes of the coroutine's variables that one of its later lines with an `await` reads."""
-    if coroutine.cr_frame is not None:
-        names = _names_awaited_after(coroutine.cr_code, coroutine.cr_frame.f_lasti)
-        for owner in gc.get_referents(coroutine) if names else ():
-            if is_service_module(type(owner).__module__):
-                yield from (value for name, value in attributes(owner).items() if name in names)
+def _parts_of(thing: Any, names: set[str]) -> Iterable[Any]:
+    if type(thing) is types.FunctionType:
+        return thing.__closure__ or () if thing.__module__ == asyncio.tasks.__name__ else ()
+    if type(thing).__module__.partition(".")[0] in _CARRIERS or issubclass(type(thing), tuple):
+        return gc.get_referents(thing)
+    is_read = names and is_service_module(type(thing).__module__)
+    return [value for name, value in attributes(thing).items() if name in names] if is_read else ()
 
 
 @lru_cache(maxsize=1 << 10)
-def _names_awaited_after(code: types.CodeType, offset: int) -> frozenset[str]:
-    later = [(one, one.positions and one.positions.lineno) for one in dis.get_instructions(code) if one.offset > offset]
-    lines = {line for one, line in later if one.opname == "GET_AWAITABLE"}
-    return frozenset(one.argval for one, line in later if one.opname == "LOAD_ATTR" and line in lines)
+def _awaited_names(code: types.CodeType) -> frozenset[str]:
+    """Return the attributes that *code* reads in a line with an `await`, or in one that sets an awaited variable."""
+    steps = [(one, one.positions and one.positions.lineno) for one in dis.get_instructions(code)]
+    pairs = itertools.pairwise(one for one, _ in steps)
+    variables = {one.argval for one, then in pairs if then.opname == "GET_AWAITABLE" and "LOAD_FAST" in one.opname}
+    lines = {
+        line
+        for one, line in steps
+        if one.opname == "GET_AWAITABLE" or (one.opname == "STORE_FAST" and one.argval in variables)
+    }
+    return frozenset(one.argval for one, line in steps if one.opname == "LOAD_ATTR" and line in lines)

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
 import socket
-import sys
-import types
 from functools import partial
 from typing import Any, Final
 
 from checker.errors import UsageError
-from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.runtimes.aio.transports import Endpoint, StreamConnection, StreamServer
+from checker.objects.runtimes.aio.turns import is_awaited_by_service, pause
 from checker.objects.world.network.raw_sockets import VirtualSocket
 from checker.objects.world.network.sockets import Sockets
 
@@ -33,7 +30,7 @@ class LoopNetwork:
         endpoint = Endpoint(self.sockets, protocol_factory(), local_addr, remote_addr)
         opened = endpoint, endpoint.protocol
         endpoint.protocol.connection_made(endpoint)
-        await _pause()
+        await pause()
         return opened
 
     async def create_server(
@@ -45,7 +42,7 @@ class LoopNetwork:
         server.extra = self._tls_info(named.get("ssl"))
         if named.get("start_serving", True):
             server.start()
-        await _pause()
+        await pause()
         return server
 
     async def create_connection(self, protocol_factory: Any, host: Any = None, port: Any = None, **named: Any) -> Any:
@@ -56,7 +53,7 @@ class LoopNetwork:
         protocol = protocol_factory()
         connection.begin(protocol)
         if sock is not None:
-            await _pause()
+            await pause()
         return connection, protocol
 
     async def connect_accepted_socket(self, protocol_factory: Any, sock: Any, **named: Any) -> Any:
@@ -67,12 +64,12 @@ class LoopNetwork:
         """Return *transport*, whose data stays plain."""
         transport._extra.update(self._tls_info(sslcontext))
         transport.set_protocol(protocol)
-        await _pause()
+        await pause()
         return transport
 
     async def getaddrinfo(self, host: Any, port: Any, *, type: int = 0, **_named: Any) -> Any:
         """Return *host* as it is: nodes have names, and no other addresses."""
-        if _is_awaited_by_service():
+        if is_awaited_by_service():
             await asyncio.to_thread(look_up_name)
         name = host.decode() if isinstance(host, bytes) else host or "0.0.0.0"
         protocol = socket.IPPROTO_UDP if type == socket.SOCK_DGRAM else socket.IPPROTO_TCP
@@ -80,7 +77,7 @@ class LoopNetwork:
 
     async def getnameinfo(self, sockaddr: Any, _flags: int = 0) -> tuple[str, str]:
         """Return host and port as texts."""
-        if _is_awaited_by_service():
+        if is_awaited_by_service():
             await asyncio.to_thread(look_up_name)
         return str(sockaddr[0]), str(sockaddr[1])
 
@@ -137,28 +134,6 @@ class LoopNetwork:
 
 def look_up_name() -> None:
     """Stand for the call that a real loop gives to a thread. Traces show this name."""
-
-
-async def _pause() -> None:
-    """Let other tasks run, as a real loop does here."""
-    if _is_awaited_by_service():
-        await asyncio.sleep(0)
-
-
-def _is_awaited_by_service() -> bool:
-    """Check whether a pause here would be one of the service's own code.
-
-    A library that is about to connect, or has just done so, waits for its peer too. A further pause would add nothing.
-    """
-    frame: types.FrameType | None = sys._getframe(1)
-    while frame is not None and frame.f_code.co_flags & inspect.CO_COROUTINE:
-        module = str(frame.f_globals.get("__name__"))
-        if is_service_module(module):
-            return True
-        if module.partition(".")[0] in LIBRARIES and "connect" in frame.f_code.co_name:
-            return False
-        frame = frame.f_back
-    return False
 
 
 def _virtual(sock: Any) -> VirtualSocket:

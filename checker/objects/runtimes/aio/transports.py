@@ -14,7 +14,7 @@ from attrs import evolve
 
 from checker.model.system import ActorId
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, waits_for_any_bytes
+from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, pause, waits_for_any_bytes
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.raw_sockets import VirtualSocket
@@ -316,6 +316,7 @@ class StreamServer(asyncio.AbstractServer):
     async def start_serving(self) -> None:
         """Accept connections from now on."""
         self.start()
+        await pause()
 
     async def serve_forever(self) -> None:
         """Accept connections until this task is cancelled or the server is closed; then raise CancelledError."""

@@ -10,12 +10,13 @@ from __future__ import annotations
 import asyncio
 import functools
 import gc
+import inspect
 import sys
 import types
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
-from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.libraries import LIBRARIES, is_service_module
 
 _READ: Final = asyncio.StreamReader.read
 _WRAPPERS: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
@@ -158,3 +159,25 @@ def name_of(callback: Any) -> str:
         is_context = type(getattr(callback.func, "__self__", None)).__name__ == "Context"
         callback = callback.args[0] if is_context and callback.args else callback.func
     return str(getattr(callback, "__qualname__", type(callback).__name__))
+
+
+async def pause() -> None:
+    """Let other tasks run, as a real loop does here."""
+    if is_awaited_by_service():
+        await asyncio.sleep(0)
+
+
+def is_awaited_by_service() -> bool:
+    """Check whether a pause here would be one of the service's own code.
+
+    A library that is about to connect, or has just done so, waits for its peer too. A further pause would add nothing.
+    """
+    frame: types.FrameType | None = sys._getframe(1)
+    while frame is not None and frame.f_code.co_flags & inspect.CO_COROUTINE:
+        module = str(frame.f_globals.get("__name__"))
+        if is_service_module(module):
+            return True
+        if module.partition(".")[0] in LIBRARIES and "connect" in frame.f_code.co_name:
+            return False
+        frame = frame.f_back
+    return False
