@@ -79,7 +79,7 @@ def _all_words() -> tuple[Vocabulary, Vocabulary]:
     from scenarios.adapted.vocabulary import ADAPTED_RAFT
     from scenarios.dialects import standard_vocabulary
     from scenarios.language.tree import Try
-    from scenarios.language.verbs import Verb
+    from scenarios.language.verbs import SIM, Verb
     from scenarios.language.vocabulary import Vocabulary
 
     standard = standard_vocabulary()
@@ -87,7 +87,7 @@ def _all_words() -> tuple[Vocabulary, Vocabulary]:
     meaning = "carry out the statement if it has an effect, and go on if it has none"
     every["try"] = Verb("try STATEMENT", Try, "try deliver any", meaning, group="structure")
     for name, verb in ADAPTED_RAFT.verbs.items():
-        every.setdefault(name, evolve(verb, group=_OF_ADAPTERS))
+        every.setdefault(name, evolve(verb, group=_OF_ADAPTERS, modes=SIM))
     conditions = {**standard.conditions}
     for forms, meaning in ADAPTED_RAFT.conditions.items():
         conditions.setdefault(forms, f"{_OF_ADAPTERS}: {meaning}")
