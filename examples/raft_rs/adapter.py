@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import os
 import subprocess
 from functools import cache
@@ -15,10 +16,12 @@ FEATURES = ("snapshots", "reads", "transfer", "membership", "learners")
 @cache
 def build() -> Path:
     """Compile the server, unless that has been done, and return its path."""
-    target = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftframe" / "raft_rs"
-    subprocess.run(["cargo", "build", "--quiet", "--target-dir", target], cwd=Path(__file__).parent, check=True)
+    folder = Path(__file__).resolve().parent
+    clone = hashlib.sha256(bytes(folder)).hexdigest()[:12]  # Cargo would take the files of two clones for the same
+    target = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "raftframe" / f"raft_rs-{clone}"
+    subprocess.run(["cargo", "build", "--quiet", "--target-dir", target], cwd=folder, check=True)
     return target / "debug" / "raft_rs"
 
 
-raft = RaftAdapter(lambda names: PipeSystem([build(), str(len(names)), "prevote"]), features=(*FEATURES, "prevote"))
-without_prevote = RaftAdapter(lambda names: PipeSystem([build(), str(len(names))]), features=FEATURES)
+raft = RaftAdapter(lambda names: PipeSystem([build(), "prevote"], nodes=names), features=(*FEATURES, "prevote"))
+without_prevote = RaftAdapter(lambda names: PipeSystem([build()], nodes=names), features=FEATURES)

@@ -59,3 +59,14 @@ def test_the_library_for_go_passes(tmp_path):
 
     assert _run("go", "gofmt", "-l", ".") == ""
     assert _differences(tmp_path / "tally") == []
+
+
+@pytest.mark.slow
+def test_the_library_for_rust_passes(tmp_path, monkeypatch):
+    monkeypatch.setenv("CARGO_TARGET_DIR", str(tmp_path))
+
+    _run("rust", "cargo", "fmt", "--check")
+    _run("rust", "cargo", "clippy", "--all-targets", "--", "-D", "warnings")
+    _run("rust", "cargo", "test")  # it builds the example too
+
+    assert _differences(tmp_path / "debug" / "examples" / "tally") == []

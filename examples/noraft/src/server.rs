@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use noraft::*;
+use raftframe::{Event, Start, Step};
 use serde_json::{Value, json};
 
 use crate::wire::*;
@@ -26,31 +27,16 @@ pub struct Server {
     waiting: BTreeSet<u64>,
     /// The open reads of a leader, and who has answered the heartbeat of each.
     reads: BTreeMap<u64, BTreeSet<NodeId>>,
-    pub sends: Vec<Value>,
-    pub outputs: Vec<Value>,
+    sends: Vec<(NodeId, Value)>,
+    outputs: Vec<Value>,
 }
 
-impl Server {
-    pub fn new(id: NodeId, voters: &Value) -> Server {
-        let log = Log::new(read_config(&json!({"old": voters})), LogEntries::new(LogPosition::ZERO));
-        Server::start(id, Disk { term: Term::ZERO, vote: None, log, commands: Commands::new(), snapshot: vec![] })
-    }
-
-    fn start(id: NodeId, disk: Disk) -> Server {
-        let mut node = Node::restart(id, disk.term, disk.vote, disk.log.clone());
-        node.actions_mut().set_election_timeout = false; // the checker has the timers
-        let (applied, values) = (node.commit_index().get(), disk.snapshot.clone());
-        let (waiting, reads, sends, outputs) = Default::default();
-        Server { node, disk, applied, values, waiting, reads, sends, outputs }
-    }
-
-    /// Reacts to an event. Returns false if the event is impossible now.
-    pub fn handle(&mut self, event: &Value) -> Result<bool, Error> {
-        self.sends.clear();
-        self.outputs.clear();
-        let (n, message) = (number(&event["number"]), &event["message"]);
+impl raftframe::Node for Server {
+    fn handle(&mut self, event: &Event, step: &mut Step) -> bool {
+        let (n, message) = (event.number, event.message);
         let (leads, config, other) = (self.node.role().is_leader(), self.node.config(), [NodeId::new(n + 1)]);
-        match event["name"].as_str().unwrap() {
+        match event.name {
+            "start" => return true,
             "restart" => *self = Server::start(self.node.id(), self.disk.clone()),
             "timeout" | "heartbeat" => self.node.handle_election_timeout(),
             "command" if leads => {
@@ -67,13 +53,54 @@ impl Server {
                 let (position, config) = self.node.log().get_position_and_config(self.applied.into()).unwrap();
                 self.install(position, config.clone(), self.values.clone());
             }
-            "message" => self.receive(id(&event["from"]), message)?,
-            _ => return Ok(false),
+            "message" => self.receive(id(&json!(event.from)), message).unwrap(),
+            _ => return false,
         }
         self.act(message);
         self.apply();
         self.answer_reads();
-        Ok(true)
+        self.sends.drain(..).for_each(|(to, message)| step.send(&name(to), message));
+        self.outputs.drain(..).for_each(|output| step.output(output));
+        true
+    }
+
+    /// Returns the adapter's fields.
+    fn state(&self) -> Value {
+        let (node, base) = (&self.node, self.node.log().snapshot_position());
+        json!({
+            "role": format!("{:?}", node.role()),
+            "term": node.current_term().get(),
+            "vote": node.voted_for().map(name),
+            "commit": node.commit_index().get(),
+            "log": write_entries(node.log().entries(), &self.disk.commands),
+            "snapshot": [base.index.get(), base.term.get()],
+            "members": names(&node.config().voters),
+            "applied": self.applied,
+            "data": self.values,
+        })
+    }
+
+    /// Returns all else that the next step can depend on, without the counters.
+    fn details(&self) -> Value {
+        let text = format!("{:?}", self.node);
+        let role = &text[text.find("role: ").unwrap()..text.find("metrics: ").unwrap()];
+        json!(format!("{:?}", (role, &self.disk, &self.waiting, &self.reads)))
+    }
+}
+
+impl Server {
+    pub fn new(start: &Start) -> Server {
+        let (id, voters) = (id(&json!(start.node)), &start.nodes);
+        let log = Log::new(read_config(&json!({"old": voters})), LogEntries::new(LogPosition::ZERO));
+        Server::start(id, Disk { term: Term::ZERO, vote: None, log, commands: Commands::new(), snapshot: vec![] })
+    }
+
+    fn start(id: NodeId, disk: Disk) -> Server {
+        let mut node = Node::restart(id, disk.term, disk.vote, disk.log.clone());
+        node.actions_mut().set_election_timeout = false; // the checker has the timers
+        let (applied, values) = (node.commit_index().get(), disk.snapshot.clone());
+        let (waiting, reads, sends, outputs) = Default::default();
+        Server { node, disk, applied, values, waiting, reads, sends, outputs }
     }
 
     fn receive(&mut self, from: NodeId, message: &Value) -> Result<(), Error> {
@@ -115,7 +142,7 @@ impl Server {
                     let mut fields = header("InstallSnapshot", self.disk.term, self.disk.log.snapshot_position());
                     fields["config"] = write_config(self.disk.log.snapshot_config());
                     fields["values"] = json!(self.disk.snapshot);
-                    self.sends.push(json!({"to": name(to), "message": fields}));
+                    self.sends.push((to, fields));
                 }
             }
         }
@@ -133,7 +160,7 @@ impl Server {
             Message::AppendEntriesReply { .. } => fields["grant"] = json!(false),
             _ => {}
         }
-        self.sends.push(json!({"to": name(to), "message": fields}));
+        self.sends.push((to, fields));
     }
 
     fn apply(&mut self) {
@@ -157,24 +184,5 @@ impl Server {
             self.outputs.extend(is_done.then(|| json!({"read": read, "value": self.values.last()})));
             node.role().is_leader() && !is_done
         });
-    }
-
-    /// Returns the adapter's fields. `inner` has all else that the next step can depend on, without the counters.
-    pub fn state(&self) -> Value {
-        let (node, base) = (&self.node, self.node.log().snapshot_position());
-        let text = format!("{node:?}");
-        let role = &text[text.find("role: ").unwrap()..text.find("metrics: ").unwrap()];
-        json!({
-            "role": format!("{:?}", node.role()),
-            "term": node.current_term().get(),
-            "vote": node.voted_for().map(name),
-            "commit": node.commit_index().get(),
-            "log": write_entries(node.log().entries(), &self.disk.commands),
-            "snapshot": [base.index.get(), base.term.get()],
-            "members": names(&node.config().voters),
-            "applied": self.applied,
-            "data": self.values,
-            "inner": format!("{:?}", (role, &self.disk, &self.waiting, &self.reads)),
-        })
     }
 }

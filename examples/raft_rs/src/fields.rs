@@ -16,14 +16,14 @@ pub fn name(id: u64) -> String {
     }
 }
 
-/// Returns the adapter's fields, and everything else that the reaction to the next event can depend on.
-pub fn state(server: &Server) -> Value {
-    let (raft, disk) = (&server.node.raft, server.node.store());
-    let base = disk.snapshot.get_metadata();
+/// Returns everything but the adapter's fields that the reaction to the next event can depend on.
+pub fn details(server: &Server) -> Value {
+    let (raft, base) = (&server.node.raft, server.node.store().snapshot.get_metadata());
     let progress: BTreeMap<_, _> = (raft.prs().iter())
         .map(|(id, p)| {
             let fields = (p.state, p.matched, p.next_idx, p.paused, p.pending_snapshot, p.recent_active);
-            (name(*id), format!("{fields:?}"))
+            let window = (server.config.max_inflight_msgs < 256).then_some(&p.ins); // no search fills a larger one
+            (name(*id), format!("{fields:?} {window:?}"))
         })
         .collect();
     let votes: BTreeMap<_, _> = raft.prs().votes().iter().collect();
@@ -33,6 +33,13 @@ pub fn state(server: &Server) -> Value {
         .collect();
     let changes =
         (raft.lead_transferee, raft.pending_conf_index, &base.get_conf_state().voters, &base.get_conf_state().learners);
+    json!({"progress": progress, "inner": format!("{:?}", (&server.waiting, &server.reads, votes, open_reads, changes))})
+}
+
+/// Returns the adapter's fields.
+pub fn state(server: &Server) -> Value {
+    let (raft, disk) = (&server.node.raft, server.node.store());
+    let base = disk.snapshot.get_metadata();
     json!({
         "role": format!("{:?}", raft.state),
         "term": raft.term,
@@ -45,13 +52,11 @@ pub fn state(server: &Server) -> Value {
         "learners": server.members.learners.iter().copied().map(name).collect::<Vec<_>>(),
         "data": server.values,
         "leader": name(raft.leader_id),
-        "progress": progress,
-        "inner": format!("{:?}", (&server.waiting, &server.reads, votes, open_reads, changes)),
     })
 }
 
 /// Returns a message for the checker's network.
-pub fn send(m: &Message) -> Value {
+pub fn message(m: &Message) -> Value {
     let mut fields = match m.msg_type {
         MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => {
             json!({"index": m.index, "log_term": m.log_term})
@@ -66,8 +71,16 @@ pub fn send(m: &Message) -> Value {
     };
     fields["type"] = json!(format!("{:?}", m.msg_type).trim_start_matches("Msg"));
     fields["term"] = json!(m.term);
-    fields["data"] = json!(m.write_to_bytes().unwrap().iter().map(|byte| format!("{byte:02x}")).collect::<String>());
-    json!({"to": name(m.to), "message": fields})
+    fields["data"] = json!(to_hex(&m.write_to_bytes().unwrap()));
+    fields
+}
+
+fn to_hex(bytes: &[u8]) -> String {
+    bytes
+        .iter()
+        .flat_map(|byte| [byte >> 4, byte & 15])
+        .filter_map(|digit| char::from_digit(digit.into(), 16))
+        .collect()
 }
 
 pub fn from_hex(text: &str) -> Vec<u8> {

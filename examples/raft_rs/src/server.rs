@@ -4,15 +4,18 @@ use protobuf::Message as _;
 use raft::prelude::*;
 use raft::storage::MemStorage;
 use raft::{GetEntriesContext, ReadState, SnapshotStatus, StateRole};
+use raftframe::{Event, Node, Start, Step};
 use serde_json::{json, Value};
 
-use crate::fields::from_hex;
+use crate::fields;
 
 /// What a restart leaves. `MemStorage` keeps no data of snapshots, so the last snapshot is beside it.
 #[derive(Clone)]
 pub struct Disk {
     pub log: MemStorage,
     pub snapshot: Snapshot,
+    /// The snapshot to send if `snapshot` does not list a member. The crate would ignore it there, again and again.
+    pub newer: Option<Snapshot>,
 }
 
 impl Storage for Disk {
@@ -44,11 +47,12 @@ impl Storage for Disk {
     }
 
     fn snapshot(&self, _request_index: u64, _to: u64) -> raft::Result<Snapshot> {
-        Ok(self.snapshot.clone())
+        Ok(self.newer.as_ref().unwrap_or(&self.snapshot).clone())
     }
 }
 
 pub struct Server {
+    pub config: Config,
     pub node: RawNode<Disk>,
     pub applied: u64,
     pub members: ConfState,
@@ -56,45 +60,18 @@ pub struct Server {
     /// The commands that clients have given to this server.
     pub waiting: Vec<u64>,
     pub reads: Vec<ReadState>,
-    pub sent: Vec<Message>,
-    pub outputs: Vec<Value>,
+    sent: Vec<Message>,
+    outputs: Vec<Value>,
 }
 
-impl Server {
-    /// Returns a server with an empty disk.
-    pub fn new(id: u64, servers: u64, pre_vote: bool) -> Server {
-        let mut snapshot = Snapshot::default();
-        snapshot.mut_metadata().mut_conf_state().voters = (1..=servers).collect();
-        Server::start(id, pre_vote, Disk { log: MemStorage::new(), snapshot })
-    }
-
-    fn start(id: u64, pre_vote: bool, disk: Disk) -> Server {
-        let snapshot = disk.snapshot.clone();
-        let config = Config {
-            id,
-            pre_vote,
-            applied: snapshot.get_metadata().index,
-            election_tick: 1 << 30, // only the event timeout starts an election
-            heartbeat_tick: 1,
-            max_size_per_msg: 4096,
-            ..Default::default()
-        };
-        let node = RawNode::new(&config, disk, &slog::Logger::root(slog::Discard, slog::o!())).unwrap();
-        let (members, values, waiting, reads, sent, outputs) = Default::default();
-        let mut server = Server { node, applied: 0, members, values, waiting, reads, sent, outputs };
-        server.restore(&snapshot);
-        server
-    }
-
-    /// Reacts to an event. Returns false if the event is impossible now.
-    pub fn handle(&mut self, event: &Value) -> bool {
-        self.sent.clear();
-        self.outputs.clear();
+impl Node for Server {
+    fn handle(&mut self, event: &Event, step: &mut Step) -> bool {
         let is_leader = self.node.raft.state == StateRole::Leader;
-        let number = event["number"].as_u64().unwrap_or(0);
+        let number = event.number;
         let text = number.to_string().into_bytes();
-        match event["name"].as_str().unwrap() {
-            "restart" => *self = Server::start(self.node.raft.id, self.node.raft.pre_vote, self.node.store().clone()),
+        match event.name {
+            "start" => return true,
+            "restart" => *self = Server::start(&self.config, self.node.store().clone()),
             // The crate's own timer asks `promotable` too; `campaign` does not.
             "timeout" if !is_leader && self.node.raft.promotable() => self.node.campaign().unwrap(),
             "heartbeat" if is_leader => drop(self.node.tick()),
@@ -107,7 +84,7 @@ impl Server {
             "remove" if self.members.voters.len() > 1 => self.change(ConfChangeType::RemoveNode, number + 1),
             "demote" if self.members.voters.len() > 1 => self.change(ConfChangeType::AddLearnerNode, number + 1),
             "message" => {
-                let bytes = from_hex(event["message"]["data"].as_str().unwrap());
+                let bytes = fields::from_hex(event.message["data"].as_str().unwrap());
                 let _ = self.node.step(Message::parse_from_bytes(&bytes).unwrap());
                 // a stranger's answer is refused
             }
@@ -120,7 +97,49 @@ impl Server {
         if raft.state == StateRole::Leader && !self.members.voters.contains(&raft.id) {
             raft.become_follower(raft.term, raft::INVALID_ID); // a removed leader would panic on its next commit
         }
+        for message in self.sent.drain(..).filter(|_| !step.is_quiet()).collect::<Vec<_>>() {
+            step.send(&fields::name(message.to), fields::message(&message));
+        }
+        self.outputs.drain(..).for_each(|output| step.output(output));
         true
+    }
+
+    fn state(&self) -> Value {
+        fields::state(self)
+    }
+
+    fn details(&self) -> Value {
+        fields::details(self)
+    }
+}
+
+impl Server {
+    /// Returns a server with an empty disk.
+    pub fn new(start: &Start) -> Server {
+        let limit = |name: &str| start.settings[name].as_u64().unwrap();
+        let config = Config {
+            id: start.node[1..].parse().unwrap(),
+            pre_vote: start.settings["prevote"] == true,
+            election_tick: 1 << 30, // only the event timeout starts an election
+            heartbeat_tick: 1,
+            max_size_per_msg: limit("max_size_per_msg"),
+            max_inflight_msgs: limit("max_inflight_msgs") as usize,
+            max_committed_size_per_ready: limit("max_committed_size_per_ready"),
+            ..Default::default()
+        };
+        let mut snapshot = Snapshot::default();
+        snapshot.mut_metadata().mut_conf_state().voters = (1..=start.nodes.len() as u64).collect();
+        Server::start(&config, Disk { log: MemStorage::new(), snapshot, newer: None })
+    }
+
+    fn start(config: &Config, disk: Disk) -> Server {
+        let snapshot = disk.snapshot.clone();
+        let config = Config { applied: snapshot.get_metadata().index, ..config.clone() };
+        let node = RawNode::new(&config, disk, &slog::Logger::root(slog::Discard, slog::o!())).unwrap();
+        let (members, values, waiting, reads, sent, outputs) = Default::default();
+        let mut server = Server { config, node, applied: 0, members, values, waiting, reads, sent, outputs };
+        server.restore(&snapshot);
+        server
     }
 
     fn change(&mut self, change_type: ConfChangeType, node_id: u64) {
@@ -166,6 +185,10 @@ impl Server {
                 self.members = self.node.apply_conf_change(&change).unwrap();
                 self.members.voters.sort();
                 self.members.learners.sort();
+                let stored = self.node.store().snapshot.get_metadata().get_conf_state();
+                let is_listed = |id| stored.voters.contains(id) || stored.learners.contains(id);
+                let is_outdated = !self.members.voters.iter().chain(&self.members.learners).all(is_listed);
+                self.node.mut_store().newer = is_outdated.then(|| self.snapshot());
             } else if let Ok(number) = String::from_utf8_lossy(&entry.data).parse() {
                 self.values.push(number);
                 if self.waiting.contains(&number) {
@@ -184,23 +207,29 @@ impl Server {
         self.reads.retain(|read| read.index > self.applied);
     }
 
+    /// Returns a snapshot of the applied entries.
+    fn snapshot(&self) -> Snapshot {
+        let mut snapshot = Snapshot { data: serde_json::to_vec(&self.values).unwrap().into(), ..Default::default() };
+        let metadata = snapshot.mut_metadata();
+        (metadata.index, metadata.term) = (self.applied, self.node.raft.raft_log.term(self.applied).unwrap());
+        metadata.set_conf_state(self.members.clone());
+        snapshot
+    }
+
     /// Replaces the applied entries by a snapshot.
     fn compact(&mut self) {
-        let (old, mut snapshot) = (self.node.store().log.clone(), Snapshot::default());
-        snapshot.data = serde_json::to_vec(&self.values).unwrap().into();
-        let metadata = snapshot.mut_metadata();
-        (metadata.index, metadata.term) = (self.applied, old.term(self.applied).unwrap());
-        metadata.set_conf_state(self.members.clone());
+        let (old, snapshot) = (self.node.store().log.clone(), self.snapshot());
 
         // `MemStorage::compact` forgets the term of the last entry that it removes, so the log is made anew.
         let log = MemStorage::new();
         log.wl().apply_snapshot(snapshot.clone()).unwrap();
         log.wl().append(&entries_behind(&old, self.applied)).unwrap();
         log.wl().set_hardstate(old.initial_state().unwrap().hard_state);
-        *self.node.mut_store() = Disk { log, snapshot };
+        *self.node.mut_store() = Disk { log, snapshot, newer: None };
     }
 
     fn restore(&mut self, snapshot: &Snapshot) {
+        self.node.mut_store().newer = None;
         self.applied = snapshot.get_metadata().index;
         self.members = snapshot.get_metadata().get_conf_state().clone();
         self.values = serde_json::from_slice(&snapshot.data).unwrap_or_default();
