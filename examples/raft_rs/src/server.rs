@@ -97,6 +97,7 @@ impl Node for Server {
         if raft.state == StateRole::Leader && !self.members.voters.contains(&raft.id) {
             raft.become_follower(raft.term, raft::INVALID_ID); // a removed leader would panic on its next commit
         }
+        self.sent.sort_by_key(|message| message.to); // the crate's order is that of a hash map, which no state shows
         for message in self.sent.drain(..).filter(|_| !step.is_quiet()).collect::<Vec<_>>() {
             step.send(&fields::name(message.to), fields::message(&message));
         }

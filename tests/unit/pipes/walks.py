@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from random import Random
 
+from attrs import evolve
+
 from checker.model.live import SteppedNodes
-from checker.model.system import Deliver, Local, Step
+from checker.model.system import Deliver, Local
 from checker.pipes import PipeSystem
 
 
@@ -34,7 +36,7 @@ def compare_runs(system: PipeSystem, runs: int, events: int, seed: int = 0) -> C
             if twin is None:
                 assert answer is None
                 continue
-            assert answer == Step(twin.state.contents, twin.sends, twin.marks, twin.outputs, "", twin.disconnects)
+            assert answer == evolve(twin, state=twin.state.contents), (event, answer, twin)
             flights[run] += [
                 (send.target, Deliver(actor, send.message), Deliver(actor, frozen.message))
                 for send, frozen in zip(answer.sends, twin.sends, strict=True)
