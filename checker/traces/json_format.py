@@ -24,8 +24,7 @@ a newer writer, and the reader would drop them silently.
                 "departure": {"reference": TEXT,
                               "differences": [{"name": TEXT, "here": TEXT, "reference": TEXT}, ...]}}, ...]}
     MESSAGE = {"number": N, "source": TEXT, "target": TEXT, "text": TEXT}
-    VIOLATION = {"property": TEXT, "reason": TEXT, "step": N,
-                 "returned_false": true}                           only if the property gave no reason of its own
+    VIOLATION = {"property": TEXT, "reason": TEXT, "step": N}
     LOG = {"kept": N, "appended": [{"term": N, "text": TEXT}, ...],
            "commit": N, "snapshot_index": N, "snapshot_term": N}
 
@@ -44,12 +43,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from attrs import asdict, evolve
+from attrs import asdict
 
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
 from checker.input_files import json_at, open_recording, too_long
-from checker.model.properties import ReturnedFalse
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
     ActorLog,
@@ -97,8 +95,8 @@ def to_json(trace: Trace) -> str:
         "in_flight": [asdict(message) for message in trace.in_flight],
         "steps": [_step_out(step, logs) for step in trace.steps],
         "schedule": list(trace.schedule),
-        "violation": None if trace.violation is None else _violation_out(trace.violation),
-        "violations": [_violation_out(violation) for violation in trace.violations],
+        "violation": None if trace.violation is None else asdict(trace.violation),
+        "violations": [asdict(violation) for violation in trace.violations],
         **({} if trace.loop is None else {"loop": trace.loop}),
     }
     return json.dumps(document, indent=1, ensure_ascii=False) + "\n"
@@ -230,15 +228,8 @@ def _change_in(value: _Json, where: str) -> FieldChange:
     return FieldChange(**_parts(value, where, actor=_text, field=_text, before=_text, after=_text))
 
 
-def _violation_out(violation: Violation) -> dict[str, _Json]:
-    return asdict(violation) | ({"returned_false": True} if isinstance(violation.reason, ReturnedFalse) else {})
-
-
 def _violation_in(value: _Json, where: str) -> Violation:
-    rest = dict(value) if isinstance(value, dict) else value
-    is_plain = isinstance(rest, dict) and rest.get("returned_false") is True and rest.pop("returned_false")
-    violation = Violation(**_parts(rest, where, property=_text, reason=_text, step=_number))
-    return evolve(violation, reason=ReturnedFalse(violation.reason)) if is_plain else violation
+    return Violation(**_parts(value, where, property=_text, reason=_text, step=_number))
 
 
 def _parts(value: _Json, where: str, **read: Callable[[_Json, str], Any]) -> dict[str, Any]:

@@ -27,10 +27,11 @@ class Minimised(Generic[E]):
     events: tuple[E, ...]
     before: int  # how many events there were
     replays: int  # how many runs were tried
+    is_minimal: bool = True  # no *stop* has ended the search
 
     def __str__(self) -> str:
         shrunk = f"{self.before} steps to {len(self.events)} ({self.replays} replays)"
-        return f"{shrunk}, 1-minimal: no single step can be removed"
+        return f"{shrunk}, 1-minimal: no single step can be removed" if self.is_minimal else shrunk
 
 
 @mutable
@@ -89,5 +90,5 @@ def minimise(events: Sequence[E], attempt: Attempt[E], stop: Callable[[], bool] 
     while True:
         shorter = search.without_chunks_of(size)
         if size == 1 and not shorter:
-            return Minimised(search.best, len(events), search.replays)
+            return Minimised(search.best, len(events), search.replays, not stop())
         size = size if shorter and size == 1 else max(1, size // 2)

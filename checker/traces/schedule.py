@@ -70,8 +70,8 @@ def _line(system: System, state: GlobalState, action: Action, others: Counter[st
     rivals, has_route = [*others.elements()], True
     if isinstance(action, Delivery | Drop | Duplication):
         texts = [describe_message(system, one) for one in dict(state.channels)[action.source, action.target].choices()]
-        lines = [_message_line(action, text) for text in texts]
-        rivals += [_nth(one, lines[:place].count(one) + 1) for place, one in enumerate(lines)]
+        lines = Counter(_message_line(action, text) for text in texts)
+        rivals += [_nth(one, number + 1) for one, count in lines.items() for number in range(count)]
         has_route = line.count(" -> ") == 1  # else it may be a line of another channel too
     readings = sum(line == one or line.startswith(f"{one} (") for one in rivals)
     survives = line.isprintable() and line == _respelt(line.strip()) and line[:1] not in "#" and line != REPEAT

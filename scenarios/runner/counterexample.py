@@ -35,6 +35,7 @@ from scenarios.runner.user_code import reference_for
 COMMENT_COLUMN = 56
 MOST_REASON_CHARACTERS = 300
 MOST_REMARK_CHARACTERS = 100
+MOST_REPLAYED = 20_000  # events in all replays of one minimisation, whose work grows with the square of the run
 ONLY_IN_SEARCHES = ("deterministic_step", "unchanged_input")
 
 
@@ -183,7 +184,13 @@ def counterexample_of(
     numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
     if property_name in ONLY_IN_SEARCHES:
         raise ValueError(f"only a search checks {property_name}, so no scenario shows it; write a .py file instead")
-    minimised = minimise(numbered, attempt, lambda: is_minimal)
+    replayed: list[int] = []
+
+    def counted(fewer: Sequence[ReplayableEvent]) -> tuple[ReplayableEvent, ...] | None:
+        replayed.append(len(fewer))
+        return attempt(fewer)
+
+    minimised = minimise(numbered, counted, lambda: is_minimal or sum(replayed) > MOST_REPLAYED)
     shortest = _with_plain_crashes(minimised.events, attempt)
     repeated = replay(setup, shortest, looking_for=property_name, properties=checked_properties)
     assert repeated.violation is not None
