@@ -18,7 +18,7 @@ TOPICS: Final = (
     *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients"),
     *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint"),
 )
-_COLUMNS: Final = {"pass": "passed", "fail": "failed", "skip": "skipped"}
+_COLUMNS: Final = {"pass": "passed", "fail": "failed", "known-bug": "known", "skip": "skipped"}
 
 
 def place_in_suite(name: str, system: str | None) -> Path | None:
@@ -81,9 +81,10 @@ def table_of(results: Iterable[FileResult]) -> list[str]:
     rows = {topic: count for topic, count in counts.items() if count}
     if sum(count.total() for count in rows.values()) < 2:
         return []
-    lines = [f"{'topic':12}" + "".join(f"{title:>9}" for title in _COLUMNS.values())]
+    columns = [one for one in _COLUMNS if one != "known-bug" or any(count[one] for count in rows.values())]
+    lines = [f"{'topic':12}" + "".join(f"{_COLUMNS[verdict]:>9}" for verdict in columns)]
     for topic, count in (rows | {"all": sum(rows.values(), Counter())}).items():
         why = "; ".join(f"{reason} ({number})" for reason, number in reasons.get(topic, Counter()).items())
-        lines.append(f"{topic:12}{''.join(f'{count[verdict]:9}' for verdict in _COLUMNS)}  {why}".rstrip())
+        lines.append(f"{topic:12}{''.join(f'{count[verdict]:9}' for verdict in columns)}  {why}".rstrip())
     failed = ", ".join(f"{check} ({number})" for check, number in causes.most_common())
     return [*lines, f"failed first: {failed}"] if causes else lines

@@ -28,6 +28,7 @@ from scenarios.commands.loading import (
 )
 
 if TYPE_CHECKING:
+    from scenarios.commands.known_failures import KnownFailures
     from scenarios.language.loaded import Instance
     from scenarios.runner import FileResult, InstanceResult
 
@@ -69,6 +70,18 @@ HEADINGS = {"--mode": "What runs", "--write": "Output"}
     metavar="FOLDER",
     help="Write the events of real servers, for `raftframe validate`.",
 )
+@click.option(
+    "--known-failures",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Accept the failures in this file, and name those that are mended.",
+)
+@click.option(
+    "--record-failures",
+    type=click.Path(path_type=Path),
+    metavar="FILE",
+    help="Write the failures of this run into this file, for --known-failures.",
+)
 @click.option("--update", is_flag=True, help="Replace the recorded output below `show` lines.")
 @click.option("-v", "--verbose", is_flag=True, help="Also list the scenarios that pass.")
 @format_option
@@ -87,6 +100,8 @@ def command(
     verbose: bool,
     form: OutputFormat,
     system: str | None,
+    known_failures: Path | None,
+    record_failures: Path | None,
 ) -> None:
     """Run scenarios. Each of PATHS is a file, a folder, or one instance such as file.scenario[N=3].
 
@@ -99,10 +114,8 @@ def command(
     raftframe run scenarios/library -m 'crash and not slow'
     raftframe run vote.scenario --mutant forgets_vote_on_restart
     """
-    if check_determinism and mode != "sim":
-        raise click.UsageError(f"--check-determinism compares byte by byte, and only sim is deterministic, not {mode}")
-    if event_logs is not None and mode == "sim":
-        raise click.UsageError("--event-logs is for real servers: add --mode threads or --mode udp")
+    _check_mode(mode, check_determinism, event_logs)
+    known = _known_failures(known_failures, record_failures, to_line)
     selections = load_all(paths, mode=mode, system=system)
     _annotate_errors(form, selections)
     refuse_errors(selections)
@@ -122,7 +135,7 @@ def command(
     files = _Files(choice, reports if form.is_text else None, write_folder)
     is_interrupted = False
     try:
-        for result in choice.run(selections):
+        for result in choice.run(selections) if known is None else map(known.judge, choice.run(selections)):
             results.append(result)
             for ran in result.instances:
                 written = files.write(ran, instances[ran.id])
@@ -132,6 +145,7 @@ def command(
                     click.echo(f"  = {line}", err=not form.is_text)
     except KeyboardInterrupt:
         is_interrupted = True
+    _print_remarks(form, known)
     summary = summary_of(results, time.perf_counter() - begun, is_interrupted=is_interrupted)
     _print_summary(form, summary, results)
     if is_interrupted:
@@ -139,6 +153,30 @@ def command(
     raise click.exceptions.Exit(
         2 if summary["wrong_files"] else 1 if summary["failed"] else 3 if summary["unknown"] else 0
     )
+
+
+def _check_mode(mode: str, check_determinism: bool, event_logs: Path | None) -> None:
+    if check_determinism and mode != "sim":
+        raise click.UsageError(f"--check-determinism compares byte by byte, and only sim is deterministic, not {mode}")
+    if event_logs is not None and mode == "sim":
+        raise click.UsageError("--event-logs is for real servers: add --mode threads or --mode udp")
+
+
+def _known_failures(known: Path | None, record: Path | None, to_line: int | None) -> KnownFailures | None:
+    from scenarios.commands.known_failures import KnownFailures
+
+    path = known or record
+    if known is not None and record is not None:
+        raise click.UsageError("--record-failures accepts every failure; leave out --known-failures")
+    if path is not None and to_line is not None:
+        raise click.UsageError("a run that --to stops cannot tell whether a known failure is mended; leave one out")
+    return None if path is None else KnownFailures(path, records=record is not None)
+
+
+def _print_remarks(form: OutputFormat, known: KnownFailures | None) -> None:
+    """Print what has become of the known failures."""
+    for line in () if known is None else known.finish():
+        click.echo(line, err=not form.is_text)
 
 
 def _print_summary(form: OutputFormat, summary: dict[str, Any], results: Sequence[FileResult]) -> None:

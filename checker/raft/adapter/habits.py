@@ -20,6 +20,9 @@ class Habit:
     usual: str
     unchecked: tuple[str, ...] = ()
 
+    def __str__(self) -> str:
+        return self.text + f"; not checked: {', '.join(self.unchecked)}" * bool(self.unchecked)
+
 
 HABITS: Final[Mapping[str, Habit]] = {
     "leads_after_restart": Habit("a leader leads on after a restart", "follower_after_restart"),
