@@ -31,6 +31,7 @@ def check_schedule(
     network: str = "unordered",
     bounds: Mapping[str, int] = MappingProxyType({}),
     fairness: Mapping[str, Strength] = MappingProxyType({}),
+    test_every_step: bool = False,
 ) -> None:
     """Raise AssertionError if a property is violated when *system* follows *schedule*.
 
@@ -40,6 +41,9 @@ def check_schedule(
 
     *bounds* and *fairness* are for temporal properties. Below a line `repeat forever`, *schedule* has the loop of a run
     that never ends. If this run violates nothing any more, search every run within *bounds*, in the same way.
+
+    With *test_every_step*, search every run with the events of *schedule* instead, and repeat each step. Only that
+    shows a step which is not deterministic, or changes its arguments.
     """
     __tracebackhide__ = True  # pytest then shows the test, not this function
     properties, temporal = split_properties(properties)
@@ -47,6 +51,9 @@ def check_schedule(
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:
         raise AssertionError(error) from None
+    if test_every_step:
+        _check_every_step(parsed, properties, network)
+        return
     for one in temporal:
         _check_endless_run(one, parsed, network, bounds, fairness)
     if temporal and not properties:
@@ -76,6 +83,23 @@ def check_schedule(
         f"violates nothing",
         stacklevel=2,
     )
+
+
+def _check_every_step(schedule: Schedule, properties: Iterable[AnyProperty], network: str) -> None:
+    __tracebackhide__ = True
+    from checker.explore import Full, Limits, check  # slow to import, and seldom needed
+
+    report = check(
+        schedule.system,
+        properties=properties,
+        bounds=Bounds(schedule.budgets()),
+        network=network,
+        limits=Limits(depth=len(schedule.lines), time_s=SEARCH_TIME_S),
+        strategy=Full(),
+        test_every_step=True,
+    )
+    if report.violations or {*report.limits_hit} - {"max_depth"}:
+        raise AssertionError(str(report))
 
 
 def _check_endless_run(

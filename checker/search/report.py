@@ -14,6 +14,7 @@ from checker.errors import UsageError
 from checker.liveness.endless_run import EndlessRun
 from checker.model.properties import Property, as_given
 from checker.model.state_space import Action, StateSpace
+from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.model.temporal import Strength, TemporalProperty
 from checker.search import wording
 from checker.search.facts import Gap, Missed
@@ -68,11 +69,13 @@ class Counterexample:
         if isinstance(self.violated, TemporalProperty):
             self._replay_loop(self.violated)
             return text(options={"bounds": self.space.bounds.budgets, "fairness": self.fairness})
+        if self.property in (DETERMINISTIC_STEP, UNCHANGED_INPUT):  # the test searches
+            return text()
         schedule = Schedule.parse(self.space.system, "\n".join(self.trace.schedule))
         properties = [] if self.violated is None else [self.violated]
         run = replay_schedule(self.space.system, schedule, properties=properties, network=self.space.network)
         if run.violation is None or run.violation.property != self.property:
-            raise UsageError(f"no test can show that {self.property} is violated: a single run does not show it")
+            raise UsageError(f"no test can show that {self.property} is violated: write a scenario instead")
         return text()
 
     def _attribute_with_property(self) -> str | None:

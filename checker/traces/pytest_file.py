@@ -20,6 +20,7 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.model.description import show
+from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.traces.lines import one_line
 from checker.traces.schedule import REPEAT
 from checker.traces.trace import Trace
@@ -116,6 +117,7 @@ def render_pytest(
         arguments += [f"properties=[one for one in {system.expression}.{own} if one.name == {json.dumps(name)}]"]
     arguments += [f'network="{network}"'] if network != "unordered" else []
     arguments += [f"{option}={_as_dict(value)}" for option, value in options.items() if value]
+    arguments += ["test_every_step=True"] if name in (DETERMINISTIC_STEP, UNCHANGED_INPUT) else []
     reason = textwrap.fill(one_line(trace.title), _WIDTH, subsequent_indent="    ")
     header = f"A run that violates {name}. raftframe wrote it; keep it as a regression test."
     return _TEMPLATE.format(

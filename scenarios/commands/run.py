@@ -341,7 +341,7 @@ def _print_result(instance: InstanceResult) -> None:
     for line in instance.shown:
         click.echo(f"  | {line}")
     for search in instance.explorations:
-        for note in search.notes:
+        for note in () if search.has_failed else search.notes:
             click.echo(f"  search in line {search.line}: {note}")
     for warning in instance.warnings:
         click.echo(render(warning))

@@ -22,7 +22,7 @@ from checker.traces.recording import describe_state
 from checker.traces.trace import Trace, Violation
 from scenarios.language.layout import split_lines
 from scenarios.language.loader import load
-from scenarios.language.text import is_plain, is_string, quoted
+from scenarios.language.text import is_plain, is_string, name_in_line, quoted
 from scenarios.runner.cluster.controlled import Cluster, ObservedViolation
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.dialect import Dialect, Handlers
@@ -160,6 +160,24 @@ class CounterexampleFile:
         return f"{statement:<{COMMENT_COLUMN - 2}}  #     violated after step {broken.step}: {in_a_line(broken.reason)}"
 
 
+@frozen(kw_only=True)
+class ComparingFile(CounterexampleFile):
+    """A run up to its *last* step, and a search that takes this step. Only a search repeats steps and compares them."""
+
+    last: ReplayableEvent
+
+    def __str__(self) -> str:
+        """The text of the scenario file."""
+        block = ["explore", f"  vary {self._kind()}", "  limit depth 1"]
+        return "\n".join([*self._header(), "", *self._steps(), *block]) + "\n"
+
+    def _kind(self) -> str:
+        last = self.last
+        if last.verb == "client":
+            return f"client {' '.join(last.payload)}"
+        return name_in_line(last.detail) if last.verb == "event" else last.verb
+
+
 def counterexample_of(
     setup: Dialect,
     events: Sequence[ReplayableEvent],
@@ -183,7 +201,15 @@ def counterexample_of(
     attempt = replay_attempt(setup, property_name, checked_properties)
     numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
     if property_name in ONLY_IN_SEARCHES:
-        raise ValueError(f"only a search checks {property_name}, so no scenario shows it; write a .py file instead")
+        compared = ComparingFile(
+            setup=setup,
+            events=tuple(numbered[:-1]),
+            violation=Violation(property_name, "the next step is no pure function of its arguments", len(numbered)),
+            headers={**(headers or {}), **headers_of(setup, place)},
+            last=numbered[-1],
+        )
+        verify(compared, property_name, place, handlers)
+        return compared
     replayed: list[int] = []
 
     def counted(fewer: Sequence[ReplayableEvent]) -> tuple[ReplayableEvent, ...] | None:
@@ -208,7 +234,7 @@ def counterexample_of(
     )
     if watch is not None:
         verify(example, watch.partition(" ")[0], place, handlers)
-    elif not property_name.startswith(("always (", "never (")):  # whose last line the reader must write
+    elif " " not in property_name:  # else it stands for a condition, and the reader must write the last line
         verify(example, property_name, place, handlers)
     return example
 

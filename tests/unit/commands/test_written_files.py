@@ -406,3 +406,36 @@ def test_a_test_checks_the_property_that_an_adapter_brings_along(call):
     (test,) = (one for name, one in runpy.run_path("test_it.py").items() if name.startswith("test_"))
     with pytest.raises(AssertionError, match=test.__name__.removeprefix("test_")):
         test()
+
+
+IMPURE = """
+import itertools
+from checker import Deliver, EventKind, Send, Step
+
+counter = itertools.count()
+
+class Impure:
+    actors = ("a", "b")
+    local_kinds = (EventKind("go", "sends"),)
+
+    def initial(self, actor):
+        return 0
+
+    def step(self, actor, state, event):
+        return Step(next(counter)) if isinstance(event, Deliver) else Step(1, (Send("b", "m"),))
+
+system = Impure()
+"""
+
+
+def test_a_step_that_is_not_deterministic_is_written_as_a_search(call):
+    words = ("check", "--system", f"{module_with(IMPURE)}:system", "--bound", "sends=1", "--write")
+    call(*words, "impure.scenario")
+    call(*words, "test_impure.py")
+
+    code, out, _errors = call("run", "impure.scenario")
+
+    assert (code, "differently the second time" in out) == (1, True)
+    sys.path.insert(0, str(Path.cwd()))
+    with pytest.raises(AssertionError, match="deterministic_step"):
+        runpy.run_path("test_impure.py")["test_deterministic_step"]()
