@@ -52,7 +52,7 @@ from checker.reductions.choice import ReductionChoice, choose_reductions
 from checker.reductions.symmetry import may_derive_images
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness, strategy_for_liveness
-from checker.search.phases.search import explore_unbounded, without_bounds
+from checker.search.phases.search import explore_unbounded, report_if_too_slow, without_bounds
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Counterexample, Report, SometimesResult, Witness
@@ -118,6 +118,9 @@ def check(
     strategy = strategy if liveness is None else strategy_for_liveness(strategy)
     checked = Properties.by_shape(plain, _monitors_read(predicates, liveness))
     _validate_names(checked, predicates)
+    watchdog = Watchdog(limits, progress, stop)
+    if isinstance(strategy, Unbounded) and (late := report_if_too_slow(system, network, bounds, limits, strategy)):
+        return late
     space = StateSpace(
         system=system,
         bounds=bounds or Bounds(),
@@ -129,23 +132,20 @@ def check(
         monitors=checked.monitors,
         step_rules=checked.step_rules,
     )
-    watchdog = Watchdog(limits, progress, stop)
-    sample = _sample_of(system, test_every_step=test_every_step)
-    problem = SearchProblem(
-        space, checked, predicates, watchdog, stop_at_first, strategy.workers, sample, liveness=liveness
-    )
-    report = with_scope(_solve(problem, strategy, reuse_steps=reuse_steps), problem)
+    sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
+    problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
+    report = with_scope(_solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step), problem)
     warn_in_tests(report)
     return report
 
 
-def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool) -> Report:
+def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, test_every_step: bool) -> Report:
     reductions, space = _choose_reductions(problem, strategy), problem.space
     if not space.initial().channels:  # else the messages in flight are events enough
         expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if isinstance(strategy, Unbounded):
-            return explore_unbounded(problem, strategy, _explore_reduced)
+            return explore_unbounded(problem, strategy, _explore_reduced, tests_every_step=test_every_step)
         if reuse_steps and _may_reuse_steps(problem, strategy):
             return _explore_with_cache(problem, strategy, reductions)
         return _explore_and_compare(problem, strategy, reductions)
@@ -210,13 +210,15 @@ def _may_reuse_steps(problem: SearchProblem, strategy: Strategy) -> bool:
     Programs and objects depend on more than their source. A state constraint hides what the system returned. Some
     strategies have tables in other processes, or from a checkpoint.
     """
-    is_local = isinstance(strategy, Reduced) or strategy == Full(workers=strategy.workers)
+    is_local = isinstance(strategy, Reduced) or strategy == Full(workers=strategy.workers or 1)
     is_plain = not isinstance(problem.space.system, SupportsStepCost | SupportsReading)
     return is_local and is_plain and problem.space.state_constraint is None and not problem.sample.every
 
 
 def _explore(problem: SearchProblem, strategy: Strategy, reductions: ReductionChoice) -> Report:
-    reduced, reductions = explore_reduced(problem, reductions, shortest=strategy == Reduced(workers=strategy.workers))
+    reduced, reductions = explore_reduced(
+        problem, reductions, shortest=strategy == Reduced(workers=strategy.workers or 1)
+    )
     if reduced is not None:
         return reduced
     try:
@@ -325,7 +327,7 @@ def _make_search(problem: SearchProblem, strategy: Strategy) -> Search:
         return DistributedSearch(
             pool=RayPool(strategy.workers, shape_of(tables, property_checker), strategy.address), **parts
         )
-    parts["workers"] = Workers(strategy.workers)
+    parts["workers"] = Workers(strategy.workers or 1)
     if isinstance(strategy, RandomWalks):
         return RandomWalkSearch(
             store=WalkStore(row, fingerprint, strategy, ActionClasses.of(tables)), walks=strategy, **parts

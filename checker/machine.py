@@ -99,6 +99,11 @@ def find_container(membership: Path, root: Path, physical: int) -> ContainerMemo
     return min((one for one in found if one.limit < physical), key=lambda one: one.limit, default=None)
 
 
+def usable_cores() -> int:
+    """Return the number of cores on which this process may run."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
 def peak_resident_bytes() -> int:
     """Return the most memory that this process has held, or 0 if the system does not say."""
     try:

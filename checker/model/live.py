@@ -18,7 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Any, Protocol, TypeAlias, runtime_checkable
+from typing import Any, Final, NoReturn, Protocol, TypeAlias, runtime_checkable
 
 from checker.errors import UsageError
 from checker.model.system import ActorId, Event, State, Step, Steps, System, as_steps
@@ -71,6 +71,18 @@ class SupportsSettings(Protocol):
         """Return the same system with *values*, and defaults for the rest. Raise UsageError for an unknown one."""
 
 
+@runtime_checkable
+class SupportsSizes(Protocol):
+    """Optional: for a system that can have other numbers of servers. Each sampled run draws one."""
+
+    @property
+    def sizes(self) -> Sequence[int]:
+        """Return the numbers to draw from, its own first. A number that stands twice is drawn twice as often."""
+
+    def with_servers(self, count: int) -> System:
+        """Return the same system with *count* servers. Raise UsageError if it cannot have so many."""
+
+
 class SteppedNodes:
     """Live nodes of any system. Their states are those of `System.step`, so they stay valid."""
 
@@ -117,6 +129,18 @@ def choose(steps: Steps, chooser: Chooser) -> Step:
     return chooser.choice(steps)
 
 
-def live_nodes(system: System) -> LiveNodes:
-    """Return the fastest live nodes that *system* has."""
-    return (system.live() if isinstance(system, SupportsLiveNodes) else None) or SteppedNodes(system)
+class StaleState(BaseException):
+    """A property reads a state that a live node has left. The search then goes on through `System.step`."""
+
+
+class _Stale:
+    """Stands for a state that a live node has left."""
+
+    def _refuse(self, *_: object) -> NoReturn:
+        raise StaleState
+
+    __getattribute__ = __getitem__ = __iter__ = __len__ = __contains__ = __bool__ = _refuse
+    __eq__ = __ne__ = __lt__ = __gt__ = __le__ = __ge__ = __hash__ = __repr__ = _refuse
+
+
+STALE: Final = _Stale()

@@ -115,6 +115,9 @@ FEATURES: Final[Mapping[str, RaftFeature]] = {
         "async_storage", (Mark.STORED,), {"timeouts": 1, "stores": 4, "receipts": 4, "applies": 2}
     ),
 }
+SIZES: Final = (3, 3, 3, 2, 4, 5)
+"""The numbers of servers that sampled runs draw. Majorities of an even number differ, and only four or more can be
+split in two ways. Three take the fewest events."""
 PORTABLE_FEATURES: Final = tuple(name for name, feature in FEATURES.items() if feature.is_portable)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from enum import Enum, auto
+from enum import Enum, StrEnum, auto
 from typing import Literal
 
 from attrs import field, frozen
@@ -64,3 +64,15 @@ class Missed:
     needs: Mapping[str, int] | None = field(factory=dict)  # the missing bounds; None if no bounds lead to it
     option: str = ""  # the option that is off
     advice: str = ""  # of the system, beside `needs`
+
+
+LEAST_RUNS = 100
+"""The sampled runs behind a pass. Fewer have drawn only some of the sizes, features and faults, and hardly any pair."""
+
+
+class Shortfall(StrEnum):
+    """The reason why a search without bounds cannot pass. The values are those of the JSON report."""
+
+    FEW_RUNS = "few runs"
+    NO_EVENT = "no event"
+    NO_SUCCESS = "no success"  # no command of a Raft was ever confirmed

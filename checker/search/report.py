@@ -167,6 +167,7 @@ class Report:
     decided_by: str | None = None  # the method, if it was no search; `states` then counts abstract states
     shortest: bool = True  # no shorter run to what was found exists
     sampling: Sampling | None = None  # of a search without bounds
+    departures: tuple[Counterexample, ...] = ()  # runs that are only warnings, such as a broken rule of figure 2
 
     def __str__(self) -> str:
         """Return the first counterexample step by step, the names of the others, and the verdict."""

@@ -6,7 +6,7 @@ Each class holds the settings of one kind of search, so settings that exclude ea
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import Attribute, field, frozen
 
@@ -21,6 +21,11 @@ if TYPE_CHECKING:
 def _is_positive(_strategy: object, _field: Attribute[int], workers: int) -> None:
     if not isinstance(workers, int) or isinstance(workers, bool) or workers < 1:
         raise UsageError(f"workers is {workers!r}; write how many are to share the work: 1 or more")
+
+
+def _is_positive_or_none(strategy: object, attribute: Attribute[Any], workers: int | None) -> None:
+    if workers is not None:
+        _is_positive(strategy, attribute, workers)
 
 
 def _as_names(names: Iterable[str] | None) -> tuple[str, ...] | None:
@@ -96,14 +101,14 @@ class Unbounded:
     runs: ends the search after so many sampled runs of each worker, and leaves out the complete searches. The result
         then depends on no clock.
     recovery: whether to demand that the system recovers when the faults end, if its guide knows how to tell.
-    workers: processes.
+    workers: processes. None takes one for each core, or only this one if the system cannot be sent to others.
     ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
     """
 
     seed: int = field(default=0, validator=_is_seed)
     runs: int | None = field(default=None, validator=_is_count)
     recovery: bool = True
-    workers: int = field(default=1, validator=_is_positive)
+    workers: int | None = field(default=1, validator=_is_positive_or_none)
     ray: bool | str = False
 
 

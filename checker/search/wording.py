@@ -7,10 +7,10 @@ where there are no bounds.
 from __future__ import annotations
 
 import textwrap
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Final
 
-from checker.search.facts import VACUOUS, Gap, GapKind, Missed, Why
+from checker.search.facts import LEAST_RUNS, VACUOUS, Gap, GapKind, Missed, Shortfall, Why
 from checker.search.phases import RECOVERS
 
 if TYPE_CHECKING:
@@ -70,7 +70,8 @@ def summary(report: Report, bounds: str) -> str:
         return f"found without bounds, after {sampling.runs:,} sampled runs; seed {sampling.seed} repeats it"
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
-        return f"nothing was found in {report.seconds:.0f} s without bounds{ending}; this is no proof"
+        doubt = "this is no proof" if report.verdict == "pass" else _shortfall(sampling)
+        return f"nothing was found in {report.seconds:.0f} s without bounds{ending}; {doubt}"
     bounds = bounds or "its bounds"
     if report.decided_by is not None:
         how = f"{report.decided_by}, {report.states:,} abstract states"
@@ -85,6 +86,17 @@ def summary(report: Report, bounds: str) -> str:
         searched = f"; every run of {events} was searched{f' by {report.searched_by}' if report.searched_by else ''}"
     size = f"{_counted(report.states, 'state')}, {_counted(report.transitions, 'transition')}"
     return f"{space}, {size}, depth {report.depth}{searched}"
+
+
+def _shortfall(sampling: Sampling) -> str:
+    match sampling.shortfall:
+        case Shortfall.FEW_RUNS:
+            return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {LEAST_RUNS}"
+        case Shortfall.NO_EVENT:
+            return "no event was ever possible"
+        case Shortfall.NO_SUCCESS:
+            return "no command was ever committed and confirmed"
+    return "this is no proof"
 
 
 def notes(report: Report) -> Iterator[str]:
@@ -113,10 +125,24 @@ def next_step(report: Report) -> str | None:
     if report.verdict != "unknown":
         return None
     if report.sampling is not None:
-        return "give it more time, with --limit time=SECONDS"
+        return _next_without_bounds(report, report.sampling)
     return next(
         (_NEXT_STEPS[limit] for limit in reversed(report.limits_hit) if limit in _NEXT_STEPS), "lower a --bound"
     )
+
+
+def _next_without_bounds(report: Report, sampling: Sampling) -> str:
+    if sampling.shortfall is Shortfall.NO_SUCCESS:
+        return "see why a command fails, with `raftframe run portable/clients`"
+    if sampling.shortfall is Shortfall.NO_EVENT:
+        return "give the system an event that is possible in its initial state"
+    if "max_memory_bytes" in report.limits_hit:
+        return "raise --limit memory, or find what the checked code keeps from one run to the next"
+    more_time = "give it more time, with --limit time=SECONDS"
+    if sampling.slowest is None or "interrupted" in report.limits_hit:
+        return more_time
+    rate, (place, share) = sampling.events / report.seconds, sampling.slowest
+    return f"{more_time}; it was slow, at {rate:,.0f} events a second, and {place} took {share:.0%} of the time"
 
 
 def _wrapped(title: str, names: list[str]) -> Iterator[str]:
@@ -161,6 +187,7 @@ def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]
     return {
         "searched completely": [whole],
         "only sampled": [f"{sampling.runs:,} deeper runs{where}", *sizes, f"seed {sampling.seed}"],
+        "drawn for each run": [*[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1), *sampling.settings],
         "recovered": recovered,
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],
@@ -176,6 +203,10 @@ def left_out(missed: Iterable[Missed]) -> Iterator[str]:
 def _left_out(missed: Iterable[Missed]) -> list[str]:
     untried = (one for one in missed if not _was_tried(one) and not one.option)
     return [f"{one.name} ({one.advice or _WHY[one.why]})" for one in untried]
+
+
+def _listed(numbers: Sequence[int]) -> str:
+    return " or ".join(map(str, numbers))
 
 
 def _was_tried(missed: Missed) -> bool:
@@ -206,6 +237,12 @@ def warnings(report: Report) -> tuple[str, ...]:
     if report.verdict != "fail":
         found += [*never_happened(report), *gaps(report, vacuous=True), *unused(report)]
     found += (report.not_explored or "").splitlines()
+    found += [
+        f"no property has fallen, but a run of {len(one.trace.steps)} steps breaks {one.trace.title}"
+        for one in report.departures
+    ]
+    if report.sampling is not None and report.sampling.lost_workers:
+        found.append(f"only one core was used, because {report.sampling.lost_workers}")
     if report.unmet_sometimes:
         found.append(f"never true, although it should be sometimes: {', '.join(report.unmet_sometimes)}")
     return tuple(found)

@@ -14,7 +14,8 @@ import pytest
 from attrs import evolve
 
 from checker import Deliver, Disconnected, Local, ObjectSystem, Step
-from checker.model.live import SteppedNodes, live_nodes
+from checker.model.lanes import shared_nodes
+from checker.model.live import SteppedNodes
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.memory.paths import contents
 from checker.objects.world.network.packets import Segment
@@ -111,7 +112,7 @@ def compare_idiom(name):
     """The garbage collector runs between all steps, so a finalizer that is not held back would run there."""
     system = idiom_system(IDIOMS[name])
     seen = []
-    for nodes in (live_nodes(system), SteppedNodes(system)):
+    for nodes in (shared_nodes(system), SteppedNodes(system)):
         numbers = random.Random(0)
         seen.append([])
         with closing(nodes):

@@ -1,22 +1,16 @@
 """The runs of the search without bounds are runs of the state space, and end in the same states."""
 
-import random
-from itertools import islice
-
 import pytest
 from attrs import evolve
 
 from checker import Bounds, Unbounded, check
-from checker.model.sample import Sample
 from checker.model.state_space import NETWORKS
-from checker.search.phases.guide import Guide
-from checker.search.phases.run import SampledRun
-from checker.search.phases.sampler import METHODS
 from checker.search.phases.search import without_bounds
-from checker.search.phases.steps import StepMemo
-from checker.search.problem import Predicates
 from checker.traces.replay import Properties, replay_in_space
 from tests.differential.random_systems import draw_rules, explore_plainly
+from tests.differential.sampling import new_run, variant_of
+
+MUTED = {"no_handler_error", "rule", "moves"}
 
 
 def in_flight(state):
@@ -24,8 +18,7 @@ def in_flight(state):
 
 
 def in_flight_of(run):
-    stimuli = (run.table.stimuli[number] for number in run.flight)
-    return {(one.source, one.target, getattr(one.event, "message", one.event)) for one in stimuli}
+    return {(run.rules.actors[one.source], run.rules.actors[one.target], one.message) for one in run.flight}
 
 
 @pytest.mark.parametrize("has_bounds", [True, False])
@@ -36,15 +29,15 @@ def test_the_state_space_replays_every_sampled_run(network, has_bounds):
         space, _ = draw_rules(seed, [network])
         if not has_bounds:
             space = evolve(space, bounds=without_bounds(space.system, network, None, has_temporal=False))
-        memo = StepMemo(space, Properties(), Predicates.of(None, (), ()), Guide(), Sample())
-        memo.muted = {"no_handler_error", "rule", "moves"}
-        runs = (run for method in METHODS for run in islice(method(Guide(), memo, random.Random(seed)), 2))
-        for run in (run for run in runs if len(run.moves) < 150):
+        variant = variant_of(space, Properties(step_rules=space.step_rules, monitors=space.monitors))
+        for number in range(4):
+            run = new_run(variant, number, muted=MUTED)
+            variant.guide.style(run).take_phases(6)
             end = replay_in_space(space, Properties(), run.actions(), stop_at_first=False).states[-1]
             moves += len(run.moves)
 
-            assert end.states == tuple(run.values())
-            assert [state for _, state in end.monitors] == [memo.values[number] for number in run.monitors]
+            assert end.states == tuple(run.states)
+            assert [state for _, state in end.monitors] == run.checks.histories
             assert in_flight(end) == in_flight_of(run) or (
                 network == "ever-sent" and in_flight(end) > in_flight_of(run)
             )
@@ -79,8 +72,8 @@ def test_sampling_finds_only_what_the_plain_search_finds_and_nearly_all_of_it():
 def test_a_message_that_has_arrived_cannot_arrive_again_without_duplicates():
     space, _ = draw_rules(1, ["unordered"])
     space = evolve(space, bounds=Bounds({"ticks": 9, "tocks": 9}), blocked=())
-    memo = StepMemo(space, Properties(), Predicates.of(None, (), ()), Guide(), Sample())
-    run = SampledRun(memo)
-    run.arrived.append(memo.message(0, 1, 0))
+    run = new_run(variant_of(evolve(space, monitors=(), step_rules=())), 0, muted=MUTED)
+    run.rules.guide.style(run).take_phases(30)
 
-    assert not run.can_arrive(run.arrived[0])
+    assert run.arrived
+    assert not any(map(run.can_arrive, run.arrived))

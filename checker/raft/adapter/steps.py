@@ -52,6 +52,7 @@ class Stepper:
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self.names = tuple(self._actors)
+        self.keeps_names = all(name == actor for name, actor in self._actors.items())
         self.meanings = adapted_events({*events, "crash", *["expire"] * self.expires}, self.names)
         self.orders = {  # the events about servers, as the user's system gets them
             kind: Local(events[event.name], number_of(event, self.names))
@@ -95,7 +96,7 @@ class Stepper:
         """Return the adapter's step. Read its messages now, so that an impossible value fails the step that sent it."""
         for send in step.sends:
             self.reader.message(send.message)
-        return self.adapted(server, event, step, self.reader.server(step.state))
+        return self.adapted(server, event, step, self.reader.server(step.state), step.state)
 
     def _own(self, name: str, state: State, event: Event) -> Steps:
         return as_steps(self.system.step(self._actors[name], state, event))
@@ -161,13 +162,13 @@ class Stepper:
         A first leader shows that: one heartbeat reaches everybody, although it leaves for only some.
         """
         servers, leader = {name: self.initial(name) for name in self.names}, self.names[0]
-        self._spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
+        self.spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
         beats = self._until(leader, servers[leader].state, self.events["heartbeat"], self._beats)[:1]
         at_once = {send.target for beat in beats for send in self._sends(beat)}
         steps = [self._checked(servers[leader], Local("heartbeat"), beat) for beat in beats]
-        return len(self._spread(servers, leader, steps) - {leader}) > len(at_once)
+        return len(self.spread(servers, leader, steps) - {leader}) > len(at_once)
 
-    def _spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
+    def spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
         """Take the first of *steps* at *name*, and deliver all that follows. Return the servers that got a message."""
         wire: deque[tuple[str, Send]] = deque()
         reached = set()
@@ -346,30 +347,28 @@ class Stepper:
                 actors = ", ".join(map(repr, self.reader.names))
                 fact = f"a server sends to {send.target!r}"
                 raise impossible_value(fact, f"{fact}; send to one of the actors: {actors}")
+        if self.keeps_names:
+            return step.sends
         return tuple([Send(self.reader.names[send.target], send.message) for send in step.sends])
 
-    def adapted(self, server: AdaptedServer, event: Event, step: Step, view: ServerView) -> Step:
-        """Return the adapter's step for *step* of the user's system, after which the server shows *view*."""
-        outputs = [self.reader.answer(output) or output for output in step.outputs]
-        waiting = server.waiting
-        if not self.has_replies:
-            if isinstance(event, Local) and event.kind == "command":
-                waiting += ((event.number, view.log.last_index, view.log.last_term),)
+    def adapted(self, server: AdaptedServer, event: Event, step: Step, view: ServerView, state: State) -> Step:
+        """Return the adapter's step for *step* of the user's system. Then the server has *state* and *view*."""
+        outputs = tuple([self.reader.answer(one) or one for one in step.outputs]) if step.outputs else ()
+        waiting, marks, before = server.waiting, step.marks, server.view
+        if not self.has_replies and isinstance(event, Local) and event.kind == "command":
+            waiting += ((event.number, view.log.last_index, view.log.last_term),)
+        if waiting:
             done = view.commit if view.applied is None else view.applied
-            outputs += [
-                Confirmation("command", n) for n, index, term in waiting if index <= done and view.log.has(index, term)
-            ]
+            applied = (number for number, index, term in waiting if index <= done and view.log.has(index, term))
+            outputs += tuple(Confirmation("command", number) for number in applied)
             waiting = tuple(one for one in waiting if one[1] > done and view.role == LEADER)
-        after = AdaptedServer(step.state, view, True, self._support(server, event, view), waiting)
-        marks = (*step.marks, *_marks(server.view, view, step.marks))
-        return Step(
-            server if after == server and view == server.view else after,  # a live node changes in place
-            self._sends(step),
-            marks,
-            tuple(outputs),
-            step.choice,
-            step.disconnects,
+        if view.role != before.role or view.commit > before.commit:
+            marks = (*marks, *_marks(before, view, marks))
+        after = AdaptedServer(
+            state, view, True, () if view.role == FOLLOWER else self._support(server, event, view), waiting
         )
+        is_same = state == server.state and after == server
+        return Step(server if is_same else after, self._sends(step), marks, outputs, step.choice, step.disconnects)
 
     def _support(self, server: AdaptedServer, event: Event, after: ServerView) -> tuple[tuple[str, float], ...]:
         if after.role not in (CANDIDATE, LEADER) or (after.role, after.term) != (server.role, server.view.term):

@@ -7,10 +7,12 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from importlib import import_module
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.description import shorten, show
+from checker.model.lanes import shared_nodes
+from checker.model.live import SteppedNodes, SupportsSettings
 from checker.model.properties import Property, StepRule, as_tuple
 from checker.model.state_space import NETWORKS, validate_system
 from checker.model.step_runner import describe_error
@@ -32,10 +34,14 @@ from checker.model.system import (
 )
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
+from checker.pipes.system import PipeSystem
+from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
 from checker.raft.adapter.habits import HABITS
+from checker.raft.adapter.live import LiveRaft, ReadChange
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
+from checker.raft.adapter.settings import check_settings, chosen_values
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import (
@@ -46,19 +52,22 @@ from checker.raft.adapter.views import (
     Reader,
     ReadFields,
 )
-from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, declared_features
+from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, SIZES, declared_features
 from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
 from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
 
 _MOST_COMMAND_CHARACTERS: Final = 40
+_MOST_VARIANTS: Final = 16  # with settings, that are kept; each remembers the states that it has read
 
 
 class RaftAdapter:
     """A `System` whose actors are the servers of one Raft cluster. They are called s1, s2 ... here.
 
     *system* is the system, or a function that makes one from the names of its servers. With a function, each scenario
-    gets the number of servers that it needs; a search gets *servers*.
+    gets the number of servers that it needs, and each sampled run draws one, unless *servers* names it. Other searches
+    get *servers*, or three. *settings* has the values that sampled runs draw from, by name, the default first. The
+    function gets one of each as keyword arguments.
 
     server(state) returns a dict: `role`, `term`, `commit` and `log`, a list of pairs (term, command). It may add
     `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, `learners`,
@@ -96,16 +105,19 @@ class RaftAdapter:
         features: Iterable[str] = (),
         network: str = "unordered",
         first_index: int = 1,
-        servers: int = 3,
+        servers: int | None = None,
+        settings: Mapping[str, Sequence[Any]] | None = None,
         habits: Iterable[str] = (),
         trial: bool = True,
     ) -> None:
-        self._given, self._events, self._servers = system, events or {}, servers
+        self._given, self._events, self._servers = system, events or {}, 3 if servers is None else servers
+        self._has_named_size, self._own_settings = servers is not None, {} if settings is None else settings
+        self.chosen_settings: Mapping[str, Any] = {}  # that differ from the defaults
         self._readers, self._first_index = (server, message, reply), first_index
         self._declared, self.network = frozenset(as_tuple("features", features)), network
         self.habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
         self._check_arguments()
-        self._sizes: dict[int, RaftAdapter] = {}  # shared by all sizes of this Raft
+        self._variants: dict[tuple[Any, ...], RaftAdapter] = {}  # shared by all sizes and settings of this Raft
         self._original = self
         self._trial: TrialResult | None = None
         self._module = _calling_modules()
@@ -135,6 +147,7 @@ class RaftAdapter:
                 raise AdapterError(f"features has {feature!r}, which is a part of {needed!r}; write {needed!r} too")
         if not isinstance(self._servers, int) or self._servers < 1:
             raise AdapterError(f"servers is {self._servers!r}; write a number, 1 or more")
+        check_settings(self._own_settings, is_made=self._is_made)
 
     @property
     def _is_made(self) -> bool:
@@ -147,8 +160,12 @@ class RaftAdapter:
         """The user's own system."""
         given: Any = self._given
         names = tuple(f"s{number}" for number in range(1, self._servers + 1))
+        if (plain := self._without_system_settings()) is not self:  # a program serves all its settings in one process
+            others = {name: value for name, value in self.chosen_settings.items() if name not in self._own_settings}
+            return cast(SupportsSettings, plain.system).with_settings(others)
+        arguments = {name: values[0] for name, values in self._own_settings.items()} | {**self.chosen_settings}
         try:
-            system: System = given if self._is_made else given(names)
+            system: System = given if self._is_made else given(names, **arguments)
         except UsageError:
             raise
         except Exception as error:
@@ -164,7 +181,9 @@ class RaftAdapter:
     def stepper(self) -> Stepper:
         """The runner of the user's system."""
         events = find_events(self.system, self._events, self._declared)
-        reader = Reader(self.system, *self._readers, self._first_index)
+        plain = self._without_system_settings()
+        shares_reader = plain is not self and isinstance(self.system, PipeSystem)  # which has read much already
+        reader = plain.stepper.reader if shares_reader else Reader(self.system, *self._readers, self._first_index)
         has_replies = self._readers[2] is not None or "reads" in self._declared
         return Stepper(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
 
@@ -180,16 +199,57 @@ class RaftAdapter:
         """The reader of this adapter's servers, messages and events."""
         return AdapterReader(self.stepper.reader, self._declared, self.stepper.meanings)
 
+    # --- variants -----------------------------------------------------------------------------------------------------
+
+    @property
+    def sizes(self) -> tuple[int, ...]:
+        """The numbers of servers that sampled runs draw from. A Raft that removes members may end up with one."""
+        if self._is_made or self._has_named_size or self._servers != self._original._servers:
+            return ()
+        return (*SIZES, 1) if "membership" in self._declared and "no_single_server" not in self.habits else SIZES
+
     def with_servers(self, count: int) -> RaftAdapter:
         """Return the same Raft with *count* servers. Return this adapter if it was given a system of a fixed size."""
-        if self._is_made or count == self._servers:
-            return self
-        if count == self._original._servers:
+        return self if self._is_made or count == self._servers else self._variant(count, self.chosen_settings)
+
+    @cached_property
+    def settings(self) -> Mapping[str, Sequence[Any]]:
+        """The values of the adapter's settings and of its system's. A chosen setting has only that value."""
+        system = self._variant(self._servers, {}).system
+        every = {**(system.settings if isinstance(system, SupportsSettings) else {}), **self._own_settings}
+        return every | {name: (value,) for name, value in self.chosen_settings.items()}
+
+    def with_settings(self, values: Mapping[str, Any]) -> RaftAdapter:
+        """Return the same Raft with *values* for some of its settings. Raise UsageError for an unknown one."""
+        known = self._variant(self._servers, {}).settings
+        return self._variant(self._servers, {**self.chosen_settings, **chosen_values(known, values)})
+
+    def _variant(self, servers: int, settings: Mapping[str, Any]) -> RaftAdapter:
+        if not settings and servers == self._original._servers:
             return self._original
-        if count not in self._sizes:
-            other = self._sizes[count] = copy.copy(self)
-            other._servers = count
-        return self._sizes[count]
+        key = servers, *sorted(settings.items())
+        if key not in self._variants:
+            for old in [one for one in self._variants if len(one) > 1][:-_MOST_VARIANTS]:
+                del self._variants[old]
+            other = self._variants[key] = copy.copy(self)
+            other._servers, other.chosen_settings = servers, dict(sorted(settings.items()))
+        return self._variants[key]
+
+    def live(self) -> LiveRaft | None:
+        """Return live servers, if the user's system has live nodes."""
+        nodes = shared_nodes(self.system)
+        return None if isinstance(nodes, SteppedNodes) else LiveRaft(self.stepper, nodes, self._read_change)
+
+    @cached_property
+    def _read_change(self) -> ReadChange | None:
+        if not isinstance(self.system, PipeSystem) or self._readers[0] is not None:
+            return None
+        plain = self._without_system_settings()
+        return ChangeReader(self.stepper.reader, 1 - self._first_index).read if plain is self else plain._read_change
+
+    def _without_system_settings(self) -> RaftAdapter:
+        own = {name: value for name, value in self.chosen_settings.items() if name in self._own_settings}
+        return self if own == self.chosen_settings else self._variant(self._servers, own)
 
     def __copy__(self) -> RaftAdapter:
         """Return an adapter with the same arguments, which has not made its system."""
@@ -306,7 +366,7 @@ class RaftAdapter:
         for module in self._module:
             for name, value in vars(sys.modules[module]).items() if module in sys.modules else ():
                 if value is self._original:
-                    return _import_adapter, (module, name, self._servers)
+                    return _import_adapter, (module, name, self._servers, self.chosen_settings)
         raise TypeError("a RaftAdapter travels by its name: assign it to a global variable of its module")
 
     # --- how it looks -------------------------------------------------------------------------------------------------
@@ -362,6 +422,6 @@ def _calling_modules() -> tuple[str, ...]:
     return tuple(names)
 
 
-def _import_adapter(module: str, name: str, servers: int) -> RaftAdapter:
+def _import_adapter(module: str, name: str, servers: int, settings: Mapping[str, Any] | None = None) -> RaftAdapter:
     adapter: RaftAdapter = getattr(import_module(module), name)
-    return adapter.with_servers(servers)
+    return adapter.with_servers(servers).with_settings(settings) if settings else adapter.with_servers(servers)

@@ -53,6 +53,7 @@ _REQUESTS: Final = {
     "timeoutnow": "TimeoutNow",
 }
 _TYPE_NAME: Final = re.compile(r"(?:msg)?(.*?)(?:request|req|args|(response|resp|reply|result))?(?:message|msg|rpc)?")
+_MOST_RECENT: Final = 4_096
 _MOST_CACHED: Final = 100_000
 _MOST_CONTENTS: Final = 5_000  # a sampled run seldom meets the logs of an earlier one, and logs can be long
 
@@ -238,6 +239,7 @@ class Reader:
         self._by_text = {str(actor): name for actor, name in self.names.items()}
         self._servers: dict[State, ServerView] = {}
         self._messages: dict[Message, MessageView] = {}
+        self._recent: dict[int, tuple[object, MessageView]] = {}  # each message is kept, so that its id stays its own
         self._views: _ByContent[ServerView] = _ByContent()
         self._logs: _ByContent[Log] = _ByContent()
         self._entries: _ByContent[Entry] = _ByContent()
@@ -254,6 +256,8 @@ class Reader:
 
     def message(self, message: Message) -> MessageView:
         """Return the view of *message*."""
+        if (recent := self._recent.get(id(message))) is not None:
+            return recent[1]
         try:
             view = self._messages.get(message)
         except TypeError:  # a message of live nodes need not be hashable
@@ -263,6 +267,18 @@ class Reader:
                 self._messages.clear()
             view = self._messages[message] = self.read_message(message)
         return view
+
+    def live_message(self, message: Any) -> MessageView:
+        """Return the view of a message of live nodes. Recent ones are remembered by identity, which needs no hash."""
+        recent = self._recent.get(id(message))
+        if recent is None:
+            if len(self._recent) == _MOST_RECENT:
+                self._recent.clear()
+            view = None
+            if self._message is None and type(message) is dict:  # a dict is its own fields
+                view = self._message_views.result([*map(message.get, MESSAGE_FIELDS)], self.read_message, message)
+            recent = self._recent[id(message)] = message, view or self.read_message(message)
+        return recent[1]
 
     def read_server(self, state: Any) -> ServerView:
         """Return the view of *state* as it is now. Equal logs of plain data are usually the same `Log`."""

@@ -2,63 +2,114 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection, Sequence
+from functools import cached_property, partial
+from random import Random
+from typing import Any
 
-from checker.model.system import ActorId, EventKind, State
-from checker.raft.adapter.properties import server_of
+from checker.model.properties import Monitor, Property
+from checker.model.system import EventKind, Local, State
+from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import Confirmation
 from checker.raft.unbounded.guide import RaftGuide
-from checker.raft.unbounded.hints import LEADER, REMOVED_LEADER, ServerShape
+from checker.raft.unbounded.recovery import LEADERLESS
+from checker.raft.unbounded.reigns import freshness
+from checker.raft.unbounded.watch import TWINS, RaftWatch
+from checker.raft.view import LEADER, ServerView, has_majority, view_of
+from checker.search.phases.checks import Watch
 from checker.search.phases.guide import Inconclusive
-
-if TYPE_CHECKING:
-    from checker.raft.adapter.system import RaftAdapter
-    from checker.search.phases.run import SampledRun
+from checker.search.phases.run import SampledRun
 
 
 class AdapterGuide(RaftGuide):
-    """Reads the servers of *raft* through their views."""
+    """The guide of *raft*."""
 
-    demands = ("command",)
     turns = 15  # an implementation may count heartbeats to tell that an election timeout has passed
+    shows_earlier_states = True
 
     def __init__(self, raft: RaftAdapter) -> None:
-        super().__init__(raft.actors)
-        self.background = raft.background_kinds
-        # A leader gives a transfer up after an election timeout. Without the event, only its heartbeats let time pass.
-        self.leader_timer = "expire" if "transfer" in raft.features and "expire" in raft.stepper.events else None
-        self._may_wait_for_ever = self.leader_timer is None and raft.stepper.timer is None
-        self._has_members = "membership" in raft.features
+        super().__init__(raft)
+        self._raft, self._features = raft, raft.features
+        self.background, self.warnings, self.looking_ahead = raft.background_kinds, raft.rules, raft.rules_about_crashes
+        self._has_expire = "expire" in raft.stepper.events
+        # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.
+        self._sticks = not self._features.isdisjoint({"prevote", "check_quorum"})
+        self.view = _view_of
 
-    def shape(self, actor: ActorId, state: State) -> ServerShape:
-        """Return what the view shows of a server."""
-        server = server_of(state)
-        view, log = server.view, server.view.log
-        rest = f"{len(view.members)} {actor in view.members}" if self._has_members and view.members else ""
-        members = (*view.members, *view.outgoing, *view.learners) if self._has_members and view.members else None
-        base = log.base_index, log.base_term
-        is_removed = self._has_members and actor not in (view.members or (actor,)) and view.commit == log.last_index
-        role = REMOVED_LEADER if server.role == LEADER and is_removed else server.role
-        return ServerShape(role, view.term, log.terms, view.commit, *base, members, 0, rest)
+    @cached_property
+    def _forgets(self) -> bool:
+        """True if `expire` is possible at a follower of a first leader. Often it only ends a transfer."""
+        if not self._has_expire:
+            return self._sticks
+        raft, stepper = self._raft, self._raft.stepper
+        servers = {name: stepper.initial(name) for name in stepper.names}
+        first, last = stepper.names[0], stepper.names[-1]
+        try:
+            stepper.spread(servers, first, stepper.step(first, servers[first], Local("timeout")))
+            stepper.spread(servers, first, stepper.step(first, servers[first], Local("heartbeat")))
+            return servers[first].role != LEADER or raft.step(last, servers[last], Local("expire")) is not None
+        except Exception:  # a run will show it
+            return True
 
-    def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
-        """Look for the confirmation of the command. An adapter does not tell refusals."""
-        return (
-            any(isinstance(one, Confirmation) and (one.kind, one.number) == (demand, number) for one in outputs) or None
-        )
+    def own_properties(self) -> Sequence[Property]:
+        """Return Raft's properties and the rules of figure 2, which read the servers of this size."""
+        return (*self._raft.properties, *self._raft.rules)
 
-    def recovery_problem(self, run: SampledRun, ending: int) -> str | None:
-        """Blame no leader that may wait for a transfer, if no event lets its time pass."""
-        problem = super().recovery_problem(run, ending)
-        if problem is not None and self._may_wait_for_ever and run.used.get("transfers"):
-            raise Inconclusive
-        return problem
+    def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
+        """Return the watch of Raft's properties."""
+        own = {id(one) for one in self._raft.properties}
+        twins = {one.name: one for one in given if id(one) in own and one.name in TWINS}
+        clients = twins.get("linearizable")
+        assert clients is None or isinstance(clients, Monitor), "it remembers calls"
+        return (twins.keys(), partial(RaftWatch, self._raft.stepper.reader, twins.keys(), clients)) if twins else None
+
+    def may_stand(self, server: int, view: ServerView) -> bool:
+        """Leave out servers without a vote. To find that they never stand, the adapter ticks for a long time."""
+        return view.is_up and view.role != LEADER and self.reader.voters(view).is_voter(self.reader.names[server])
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
         """Let the voters forget their leader before a timeout."""
-        return ((self.expire, False),) if kind.name == self.timeout else ()
+        return (("expire", False),) if kind.name == "timeout" and self._forgets else ()
+
+    def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
+        """Try a timer only now and then. If it has no work, the adapter has looked ahead in vain."""
+        return name != "timer" or random.random() < 0.5
+
+    def is_success(self, output: object) -> bool:
+        """Check whether *output* confirms a command."""
+        return type(output) is Confirmation and output.kind == "command"
+
+    def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
+        """Look for the confirmation of the request. An adapter does not tell refusals."""
+        found: list[Any] = [one for one in outputs if type(one) is Confirmation]
+        return any((one.kind, one.number) == (demand, number) for one in found) or None
 
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the others are a majority. A view does not show the members that a log has yet to bring."""
-        return not self._has_members and super().can_do_without(states, gone)
+        return "membership" not in self._features and super().can_do_without(states, gone)
+
+    def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
+        """Let *leader* give up a transfer, once in each standstill. The same event may make it miss its quorum."""
+        if idle_rounds == 1 and self._has_expire and run.used.get("transfers"):
+            run.happen(leader, "expire")
+
+    def excuse(self, run: SampledRun, demand: str) -> bool:
+        """Excuse a cluster that has no leader because its servers know different members, and none can win."""
+        if run.used.get("transfers") and not self._has_expire and self._raft.stepper.timer is None:
+            raise Inconclusive  # no event lets a leader give its transfer up
+        return demand == LEADERLESS and bool(run.used.get("changes")) and not self._can_elect(run)
+
+    def _can_elect(self, run: SampledRun) -> bool:
+        """Check whether some voter has a log that a majority of its configuration would vote for."""
+        views = dict(zip(self.reader.names, map(self.view, run.states), strict=True))
+        for place, view in enumerate(views.values()):
+            backers = [name for name, other in views.items() if other.is_up and freshness(other) <= freshness(view)]
+            if self.may_stand(place, view) and has_majority(backers, self.reader.voters(view)):
+                return True
+        return False
+
+
+def _view_of(server: Any) -> ServerView:
+    """Do what `view_of` does, in a third of its time."""
+    view: ServerView = server.view
+    return view if server.is_up else view_of(server)

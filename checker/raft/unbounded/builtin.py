@@ -3,75 +3,55 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Sequence
+from random import Random
 
-from checker.model.system import ActorId, EventKind, State
+from checker.model.system import EventKind, State
 from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
-from checker.raft.system import STORE, TORN, RaftSystem
+from checker.raft.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSystem
 from checker.raft.unbounded.guide import RaftGuide
-from checker.raft.unbounded.hints import DOWN, LEADER, REMOVED_LEADER, ServerShape
+from checker.raft.unbounded.marks import OPTIONS_OF_MARKS
+from checker.raft.view import LEADER, ServerView, has_majority
+from checker.search.phases.run import SampledRun
 from raftframe import Configuration
 from raftframe import effects as fx
 from raftframe.marks import Mark
-from raftframe.server_state import FollowerData, LeaderData, ServerState
+from raftframe.server_state import FollowerData
 
 
 class BuiltinGuide(RaftGuide):
-    """Reads the servers of *system*."""
+    """The guide of *system*."""
 
-    background = ("stores", "receipts", "applies")
     sampled_only = ("wipes",)
 
     def __init__(self, system: RaftSystem) -> None:
-        super().__init__(system.actors)
+        super().__init__(system)
         self._system, self._options = system, system.states.options
+        self.background = (STORE, RECEIPT, APPLY) if self._options.async_storage else ()
         if self._options.lease_reads:  # each heartbeat begins a lease
             self.weights = {**self.weights, "heartbeats": 2.0}
         first_of_budget: dict[str, str] = {}
-        for kind, request in system.requests.items():
-            first_of_budget.setdefault(request.budget, kind)
-        self.demands = [*first_of_budget.values()] or ["command"]
+        for kind in self.kinds_of("command"):
+            first_of_budget.setdefault(system.requests[kind].budget if system.requests else "", kind)
+        self.demands = [*first_of_budget.values()]
+        self.tests_recovery = bool(self.demands)
 
-    def shape(self, actor: ActorId, state: State) -> ServerShape:
-        """Return what the guide knows of a server."""
+    def is_serving(self, server: int, view: ServerView) -> bool:
+        """A removed leader must step down, unless the option lets it stay."""
+        return super().is_serving(server, view) if self._options.removed_leader_stays else view.role == LEADER
+
+    def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
+        """Check whether the server has such work."""
         server = server_of(state)
-        running, log, term = server.state, server.durable.log, server.durable.term
-        if running is None:
-            return ServerShape(DOWN, term, log.terms, 0, log.base_index, log.base_term)
-        is_receiving = isinstance(running.data, FollowerData) and running.data.incoming_snapshot is not None
-        waiting = len(running.reads) + bool(server.stores or server.receipts) + is_receiving
-        members = running.configuration.members
-        commit = running.commit_index
-        return ServerShape(
-            self._role(running),
-            term,
-            log.terms,
-            commit,
-            log.base_index,
-            log.base_term,
-            members,
-            waiting,
-            self._rest(running),
-        )
+        return bool(server.stores if name == STORE else server.receipts if name == RECEIPT else server.applies)
 
-    def _role(self, server: ServerState) -> str:
-        """Set a removed leader apart that stays by the option."""
-        is_out = server.role == LEADER and not server.configuration.is_voter(server.identity)
-        stays = self._options.removed_leader_stays and is_out and server.configuration_index <= server.commit_index
-        return REMOVED_LEADER if stays else str(server.role)
+    def is_success(self, output: object) -> bool:
+        """Check whether *output* is a reply that says done."""
+        return isinstance(output, fx.Reply) and isinstance(output.outcome, fx.Done)
 
-    def _rest(self, server: ServerState) -> str:
-        data, parts = server.data, []
-        if self._options.membership:
-            sizes = [len(half) for half in server.configuration.electorates]
-            is_committed = server.configuration_index <= server.commit_index
-            parts.append(f"{sizes} {server.configuration.is_voter(server.identity)} {is_committed}")
-        if isinstance(data, FollowerData) and data.incoming_snapshot is not None:
-            parts.append(f"part {min(2, len(data.incoming_snapshot.parts))}")
-        if isinstance(data, LeaderData):
-            flags = {"transfer": data.successor, "rounds": data.last_round, "lease": data.lease.acks}
-            parts += [name for name, value in flags.items() if value]
-        return " ".join(parts)
+    def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
+        """Fire the leader's election timer."""
+        run.happen(leader, "timeout")
 
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Look for the reply to the client's command. That its session has expired is an answer too."""
@@ -107,47 +87,33 @@ class BuiltinGuide(RaftGuide):
 
         Raft relies on disks. At any other moment, correct rules may lose a vote or an entry with one.
         """
-        shapes = list(map(self.shape, self._system.actors, states))
-        leader = next((shape for shape in shapes if shape.role == LEADER), None)
-        if leader is None or shapes[actor] is leader or not leader.commit or not self.can_do_without(states, [actor]):
+        views = list(map(self.view, states))
+        leader = next((view for view in views if view.role == LEADER), None)
+        if leader is None or views[actor] is leader or not leader.commit or not self.can_do_without(states, [actor]):
             return False
-        at_rest = leader.term, leader.last_index, leader.last_index, 0
-        return all((shape.term, shape.last_index, shape.commit, shape.waiting) == at_rest for shape in shapes)
+        at_rest = leader.term, leader.log.last_index, leader.log.last_index
+        is_busy = any(map(_is_busy, map(server_of, states)))
+        return not is_busy and all((view.term, view.log.last_index, view.commit) == at_rest for view in views)
 
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the others are a majority of every configuration that a server uses or may come to use."""
-        names = {self._system.actors[server] for server in gone}
+        others = [name for place, name in enumerate(self._system.actors) if place not in gone]
         configurations = {self._system.configuration}
         for server in map(server_of, states):
             for durable in (server.durable, server.disk.written, server.disk.synced):
                 configurations |= {one.command for one in durable.log if isinstance(one.command, Configuration)}
                 configurations |= set() if durable.snapshot is None else {durable.snapshot.configuration}
-        return all(2 * len(names.intersection(half)) < len(half) for one in configurations for half in one.electorates)
+        return all(has_majority(others, configuration) for configuration in configurations)
 
     def expected_marks(self) -> Collection[str]:
         """Return the marks of the rules that the options turn on."""
-        return [str(mark) for mark in Mark if self._is_on(mark)]
-
-    def _is_on(self, mark: Mark) -> bool:
-        needed = [names for word, names in _OPTIONS_OF_MARKS.items() if word in mark]
-        return all(any(getattr(self._options, name) for name in names.split()) for names in needed)
+        is_on = {names: any(getattr(self._options, name) for name in names) for names in OPTIONS_OF_MARKS}
+        left_out = {mark for names, marks in OPTIONS_OF_MARKS.items() if not is_on[names] for mark in marks}
+        return [str(mark) for mark in Mark if mark not in left_out]
 
 
-_OPTIONS_OF_MARKS = {
-    word: options
-    for options, words in {
-        "linearizable_reads": "_read read_",
-        "lease_reads": "in_lease revoked_lease",
-        "prevote": "prevote precandidate",
-        "check_quorum": "stuck_ lease_ended _quorum",
-        "transfer": "transfer timeout_now took_over",
-        "forget_leader": "forgot_",
-        "sessions": "repeated_answer passed_over",
-        "membership": "_change configuration joint removed stranger kept_from",
-        "snapshots snapshot_every": "snapshot compacted _part longer_log",
-        "async_storage": "stored completion",
-        "progress pipelining inflight": "held_back probing resumed",
-    }.items()
-    for word in words.split()
-}
-"""A mark with one of these words in its name needs one of the options."""
+def _is_busy(server: RaftServer) -> bool:
+    """Check whether *server* has begun something and not finished it."""
+    running = server.state
+    is_receiving = running and isinstance(running.data, FollowerData) and running.data.incoming_snapshot is not None
+    return bool(running is None or running.reads or server.stores or server.receipts or is_receiving)

@@ -1,143 +1,129 @@
-"""Describes the states of any Raft to the search, by the role, term, log and commit index of servers."""
+"""Tells the search without bounds about the servers and events of any Raft, through its `RaftReader`."""
 
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
-from functools import lru_cache
-from itertools import takewhile
-from typing import Any, Final, NamedTuple
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Final
 
-from checker.model.system import ActorId, EventKind, State
+from checker.model.state_space import StateSpace
+from checker.model.system import EventKind, State, System
+from checker.raft.view import LEADER, ServerView, has_majority, reader_of
 from checker.search.phases.guide import Guide
+from checker.search.phases.run import SampledRun
 
-LEADER, CANDIDATE, DOWN = "leader", "candidate", "down"
-REMOVED_LEADER: Final = "removed leader"  # it may serve nobody until its operator shuts it down
 WEIGHTS: Final = {
     "timeouts": 2.0,
     "commands": 2.0,
     "reads": 1.5,
-    "crashes": 0.4,
+    "crashes": 0.5,
     "tears": 0.2,
     "leases": 0.3,
-    "heartbeats": 0.7,
+    "heartbeats": 1.0,
 }
 """Most bugs need some elections and some entries. A server that is down does nothing, so crashes are rarer."""
-ROLE_WEIGHTS: Final = {LEADER: 3.0, "follower": 1.0}
-
-
-class ServerShape(NamedTuple):
-    """The fields of a server that the guide reads.
-
-    log: the terms of its entries, behind the `base` entries that a snapshot covers, whose last has `base_term`.
-    members: the servers that it replicates to if it leads; None for all.
-    waiting: the number of things that it has begun and not finished, such as reads.
-    rest: anything else that tells kinds of states apart. It should name no term.
-    """
-
-    role: str
-    term: int
-    log: tuple[int, ...]
-    commit: int
-    base: int = 0
-    base_term: int = 0
-    members: tuple[ActorId, ...] | None = None
-    waiting: int = 0
-    rest: str = ""
-
-    @property
-    def last_index(self) -> int:
-        """The index of the last entry."""
-        return self.base + len(self.log)
 
 
 class RaftHints(Guide, ABC):
-    """The hints of a Raft with *actors*. A subclass reads its servers, and names its events.
+    """Reads the servers and events of the Raft *system*. A subclass knows its clients and timers.
 
-    timeout, heartbeat, expire, crash, restart: the names of these local events.
-    demands: the requests of clients that a cluster must answer when the faults have ended.
-    leader_timer: the event with which a leader checks its quorum and gives up a transfer.
+    demands: the requests of clients that a leader must answer when the faults have ended, a command first.
     turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
+    followers_answer_reads: a follower has been seen to answer a read, so every follower must.
     """
 
     weights: Mapping[str, float] = WEIGHTS
-    timeout, heartbeat, expire, crash, restart = "timeout", "heartbeat", "expire", "crash", "restart"
-    periodic = ("heartbeat",)
-    demands: Sequence[str] = ()
+    tests_recovery = True
+    demands: Sequence[str] = ("command",)
     turns = 6
-    leader_timer: str | None = "timeout"
+    followers_answer_reads = False
 
-    def __init__(self, actors: Sequence[ActorId]) -> None:
-        self.endings = 2 + len(actors)
+    def __init__(self, system: System) -> None:
+        super().__init__(system)
+        reader = reader_of(system)
+        assert reader is not None, "a Raft has one"
+        self.reader = reader
+        self.view: Callable[[State], ServerView] = reader.server
+        self._kinds = {kind.name: kind for kind in system.local_kinds}
+        self._places = {name: place for place, name in enumerate(reader.names)}
+        self._by_meaning: dict[str, list[str]] = {}
+        for kind, event in reader.events.items():
+            self._by_meaning.setdefault(event.name, []).extend([kind] * (kind in self._kinds))
+
+    # Events and servers
+
+    def meaning(self, kind: str) -> str | None:
+        """Return the event of any Raft that *kind* stands for, or None if only this Raft has it."""
+        event = self.reader.events.get(kind)
+        return None if event is None else event.name
+
+    def kinds_of(self, meaning: str, about: int | None = None) -> Sequence[str]:
+        """Return the kinds that stand for the event *meaning*; with *about*, those about the server at that place."""
+        kinds = self._by_meaning.get(meaning, ())
+        if about is None:
+            return kinds
+        return [kind for kind in kinds if self.reader.events[kind].servers == (self.reader.names[about],)]
+
+    def members(self, view: ServerView) -> list[int]:
+        """Return the places of the voters and learners that a server knows."""
+        return [self._places[name] for name in self.reader.voters(view).members]
+
+    def electorates(self, view: ServerView) -> list[list[int]]:
+        """Return the places of the voters that a server knows: two lists in a joint configuration, else one."""
+        return [[self._places[name] for name in half] for half in self.reader.voters(view).electorates]
+
+    def may_stand(self, server: int, view: ServerView) -> bool:
+        """Check whether a timeout at the server at a place is worth a try."""
+        return view.is_up
+
+    def is_serving(self, server: int, view: ServerView) -> bool:
+        """Check whether a server leads, and is not only waiting for its operator after its removal."""
+        if view.role != LEADER:
+            return False
+        return self.reader.voters(view).is_voter(self.reader.names[server]) or view.commit < view.log.last_index
+
+    def forget_leader(self, run: SampledRun, server: int) -> None:
+        """Let *server* no longer stick to a leader, if it does."""
+        for name, _ in self.preparations(self._kinds["timeout"]):
+            if name == "expire":
+                run.happen(server, name)
+
+    # Clients
+
+    def expects_progress(self, space: StateSpace) -> bool:
+        """Expect a command to succeed, unless the user has ruled out what that takes."""
+        return self.can_recover_in(space)
+
+    def has_progress(self, run: SampledRun) -> bool:
+        """Check whether a command was confirmed."""
+        return any(map(self.is_success, run.outputs))
 
     @abstractmethod
-    def shape(self, actor: ActorId, state: State) -> ServerShape:
-        """Return what the guide knows of the server *actor* in *state*."""
+    def is_success(self, output: object) -> bool:
+        """Check whether *output* tells a client that its request has succeeded."""
 
     @abstractmethod
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Return True if *outputs* answer the event *demand* with this *number*, False if they refuse it, else None."""
 
-    def follow_up(self, kind: EventKind) -> str | None:
-        """Return the restart for a crash."""
-        return self.restart if kind.name == self.crash else None
+    # Recovery
 
-    def is_setback(self, before: Any, after: Any) -> bool:
-        """Check whether a log gets shorter."""
-        return bool(after.last_index < before.last_index)
-
-    def classify(self, shapes: Sequence[Any]) -> tuple[Hashable, float]:
-        """Return the servers in any order, with terms by their rank. The size counts terms, entries and waiting."""
-        terms = sorted({term for shape in shapes for term in (shape.term, *shape.log)})
-        rank = {term: place for place, term in enumerate(terms)}
-        kind = sorted(
-            (one.role, rank[one.term], [rank[term] for term in one.log], one.commit, one.base, one.waiting, one.rest)
-            for one in shapes
-        )
-        waiting = sum((shape.role in (CANDIDATE, DOWN)) + shape.waiting for shape in shapes)
-        return repr(kind), len(terms) + max(shape.last_index for shape in shapes) + 2 * waiting
-
-    def situations(self, shapes: Sequence[Any]) -> Iterator[tuple[int, Hashable, float]]:
-        """Compare each server with each other one. A leader decides the most, so its situations weigh more.
-
-        So do those of a server that is in the middle of something.
-        """
-        for place, own in enumerate(shapes):
-            if own.role != DOWN:
-                is_alone = sum(one.log[-1:] == own.log[-1:] and one.last_index == own.last_index for one in shapes) < 2
-                for other in [*shapes[:place], *shapes[place + 1 :]] or [own]:
-                    for situation in _compared(own, other, is_alone=is_alone):
-                        yield place, situation, ROLE_WEIGHTS.get(own.role, 0.5) * (2 if own.waiting else 1)
+    def needed_to_recover(self) -> Collection[str]:
+        """Return the budgets of timers, of background work and of the demands."""
+        kinds: list[EventKind | None] = [
+            self._kinds.get(name) for name in ("timeout", "heartbeat", "expire", *self.demands, *self.background)
+        ]
+        return {kind.budget for kind in kinds if kind is not None and kind.budget}
 
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the servers but those at the places *gone* are a majority, whatever the cluster does next."""
-        return 2 * len(gone) < len(states)
+        others = [name for place, name in enumerate(self.reader.names) if place not in gone]
+        return all(has_majority(others, self.reader.voters(self.view(state))) for state in states)
 
+    @abstractmethod
+    def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
+        """Let the timer of *leader* fire with which it checks its quorum and gives up a transfer, if that is due."""
 
-@lru_cache(maxsize=1 << 16)
-def _compared(own: ServerShape, other: ServerShape, *, is_alone: bool) -> tuple[Hashable, ...]:
-    """Compare the logs of two servers, their commit indexes, their snapshots, and the rest.
-
-    *is_alone* says that no other log ends with the last entry of *own*.
-    """
-    first = max(own.base, other.base)
-    pairs = zip(own.log[first - own.base :], other.log[first - other.base :], strict=False)
-    common = min(first + sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], pairs)), own.last_index)
-    if own.base < other.base <= own.last_index:
-        common -= own.log[other.base - own.base - 1] != other.base_term
-    ahead, behind = min(2, own.last_index - common), _clipped(other.last_index - common, 0)
-    roles, age = (own.role, other.role == LEADER), _clipped(other.term - own.term, -1, 1)
-    missed, is_shared = _clipped(other.commit - own.commit, 0), bool(ahead and behind and not is_alone)
-    found: list[Hashable] = [
-        ("logs", roles, age > 0, ahead, behind, own.log[-1:] < other.log[-1:], is_shared),
-        ("commits", roles, age, missed, own.commit < own.last_index, own.waiting > 0),
-    ]
-    if other.base:
-        found.append(("snapshots", roles, own.base > 0, _clipped(other.base - common, 0), ahead, is_shared))
-    if own.rest:
-        found.append(("rest", roles, own.rest, own.members == other.members, missed))
-    return tuple(found)
-
-
-def _clipped(number: int, least: int, most: int = 2) -> int:
-    return max(least, min(most, number))
+    def excuse(self, run: SampledRun, demand: str) -> bool:
+        """Check whether correct Rafts are known to lack *demand* at the end of *run*. Raise Inconclusive if unknown."""
+        return False

@@ -1,168 +1,348 @@
-"""Lets the faults of a run end, and demands a leader, answers to new requests, and equal logs.
+"""Lets the faults of a run end, and demands that the cluster works again. The demands come in this order:
 
-Time passes in rounds. In each, leaders send heartbeats, every message arrives, and clients ask the leader. A server
-that has heard from its leader keeps still, as a real one does: a forced election would hide a leader that is stuck. Of
-the others, one times out, each in its turn. Nothing disturbs its election, which is the best case that random timeouts
-ever bring about. So a cluster that does not recover in this way does not recover by luck either.
+1. A leader commits its log and leaves a joint configuration, although no client sends anything. A command would hide
+   a leader that counts its replicas only when one arrives.
+2. A command succeeds, and all members get the same log.
+3. Several reads succeed at the same time, at any member.
+4. A change of members succeeds.
+
+Time passes in rounds. In each, leaders send heartbeats and every message arrives. A server that has heard from its
+leader keeps still, as a real one does: a forced election would hide a leader that is stuck. Of the others, one times
+out, each in its turn. Nothing disturbs its election, which is the best case that random timeouts ever bring about. So a
+cluster that does not recover in this way does not recover by luck either.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Sequence
+from functools import partial
+from random import Random
+from typing import Final, NamedTuple
 
-from checker.search.phases.guide import Inconclusive
-from checker.search.phases.phase import deliver_in_turn
+from checker.raft.unbounded.hints import RaftHints
+from checker.raft.view import LEADER, ServerView
+from checker.search.phases.guide import Inconclusive, Stuck
+from checker.search.phases.phase import MOST_MESSAGES
+from checker.search.phases.run import LOCAL, Move, SampledRun
 
-if TYPE_CHECKING:
-    from checker.raft.unbounded.hints import RaftHints
-    from checker.search.phases.run import SampledRun
+MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
+MOST_IDLE_MOVES: Final = 100  # for each server and turn; messages that never cease make rounds long
+READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
+LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
+    "leader",
+    "commit",
+    "joint",
+    "command",
+    "logs",
+    "read",
+    "change",
+)
 
-MOST_ROUNDS: Final = 200
-MOST_MOVES: Final = 5_000
+
+class FaultEnding(NamedTuple):
+    """The way in which the faults end. `gone` is the place of a server that never comes back, if the others can do
+    without it. `seed` decides all further choices.
+    """
+
+    loses_messages: bool
+    gone: int | None
+    seed: int
+
+
+class Lack(NamedTuple):
+    """A demand that is not met, a sentence about who waits for what, and the places of the servers that wait."""
+
+    demand: str
+    text: str
+    servers: Sequence[int] = ()
+
+
+class _IsStuck(Exception):
+    def __init__(self, lack: Lack, rounds: Sequence[int]) -> None:
+        super().__init__(lack.text)
+        self.lack, self.rounds = lack, rounds  # the first move of each round without progress, and their end
+
+
+class _Request(NamedTuple):
+    kind: str
+    leader: int
+    term: int
+    number: int
+    first_output: int
 
 
 class Calm:
-    """The end of *run* without faults. The servers at the places *gone* take no part in it."""
+    """The end of *run* without faults. After so many *turns* of each server without progress, it is stuck."""
 
-    def __init__(self, guide: RaftHints, run: SampledRun, gone: Collection[int]) -> None:
-        self._guide, self._run, self._gone = guide, run, gone
-        self._servers = [server for server in range(len(run.states)) if server not in gone]
+    def __init__(self, guide: RaftHints, run: SampledRun, ending: FaultEnding, turns: int) -> None:
+        self._guide, self._run, self._ending, self._turns = guide, run, ending, turns
+        self._gone = self._find_gone()
+        self._servers = [server for server in range(len(run.states)) if server not in self._gone]
         self._heard: set[int] = set()
         self._turn = 0
-        self._demands = list(guide.demands)
-        self._asked: tuple[int, int, int] | None = None  # the leader, its term, and the number of the request
         self._served = -1  # the term in which a command was answered
+        self._requests: dict[object, _Request] = {}
         self._last_move = len(run.moves) + MOST_MOVES
 
-    def problem(self, *, loses_messages: bool) -> str | None:
-        """Return why the cluster does not recover, or None if it does. Raise Inconclusive if it never comes to rest."""
-        self._end_faults(loses_messages=loses_messages)
-        idle, logs = 0, self._logs()
-        for _ in range(MOST_ROUNDS):
-            self._beat()
-            self._ask()
-            problem = self._lacking()
-            if problem is None:
-                return None
-            self._fire_timers(keeps_turn=idle >= len(self._servers) and idle % 2 == 0)
-            idle, logs = idle + 1 if logs == self._logs() else 0, self._logs()
-            if idle > self._guide.turns * len(self._servers):
-                without = f", with {' and '.join(map(self._name, self._gone))} gone" if self._gone else ""
-                return f"after the faults have ended{without}, {problem}"
-        raise Inconclusive
+    def _find_gone(self) -> list[int]:
+        run, guide, gone = self._run, self._guide, self._ending.gone
+        if "restart" in run.rules.kinds and run.may_spend("restarts"):
+            is_needless = gone is not None and gone < len(run.states) and guide.can_do_without(run.states, [gone])
+            return [gone] if gone is not None and is_needless else []
+        down = [server for server, state in enumerate(run.states) if not guide.view(state).is_up]
+        if down and not guide.can_do_without(run.states, down):
+            raise Inconclusive
+        return down
 
-    def _end_faults(self, *, loses_messages: bool) -> None:
+    def problem(self) -> Stuck | None:
+        """Return how the cluster is stuck, or None if it recovers. Raise Inconclusive if it never comes to rest."""
         run = self._run
-        run.is_patient = True
+        run.random, run.choice_rate, run.checks.is_patient = Random(self._ending.seed), 0.0, True
+        try:
+            self._end_faults()
+            self._achieve(self._quiet_lack)
+            for demand in self._guide.demands:
+                self._achieve(partial(self._ask_leader, demand, demand))
+            self._achieve(self._agreement_lack)
+            self._read()
+            self._change_members()
+        except _IsStuck as stuck:
+            return self._stuck(stuck.lack, stuck.rounds)
+        return None
+
+    def _end_faults(self) -> None:
+        run = self._run
         # A leader never takes back what a follower has acknowledged, so only its successor refills a lost disk.
         has_lost_a_disk = any(run.used.get(budget) for budget in self._guide.sampled_only)
         for server in (*self._gone, *(self._leaders() if has_lost_a_disk else ())):
-            run.happen(server, self._guide.crash)
-        if loses_messages:
+            run.happen(server, "crash")
+        if self._ending.loses_messages:
             run.lose_all()
         for server in self._servers:
-            if self._shape(server).role == "down" and not run.happen(server, self._guide.restart):
+            if not self._view(server).is_up and not run.happen(server, "restart"):
                 raise Inconclusive
-        self._settle()
+        run.sent[:] = run.flight
+        self._settle(backlog=len(run.sent))
 
-    def _shape(self, server: int) -> Any:
-        return self._run.table.shape(self._run.states[server])
+    # Servers
+
+    def _view(self, server: int) -> ServerView:
+        return self._guide.view(self._run.states[server])
 
     def _name(self, server: int) -> str:
-        return str(self._run.table.actors[server])
-
-    def _logs(self) -> list[tuple[int, int]]:
-        return [(shape.last_index, shape.commit) for shape in map(self._shape, self._servers)]
+        return str(self._run.rules.actors[server])
 
     def _leaders(self) -> list[int]:
-        return [server for server in self._servers if self._shape(server).role == "leader"]
+        return [server for server in self._servers if self._guide.is_serving(server, self._view(server))]
 
     def _leader(self) -> int | None:
-        return max(self._leaders(), key=lambda server: self._shape(server).term, default=None)
+        return max(self._leaders(), key=lambda server: self._view(server).term, default=None)
 
     def _members(self, leader: int | None) -> list[int]:
         """Return the servers that count. An operator shuts down those that the leader has removed."""
-        members = None if leader is None else self._shape(leader).members
-        return [one for one in self._servers if members is None or self._run.table.actors[one] in members]
+        members = self._servers if leader is None else self._guide.members(self._view(leader))
+        return [one for one in self._servers if one in members]
 
-    def _settle(self) -> None:
-        """Let everything happen that needs no timer."""
-        run, stimuli = self._run, self._run.table.stimuli
-        while len(run.moves) < self._last_move:
-            before = len(run.moves)
-            for message in [one for one in run.flight if stimuli[one].target not in self._gone]:
-                if deliver_in_turn(run, message):
-                    self._note(stimuli[message].source, stimuli[message].target)
-            for server in self._servers:
-                for name in run.table.background:
-                    run.happen(server, name)
-            if len(run.moves) == before:
+    # Rounds
+
+    def _achieve(self, lacking: Callable[[int], Lack | None]) -> None:
+        """Take rounds until a leader lacks nothing. Raise _IsStuck if they achieve nothing."""
+        run, count = self._run, len(self._servers)
+        rounds, progress = [len(run.moves)], self._progress()
+        while self._lack(lacking) is not None:
+            is_quiet = self._beat()
+            if (lack := self._lack(lacking)) is None:
                 return
-        raise Inconclusive
+            if is_quiet:
+                self._fire_timers(idle_rounds=len(rounds) - 1)
+            rounds = [*rounds, len(run.moves)] if progress == (progress := self._progress()) else [len(run.moves)]
+            is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * count * self._turns
+            if len(rounds) > self._turns * count + 2 or is_busy:
+                raise _IsStuck(lack, rounds)
+            if len(run.moves) > self._last_move:
+                raise Inconclusive
 
-    def _note(self, source: int, target: int) -> None:
-        sender = self._shape(source)
-        if source not in self._gone and sender.role == "leader" and sender.term == self._shape(target).term:
-            self._heard.add(target)
+    def _lack(self, lacking: Callable[[int], Lack | None]) -> Lack | None:
+        leader = self._leader()
+        return Lack(LEADERLESS, "no leader is elected") if leader is None else lacking(leader)
 
-    def _beat(self) -> None:
+    def _progress(self) -> list[tuple[int, int, int | None]]:
+        return [(view.log.last_index, view.commit, view.applied) for view in map(self._view, self._servers)]
+
+    def _settle(self, backlog: int = 0) -> bool:
+        """Let everything happen that needs no timer. Return False if it goes on long after a *backlog* of messages."""
+        run, waiting = self._run, self._run.sent
+        for _ in range(MOST_MESSAGES * len(run.states) + 4 * backlog):
+            if not waiting and not self._work():
+                return True
+            parcel = waiting.pop(0) if waiting else None
+            if parcel is not None and parcel.target not in self._gone and run.deliver_in_turn(parcel):
+                sender = self._view(parcel.source)
+                if sender.role == LEADER and sender.term == self._view(parcel.target).term:
+                    self._heard |= {parcel.target} if self._guide.is_serving(parcel.source, sender) else set()
+        return False
+
+    def _work(self) -> bool:
+        return sum(self._run.happen(server, name) for server in self._servers for name in self._guide.background) > 0
+
+    def _beat(self) -> bool:
         self._heard.clear()
         for leader in self._leaders():
-            self._run.happen(leader, self._guide.heartbeat)
-        self._settle()
+            self._run.happen(leader, "heartbeat")
+        return self._settle()
 
-    def _ask(self) -> None:
-        """Send the next request to the leader. A client sends it again after a refusal, or to a new leader."""
-        run = self._run
-        if not self._demands and (leader := self._leader()) is not None and self._shape(leader).term != self._served:
-            self._demands = list(self._guide.demands[:1])  # a leader commits only with an entry of its own term
-        while self._demands and (leader := self._leader()) is not None:
-            demand, term = self._demands[0], self._shape(leader).term
-            if self._asked is None or self._asked[:2] != (leader, term):
-                number = run.used.get(run.table.kinds[run.rules.places[demand]].budget, 0)
-                run.outputs.clear()
-                if not run.happen(leader, demand):
-                    return
-                self._asked = leader, term, number
-                self._settle()
-            answer = self._guide.answer(demand, self._asked[2], run.outputs)
-            if answer is not None:
-                self._asked = None
-            if not answer:
-                return
-            if self._demands.pop(0) == self._guide.demands[0]:
-                self._served = term
-
-    def _lacking(self) -> str | None:
-        leader = self._leader()
-        if leader is None:
-            return "no leader is elected"
-        if self._demands:
-            return f"{self._name(leader)} leads, and `{self._demands[0]}` gets no answer but refusals"
-        led = self._shape(leader)
-        for server in self._members(leader):
-            shape = self._shape(server)
-            shared = min(len(shape.log), len(led.log))
-            if shape.last_index != led.last_index or (shared and shape.log[-shared:] != led.log[-shared:]):
-                return f"the log of {self._name(server)} never equals that of the leader {self._name(leader)}"
-            if shape.commit != led.last_index:
-                return f"{self._name(server)} never commits the last entry of the leader {self._name(leader)}"
-        return None
-
-    def _fire_timers(self, *, keeps_turn: bool) -> None:
+    def _fire_timers(self, idle_rounds: int) -> None:
         """Let one server time out. After turns in vain, each does so twice in a row: a server that ignores the one
         before it does not learn its term, and would always ask for votes that are given already.
         """
-        run, guide = self._run, self._guide
-        leaders = self._leaders()
+        run, guide, leaders = self._run, self._guide, self._leaders()
         silent = [one for one in self._members(self._leader()) if one not in self._heard and one not in leaders]
-        for leader in leaders:  # it checks its quorum, or gives up a transfer
-            run.happen(leader, guide.leader_timer or "")
+        for leader in leaders:
+            guide.let_time_pass(run, leader, idle_rounds)
         for server in silent:
-            run.happen(server, guide.expire)
+            guide.forget_leader(run, server)
+        keeps_turn = idle_rounds >= len(self._servers) and idle_rounds % 2 == 0
         for server in sorted(silent, key=lambda one: (one - self._turn) % len(run.states)):
-            if run.happen(server, guide.timeout):
+            if run.happen(server, "timeout"):
                 self._turn = server if keeps_turn else server + 1
                 break
         self._settle()
+
+    # Demands
+
+    def _quiet_lack(self, leader: int) -> Lack | None:
+        """A leader without an entry of its own term may wait for a command (Raft §5.4.2)."""
+        view, name = self._view(leader), self._name(leader)
+        if view.log.last_term != view.term:
+            return None
+        if view.commit < view.log.last_index:
+            return Lack(COMMIT, f"{name} leads, and never commits its entry at index {view.log.last_index}", [leader])
+        return self._joint_lack(leader)
+
+    def _joint_lack(self, leader: int) -> Lack | None:
+        voters = self._guide.reader.voters(self._view(leader))
+        text = f"{self._name(leader)} leads, and never leaves the joint configuration {voters}"
+        return Lack(JOINT, text, [leader]) if voters.is_joint else None
+
+    def _send(self, key: object, server: int, kind: str, leader: int) -> bool:
+        """Send the request *key* to *server*, and again after a refusal or under a new leader. Return False if the
+        server takes no such request.
+        """
+        run, term, known = self._run, self._view(leader).term, self._requests.get(key)
+        answer = self._answer(key)
+        if answer or (known is not None and answer is None and (known.leader, known.term) == (leader, term)):
+            return True
+        request = _Request(kind, leader, term, run.used.get(run.rules.kinds[kind].budget, 0), len(run.outputs))
+        if not run.happen(server, kind):
+            return False
+        self._requests[key] = request
+        return True
+
+    def _answer(self, key: object) -> bool | None:
+        """Return True if the request *key* has succeeded, False if it was refused, and otherwise None."""
+        request = self._requests.get(key)
+        return request and self._guide.answer(request.kind, request.number, self._run.outputs[request.first_output :])
+
+    def _ask_leader(self, demand: str, key: object, leader: int) -> Lack | None:
+        if self._send(key, leader, demand, leader):
+            self._settle()
+        if not self._answer(key):
+            return Lack(COMMAND, f"{self._name(leader)} leads, and `{demand}` gets no answer but refusals", [leader])
+        self._served = self._requests[key].term if demand == self._guide.demands[0] else self._served
+        return None
+
+    def _agreement_lack(self, leader: int) -> Lack | None:
+        """A leader overwrites and commits older entries only with one of its own term, so it gets a command."""
+        term = self._view(leader).term
+        if term != self._served and (lack := self._ask_leader(self._guide.demands[0], term, leader)):
+            return lack
+        led, name = self._view(leader), self._name(leader)
+        for server in self._members(leader):
+            view, log = self._view(server), self._view(server).log
+            if (log.last_index, log.last_term) != (led.log.last_index, led.log.last_term):
+                ends = f"it ends at index {log.last_index}, and that of the leader {name} at {led.log.last_index}"
+                return Lack(LOGS, f"the log of {self._name(server)} never equals the leader's: {ends}", [server])
+            if view.commit != led.log.last_index:
+                return Lack(LOGS, f"{self._name(server)} never commits the last entry of the leader {name}", [server])
+            if view.applied != led.applied:
+                return Lack(LOGS, f"{self._name(server)} never applies what the leader {name} has applied", [server])
+        return self._joint_lack(leader)
+
+    def _read(self) -> None:
+        """Read at any members. Some Rafts read only at the leader, so followers count once one has answered."""
+        guide, run, leader = self._guide, self._run, self._leader()
+        kinds = [kind for kind in guide.kinds_of("read") if run.may_spend(run.rules.kinds[kind].budget)]
+        if not kinds or leader is None:
+            return
+        places = run.random.choices(self._members(leader), k=2)
+        readers = [run.random.choice(places) for _ in range(READS)]
+
+        def lacking(leader: int) -> Lack | None:
+            reads = [((READ, at), server) for at, server in enumerate(readers) if server in self._members(leader)]
+            taken = [(key, server) for key, server in reads if self._send(key, server, kinds[-1], leader)]
+            self._settle()
+            guide.followers_answer_reads |= any(server != leader and self._answer(key) for key, server in taken)
+            for key, server in taken:
+                if not self._answer(key) and (server == leader or guide.followers_answer_reads):
+                    text = f"{self._name(leader)} leads, and a read at {self._name(server)} gets no answer"
+                    return Lack(READ, text, [server])
+            return None
+
+        self._achieve(lacking)
+
+    def _change_members(self) -> None:
+        """Add a server, or remove a follower. A Raft may refuse one change for its own reasons, so all are tried."""
+        guide, run, first = self._guide, self._run, self._leader()
+        if first is None or self._gone or not run.may_spend("changes"):
+            return
+        before = guide.reader.voters(self._view(first))
+        voters = guide.electorates(self._view(first))[0]
+        kinds = [kind for one in self._servers if one not in voters for kind in guide.kinds_of("add", one)]
+        kinds += [kind for one in voters if one != first for kind in guide.kinds_of("remove", one)]
+        run.random.shuffle(kinds)
+        tries = iter(kinds * 2)
+
+        def lacking(leader: int) -> Lack | None:
+            if guide.reader.voters(self._view(leader)) == before and self._quiet_lack(leader) is None:
+                run.happen(leader, next(tries, ""))
+                self._settle()
+            text = f"{self._name(leader)} leads, and no change of its members {before} succeeds"
+            return Lack(CHANGE, text, [leader]) if guide.reader.voters(self._view(leader)) == before else None
+
+        if kinds:
+            self._achieve(lacking)
+            self._achieve(self._agreement_lack)
+
+    # The result
+
+    def _stuck(self, lack: Lack, rounds: Sequence[int]) -> Stuck:
+        leader = self._leader()
+        without = f", with {' and '.join(map(self._name, self._gone))} gone" if self._gone else ""
+        about = {"demand": lack.demand, "waiting": " ".join(map(self._name, lack.servers))}
+        if leader is not None and len(self._guide.members(self._view(leader))) < len(self._run.states):
+            about["members"] = " ".join(map(self._name, self._members(leader)))
+        return Stuck(
+            lack.demand,
+            f"after the faults have ended{without}, {lack.text}",
+            self._loop(rounds),
+            {name: text for name, text in about.items() if text},
+            self._guide.excuse(self._run, lack.demand),
+        )
+
+    def _loop(self, rounds: Sequence[int]) -> tuple[int, int]:
+        """Return the first stretch of moves that only repeats from then on, as far as kinds and servers tell."""
+        first, moves = rounds[0], self._run.moves
+        signs = [self._sign(move) for move in moves[first : rounds[-1]]]
+        best = max(0, rounds[-2] - first), len(signs)
+        for period in range(1, len(signs) // 2 + 1):
+            start = len(signs) - period
+            while start > 0 and signs[start - 1] == signs[start - 1 + period]:
+                start -= 1
+            if len(signs) - start >= max(2 * period, len(signs) // 2) and start + period < best[1]:
+                best = start, start + period
+        return first + best[0], first + best[1]
+
+    def _sign(self, move: Move) -> tuple[object, ...]:
+        if move.verb == LOCAL:
+            return move.actor, move.subject.name
+        return move.actor, move.subject.source, self._run.rules.label(move.subject)

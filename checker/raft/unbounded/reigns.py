@@ -1,4 +1,4 @@
-"""Random runs of Raft that consist of reigns: an election, and then a few events at the leader.
+"""Draws runs of Raft that consist of reigns: an election, and then a few events at the leader.
 
 Of phases that are drawn blindly, most fail: the candidate has no majority, or the next timeout deposes the leader
 before it has done anything. Here nearly every election succeeds, and the leader decides what follows. The chances go
@@ -7,205 +7,261 @@ to the question which servers hear of what, on which the safety of Raft depends.
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from random import Random
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Collection, Sequence
+from typing import Final
 
-from checker.search.phases.expansion import probe, try_local_events
-from checker.search.phases.phase import MOST_WAVES, TRIES, Style, prepare
+from checker.model.system import EventKind
+from checker.raft.unbounded.hints import RaftHints
+from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView
+from checker.search.phases.phase import MOST_MESSAGES, TRIES, Links, Style
+from checker.search.phases.run import SampledRun
 
-if TYPE_CHECKING:
-    from checker.raft.unbounded.hints import RaftHints
-    from checker.search.phases.run import SampledRun
-    from checker.search.phases.steps import StepMemo
-
-REIGN_LENGTHS: Final = (0, 1, 1, 2, 2, 3, 4, 6)  # in phases
-SHORT_REIGN_LENGTHS: Final = (0, 1, 1, 1)
+REIGN_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10))
+"""In phases. Logs diverge in short reigns, and snapshots and changes of members need long ones."""
 ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
+AT_ANY_SERVER: Final = frozenset({"timeout", "expire", "crash", "restart", None})  # None: an event of this Raft alone
+AT_FOLLOWERS_TOO: Final = frozenset({"read", "compact"})
 
 
 class Reigns(Style):
-    """The habits of a run of reigns."""
+    """The habits of a run of Raft. Each rate is a chance:
 
-    def __init__(self, guide: RaftHints, table: StepMemo, random: Random, focus: int) -> None:
-        super().__init__(table, random, focus)
-        self._guide, self._servers = guide, range(len(table.actors))
-        self._noise = random.choice((0.0, 0.15, 0.4))  # the share of blind phases
-        self._disturbed = random.choice((0.0, 0.2, 0.6))  # the share of elections
-        self.complete = random.choice((0.6, 0.9))
-        self._lengths = random.choice((REIGN_LENGTHS, REIGN_LENGTHS, SHORT_REIGN_LENGTHS))
+    blind_rate: that a phase knows nothing of reigns. Those find what nobody has thought of.
+    disturb_rate: that something happens in the middle of an election.
+    visit_rate: that a phase goes to a deposed leader, which most runs would otherwise leave alone.
+    """
+
+    guide: RaftHints
+
+    def __init__(self, guide: RaftHints, run: SampledRun) -> None:
+        super().__init__(guide, run)
+        choice = self.random.choice
+        self.blind_rate = choice((0.0, 0.15, 0.4, 1.0))
+        self.disturb_rate = choice((0.0, 0.2, 0.6))
+        self.visit_rate = choice((0.1, 0.3, 0.6))
+        self._lengths = choice(REIGN_LENGTHS)
         self._term, self._left = -1, 0  # the newest reign, and the phases that it has left
         self._voters: list[int] = []  # that have elected the leader
         self._reached: list[int] = []  # by its last phase
-        self._members: list[int] = [*self._servers]
 
-    def phase(self, run: SampledRun) -> bool:
-        """Continue *run* by an event at its newest leader, or by the next election."""
-        shapes: list[Any] = [self.table.shape(state) for state in run.states]
-        leaders = sorted((one for one in self._servers if shapes[one].role == "leader"), key=lambda at: shapes[at].term)
-        newest = shapes[leaders[-1]] if leaders else max(shapes, key=_freshness)
-        self._members = self._members_of(newest)
-        if leaders and newest.term != self._term:
-            self._term, self._left = newest.term, self.random.choice(self._lengths)
-        if self.random.random() < self._noise:
-            return super().phase(run)
-        self.begin_phase(run)
-        if leaders and self._left > 0:
+    def view(self, server: int) -> ServerView:
+        """Return the fields of the server at a place."""
+        return self.guide.view(self.run.states[server])
+
+    def leaders(self) -> list[int]:
+        """Return the leaders, the newest one last."""
+        return sorted((one for one in self.actors if self.view(one).role == LEADER), key=lambda at: self.view(at).term)
+
+    def phase(self) -> None:
+        """Continue the run by an event at its newest leader or at a deposed one, or by the next election."""
+        random, leaders = self.random, self.leaders()
+        if leaders and self.view(leaders[-1]).term != self._term:
+            self._term, self._left = self.view(leaders[-1]).term, random.choice(self._lengths)
+        if len(leaders) > 1 and random.random() < self.visit_rate:
+            self._visit(random.choice(leaders[:-1]), leaders[-1])
+        elif random.random() < self.blind_rate:
+            if leaders or random.random() < 0.3 or not self._stand(random.choice(self.actors)):
+                super().phase()
+            else:
+                self.spread()
+        elif leaders and self._left > 0:
             self._left -= 1
-            return self._rule(run, leaders[-1])
-        for deposed in leaders[:-1]:
-            probe(run, deposed, self.random)
-        if self.random.random() < 0.2:
-            probe(run, self.random.choice(self._servers), self.random)
-        return self._elect(run, shapes, leaders[-1:])
+            self._rule(leaders[-1])
+        else:
+            self._elect(leaders[-1:])
 
-    def _members_of(self, shape: Any) -> list[int]:
-        return [at for at in self._servers if shape.members is None or self.table.actors[at] in shape.members]
+    # Blind phases
 
-    def _rule(self, run: SampledRun, leader: int) -> bool:
+    def places_for(self, kind: EventKind) -> Sequence[int]:
+        """Return the leaders for an event of leaders, and the voters for a timeout."""
+        meaning = self.guide.meaning(kind.name)
+        if meaning == "timeout":
+            return [one for one in self.shuffled(self.actors) if self.guide.may_stand(one, self.view(one))]
+        if meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and self.random.random() < 0.5):
+            return self.shuffled(self.actors)
+        return self.shuffled(self.leaders())
+
+    def pick_victim(self) -> int:
+        """Return a leader as often as any other server."""
+        leaders = self.leaders()
+        return leaders[-1] if leaders and self.random.random() < 0.5 else super().pick_victim()
+
+    # A reign
+
+    def _rule(self, leader: int) -> None:
         """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
         random = self.random
-        for name in random.choices(self.names, cum_weights=self.weights, k=TRIES):
-            for place in random.sample(self.budgets[name], min(3, len(self.budgets[name]))):
-                kind = self.table.kinds[place]
-                is_fault = self._guide.follow_up(kind) is not None
-                actor = random.choice(self._servers) if is_fault or random.random() < 0.2 else leader
-                if kind.name != self._guide.timeout and any(self.begin_at(run, one, place) for one in (actor, leader)):
-                    return True
-        return False
+        if not self._reached or leader not in self._reached or random.random() < 0.45:
+            self._reach(leader)
+        if random.random() < self.old_rate:
+            self.old_messages(random.choice((leader, random.choice(self.actors))))
+        self._event_at(leader, is_alone=False)
+        if random.random() < self.old_rate / 2:
+            self.old_messages(leader)
+        self.spread()
 
-    def _elect(self, run: SampledRun, shapes: list[Any], leaders: list[int]) -> bool:
-        """Elect a server by a majority of the newest members. One that knows other members may ask those instead."""
-        random, guide = self.random, self._guide
-        dissenters = [one for one in self._servers if self._members_of(shapes[one]) != self._members]
-        dissenter = random.choice(dissenters) if dissenters and random.random() < 0.4 else None
-        members = self._members if dissenter is None else self._members_of(shapes[dissenter])
-        order = random.sample(members, len(members))
-        if random.random() < 0.6:  # those that know least of the last reign
-            order.sort(key=lambda one: (one in leaders, _freshness(shapes[one])))
-        order.sort(key=lambda one: one != dissenter)
-        voters = order if random.random() < 0.15 else order[: len(order) // 2 + 1]
-        able = [one for one in random.sample(voters, len(voters)) if one not in leaders]
-        if not able:
-            return super().phase(run)
-        candidate = able[0] if random.random() < 0.15 else max(able, key=lambda one: _freshness(shapes[one]))
-        candidate = dissenter if dissenter in able else candidate
-        self._voters = self._reached = voters
-        for server in voters:
-            if shapes[server].role == "down":
-                run.happen(server, guide.restart)
-        has_begun = bool(leaders) and random.random() < 0.4 and self._hand_over(run, leaders[0], candidate)
-        is_disturbed = random.random() < self._disturbed
-        for _ in range(ATTEMPTS):
-            if not has_begun:
-                prepare(run, candidate, self.table.kinds[run.rules.places[guide.timeout]], voters)
-                if not run.happen(candidate, guide.timeout, self.choice()):
-                    return False
-            if self._wins(run, candidate, voters, leaders if is_disturbed else None):
-                probe(run, candidate, random, is_short=True)
-                self._outdate(run, candidate, voters, leaders)
-                self.spread(run, candidate)
-                break
-            has_begun = False
-            others = [one for one in members if one not in voters]  # a leader may ignore candidates
-            self._voters = self._reached = voters = [others[0] if others and one in leaders else one for one in voters]
-        return True
-
-    def _outdate(self, start: SampledRun, leader: int, voters: Collection[int], deposed: list[int]) -> None:
-        """In side branches, let the new *leader* commit a command among its *voters*. The others are behind then.
-
-        Clients read from those that still lead. If the leader can compact its log, it does so and reaches everybody.
-        """
-        shapes: list[Any] = [self.table.shape(state) for state in start.states]
-        for old in (one for one in deposed if shapes[one].role == "leader" and "reads" in self.budgets):
-            try_local_events(self._committed(start, leader, {*voters} - {old}), old, self.random)
-        if "compact" in start.rules.places and len(voters) < len(self._members):
-            self._compact_repeatedly(start, leader, voters)
-
-    def _compact_repeatedly(self, run: SampledRun, leader: int, voters: Collection[int]) -> None:
-        """Let *leader* commit, compact and send, up to three times. Only the last exchange runs to its end."""
-        for left in reversed(range(self.random.choice((1, 2, 3)))):
-            run = self._committed(run, leader, voters)
-            if not (run.happen(leader, "compact") and run.happen(leader, self._guide.heartbeat)):
-                return
-            self._settle(run, self._servers, self.random.choice((1, 2, 3)) if left else MOST_WAVES)
-
-    def _committed(self, start: SampledRun, leader: int, group: Collection[int]) -> SampledRun:
-        """Return a copy of *start* in which *leader* has sent a command to *group*."""
-        run = start.fork()
-        run.sent = [*start.sent]
-        if run.happen(leader, self._guide.demands[0]):
-            self._settle(run, group)
-        return run
-
-    def _settle(self, run: SampledRun, group: Collection[int], waves: int = MOST_WAVES) -> None:
-        for _ in range(waves):
-            if not self.wave(run, group):
-                return
-
-    def _disturb(self, run: SampledRun, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
-        """Let things happen to the *voters* while the requests of *candidate* are on their way.
-
-        First *leaders* send a heartbeat, so the voters have a reason to refuse. Then a voter may restart, or an old
-        message of its own may reach the candidate and bring an answer. Either can make it forget that reason.
-        """
-        guide, random, stimuli = self._guide, self.random, self.table.stimuli
-        requests, run.sent = run.sent, []
-        for leader in leaders:
-            run.happen(leader, guide.heartbeat)
-            backers = {leader, *voters} - {candidate}
-            if self.wave(run, backers):
-                self.wave(run, backers)
-        for voter in (one for one in voters if one != candidate):
-            old = [one for one in (*run.flight, *run.arrived) if stimuli[one][:2] == (candidate, voter)]
-            if random.random() < 0.35 and run.happen(voter, guide.crash):
-                run.happen(voter, guide.restart)
-            elif old:
-                run.sent.clear()
-                for message in random.sample(old, min(len(old), 3)):
-                    run.deliver(message, self.choice())
-                self.wave(run, (voter,))
-            run.happen(voter, guide.expire)
-        run.sent = requests
-
-    def _hand_over(self, run: SampledRun, leader: int, successor: int) -> bool:
-        """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""
-        if not run.happen(leader, f"transfer to {self.table.actors[successor]}"):
-            return False
-        for _ in range(MOST_WAVES):
-            shape: Any = self.table.shape(run.states[successor])
-            if shape.role != "follower" or not self.wave(run, (leader, successor)):
-                return bool(shape.role != "follower")
-        return False
-
-    def _wins(self, run: SampledRun, candidate: int, voters: Collection[int], leaders: list[int] | None) -> bool:
-        """Deliver the messages of an election until *candidate* leads. With *leaders*, the election is disturbed."""
-        self.work(run, (candidate,))
-        for _ in range(MOST_WAVES):
-            shape: Any = self.table.shape(run.states[candidate])
-            if shape.role == "leader":
-                return True
-            if shape.role == "candidate" and leaders is not None:
-                self._disturb(run, candidate, voters, leaders)
-                leaders = None
-            if not self.wave(run, voters):
-                break
-        return False
-
-    def unreached(self, actor: int, addressed: set[int]) -> Collection[int]:
-        """Reach the same servers as before, or the voters, or all, or too few."""
+    def _event_at(self, server: int, *, is_alone: bool) -> bool:
+        """Let a local event happen at *server*. Unless it *is_alone*, one that any server has may happen elsewhere."""
         random = self.random
-        if len(addressed) == 1 and len(self._members) > 2:
-            self._reached = [*addressed, *(one for one in self._servers if random.random() < 0.6)]
-        elif actor not in self._reached or random.random() < 0.45:
-            others = [one for one in self._servers if one != actor and (one in addressed or one in self._members)]
-            majority = random.sample(others, (len(others) + 1) // 2)
-            voters = self._voters if actor in self._voters else majority
-            few = majority[: len(majority) - 1]
-            self._reached = [actor, *random.choice((voters, voters, majority, others, others, few, few))]
-        return [one for one in self._servers if one not in self._reached]
+        for _ in range(TRIES if self.names else 0):
+            kind = self.draw_kind()
+            if kind is None:
+                if len(self.actors) > 1 and self.run.cut(*random.sample(self.actors, 2)):
+                    return True
+                continue
+            meaning = self.guide.meaning(kind.name)
+            is_elsewhere = meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and random.random() < 0.5)
+            actor = random.choice(self.actors) if is_elsewhere and not is_alone and meaning != "timeout" else server
+            if (meaning != "timeout" or self.view(actor).role == LEADER) and self.begin_at(actor, kind):
+                return True
+        return False
+
+    def _reach(self, leader: int) -> None:
+        """Let *leader* reach its voters, a majority, all, or too few. The answers of one server may stay away."""
+        random = self.random
+        others = self.shuffled(one for one in self.guide.members(self.view(leader)) if one != leader)
+        majority = others[: (len(others) + 1) // 2]
+        voters = self._voters if leader in self._voters else majority
+        everybody, few = [*self.actors], majority[:-1]
+        self._reached = [leader, *random.choice((voters, voters, majority, everybody, everybody, few, few))]
+        mute = random.choice(self.actors) if random.random() < 0.3 else leader
+        closed = self._apart(self._reached if mute == leader else [mute, *self._reached])
+        self.closed = closed if mute == leader else {*closed, *((mute, other) for other in self.actors)}
+
+    def _apart(self, group: Collection[int]) -> Links:
+        """Return the links between *group* and the other servers."""
+        return {(one, other) for one in self.actors for other in self.actors if (one in group) != (other in group)}
+
+    def _settle(self, group: Collection[int]) -> None:
+        self.flow(self._apart(group), MOST_MESSAGES * len(self.actors), is_sure=True)
+
+    # A deposed leader
+
+    def _visit(self, deposed: int, leader: int) -> None:
+        """Let clients and old messages come to *deposed*, which has missed what *leader* did.
+
+        Messages of later terms would end its reign at once, so they wait. In the end, any server may tell it.
+        """
+        random, run, guide = self.random, self.run, self.guide
+        if random.random() < 0.6 and run.happen(leader, random.choice(guide.kinds_of("command"))):
+            self.work(leader)
+            self._settle([one for one in self.actors if one != deposed])
+        run.sent.clear()
+        term = self.view(deposed).term
+        for _ in range(random.choice((1, 1, 2))):
+            self._ask(deposed)
+            self.old_messages(deposed, lambda parcel: guide.view(parcel.sender).term <= term)
+        if random.random() < 0.5:
+            behind = [one for one in self.actors if self.view(one).term <= term]
+            self._settle(random.choice((behind, [deposed, random.choice(self.actors)])))
+            self._ask(deposed)
+            self.spread()
+
+    def _ask(self, server: int) -> None:
+        """Let a client read at *server*, which alone could not tell a stale answer, or let anything happen there."""
+        reads = self.guide.kinds_of("read")
+        if reads and self.random.random() < 0.5 and self.run.happen(server, self.random.choice(reads)):
+            self.work(server)
+        else:
+            self._event_at(server, is_alone=True)
+
+    # An election
+
+    def _stand(self, server: int, voters: Collection[int] | None = None) -> bool:
+        kind = self.run.rules.kinds["timeout"]
+        return self.guide.may_stand(server, self.view(server)) and self.begin_at(server, kind, voters)
+
+    def _elect(self, leaders: list[int]) -> None:
+        """Elect a server by a majority. The old leader, which is all of *leaders*, mostly hears nothing of it."""
+        random, run = self.random, self.run
+        candidate, voters, spares = self._draw_election(leaders)
+        if candidate is None:
+            super().phase()
+            return
+        for server in voters:
+            if self.view(server).role == DOWN:
+                run.happen(server, "restart")
+        has_begun = bool(leaders) and random.random() < 0.4 and self._hand_over(leaders[0], candidate)
+        is_disturbed = random.random() < self.disturb_rate
+        for _ in range(ATTEMPTS):
+            self._voters = self._reached = voters
+            self.closed = self._apart(voters)
+            if not has_begun and not self._stand(candidate, voters):
+                return
+            if self._wins(candidate, voters, leaders if is_disturbed else None):
+                if random.random() < self.old_rate:
+                    self.old_messages(candidate)
+                if random.random() < 0.45:
+                    self._reach(candidate)
+                self.spread()
+                return
+            has_begun = False
+            voters = [spares[0] if spares and one in leaders else one for one in voters]  # a leader may ignore it
+
+    def _draw_election(self, leaders: list[int]) -> tuple[int | None, list[int], list[int]]:
+        """Return a candidate, its voters, and the other voters of its configuration.
+
+        The configuration is the newest one, or that of a server which has missed a change.
+        """
+        random, guide, views = self.random, self.guide, [self.view(one) for one in self.actors]
+        electorates = guide.electorates(views[leaders[0]] if leaders else max(views, key=freshness))
+        dissenters = [one for one in self.actors if guide.electorates(views[one]) != electorates]
+        dissenter = random.choice(dissenters) if dissenters and random.random() < 0.4 else None
+        electorates = electorates if dissenter is None else guide.electorates(views[dissenter])
+        order = self.shuffled(sorted({one for half in electorates for one in half}))
+        if random.random() < 0.6:  # those that know least of the last reign
+            order.sort(key=lambda one: (one in leaders, freshness(views[one])))
+        order.sort(key=lambda one: one != dissenter)
+        halves = electorates if random.random() < 0.7 else [order]  # a bug may be content with one majority of all
+        needed = {one for half in halves for one in [at for at in order if at in half][: len(half) // 2 + 1]}
+        voters = order if random.random() < 0.15 else [one for one in order if one in needed]
+        able = [one for one in self.shuffled(voters) if one not in leaders]
+        if dissenter in able or not able:
+            return dissenter if able else None, voters, []
+        candidate = able[0] if random.random() < 0.15 else max(able, key=lambda one: freshness(views[one]))
+        return candidate, voters, [one for one in order if one not in voters]
+
+    def _wins(self, candidate: int, voters: Collection[int], leaders: list[int] | None) -> bool:
+        """Deliver the messages of an election until *candidate* leads. With *leaders*, the election is disturbed."""
+        most = MOST_MESSAGES * len(self.actors)
+        if leaders is not None:
+            if self.view(candidate).role != CANDIDATE:
+                self.flow(self.closed, most, lambda: self.view(candidate).role in (CANDIDATE, LEADER), is_sure=True)
+            self._disturb(candidate, voters, leaders)
+        if self.view(candidate).role != LEADER:
+            self.flow(self.closed, most, lambda: self.view(candidate).role == LEADER, is_sure=True)
+        return self.view(candidate).role == LEADER
+
+    def _disturb(self, candidate: int, voters: Collection[int], leaders: list[int]) -> None:
+        """Let things happen to *candidate* and its *voters* while its requests are on their way.
+
+        First *leaders* send a heartbeat, so the voters have a reason to refuse. Then a voter may restart, or get old
+        messages, and so may the candidate. Each can make it forget that reason.
+        """
+        run, random = self.run, self.random
+        requests = [*run.sent]
+        run.sent.clear()
+        for leader in leaders:
+            if random.random() < 0.7 and run.happen(leader, "heartbeat"):
+                self._settle({leader, *voters} - {candidate})
+        for server in self.shuffled(voters):
+            if random.random() < (0.1 if server == candidate else 0.3) and run.happen(server, "crash"):
+                run.happen(server, "restart")
+            elif random.random() < 0.6:
+                self.old_messages(server)
+            if server != candidate and random.random() < 0.5:
+                self.guide.forget_leader(run, server)
+        run.sent += requests
+
+    def _hand_over(self, leader: int, successor: int) -> bool:
+        """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""
+        if not self.run.happen(leader, f"transfer to {self.run.rules.actors[successor]}"):
+            return False
+        self.work(leader)
+        self.flow(self._apart((leader, successor)), MOST_MESSAGES, lambda: self.view(successor).role != FOLLOWER)
+        return self.view(successor).role != FOLLOWER
 
 
-def _freshness(shape: Any) -> tuple[int, int]:
+def freshness(view: ServerView) -> tuple[int, int]:
     """Return the order in which voters prefer logs (Raft §5.4.1)."""
-    return shape.log[-1] if shape.log else shape.base_term, shape.last_index
+    return view.log.last_term, view.log.last_index

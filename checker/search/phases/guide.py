@@ -2,41 +2,102 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pkgutil import resolve_name
 from random import Random
+from typing import Any
 
-from checker.model.system import EventKind, System
+from attrs import field, frozen
+
+from checker.model.properties import Property, StepRule
+from checker.model.state_space import EventFilter, StateSpace
+from checker.model.system import State, System
+from checker.search.phases import NO_BOUND
+from checker.search.phases.checks import Watch
 from checker.search.phases.hints import Hints
 from checker.search.phases.phase import Style
 from checker.search.phases.run import SampledRun
-from checker.search.phases.steps import StepMemo
 
 
 class Inconclusive(Exception):
     """A test of recovery has no result, for instance because messages never cease."""
 
 
+@frozen
+class Stuck:
+    """A system has not recovered. The moves from `loop[0]` up to `loop[1]` then repeat for ever.
+
+    demand: names what is lacking. A shorter run counts only if it lacks the same.
+    about: what a trace should say.
+    is_excused: correct systems may be stuck so, and it is reported as a warning.
+    """
+
+    demand: str
+    reason: str
+    loop: tuple[int, int]
+    about: Mapping[str, str] = field(factory=dict)
+    is_excused: bool = False
+
+
 class Guide(Hints):
-    """Steers the search. `endings` is the number of ways to end the faults; with 0, recovery is not checked."""
+    """Steers the search of a system, and judges its runs.
 
-    endings: int = 0
+    tests_recovery: `recovery_problem` can tell whether the system recovers.
+    warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid.
+    shows_earlier_states: the state before a step can be read after it, also on live nodes.
+    """
 
-    def style(self, table: StepMemo, random: Random, focus: int) -> Style:
-        """Draw the habits of a run. Its first late messages go to the actor at the place *focus* more often."""
-        return Style(table, random, focus)
+    tests_recovery = shows_earlier_states = False
+    warnings: Sequence[StepRule] = ()
+    looking_ahead: Collection[str] = ()
 
-    def recovery_problem(self, run: SampledRun, ending: int) -> str | None:
-        """End the faults of *run* in the way number *ending*. Return why it does not recover then, or None."""
+    def style(self, run: SampledRun) -> Style:
+        """Draw the habits of *run*."""
+        return Style(self, run)
+
+    # Judging runs
+
+    def own_properties(self) -> Sequence[Property]:
+        """Return the properties that belong to this size and these settings of the system. Other ones have theirs."""
+        return ()
+
+    def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
+        """Return the names of those of *given* that have a fast twin, and the maker of the twin for one run."""
         return None
 
-    def about_recovery(self, run: SampledRun) -> Mapping[str, str]:
-        """Return what a trace should say about *run*, at whose end the system has not recovered."""
-        return {}
+    def expects_progress(self, space: StateSpace) -> bool:
+        """Check whether a search of *space* may pass only if a run `has_progress`."""
+        return False
 
-    def needed_to_recover(self, kinds: Sequence[EventKind]) -> Collection[str]:
-        """Return the budgets that must have no bound, if recovery is to be checked. The system has *kinds*."""
+    def has_progress(self, run: SampledRun) -> bool:
+        """Check whether a request of a client has succeeded in *run*."""
+        return True
+
+    def expected_marks(self) -> Collection[str]:
+        """Return the marks that the system can make. The report names those that no step has made."""
         return ()
+
+    # Recovery
+
+    def needed_to_recover(self) -> Collection[str]:
+        """Return the budgets that must have no bound, if recovery is to be checked."""
+        return ()
+
+    def can_recover_in(self, space: StateSpace) -> bool:
+        """Check whether recovery can be tested, and *space* lets the system do all that it needs for that."""
+        is_free = not space.blocked and space.allow == EventFilter() and space.state_constraint is None
+        has_budgets = all(space.bounds.of(budget) >= NO_BOUND for budget in self.needed_to_recover())
+        return self.tests_recovery and is_free and has_budgets
+
+    def draw_ending(self, random: Random) -> Any:
+        """Return a way to end the faults, for `recovery_problem`."""
+
+    def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
+        """End the faults of *run*, and continue it. Return how it is stuck then, or None. Raise Inconclusive.
+
+        A test that *is_hasty* gives up early, so its answer needs a second one.
+        """
+        return None
 
 
 def guide_of(system: System) -> Guide:
@@ -46,5 +107,5 @@ def guide_of(system: System) -> Guide:
     other searches need not load it.
     """
     name = getattr(type(system), "GUIDE", None)
-    guide: Guide = Guide() if name is None else resolve_name(name)(system)
+    guide: Guide = (Guide if name is None else resolve_name(name))(system)
     return guide

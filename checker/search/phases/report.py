@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from attrs import frozen
 
 from checker.search import wording
+from checker.search.facts import Shortfall
 from checker.search.report import Report
 
 
@@ -19,18 +20,27 @@ class Sampling:
     runs, events, longest: the runs that were only sampled, their events in all, and the events of the longest.
     recoveries, inconclusive: the runs after which the faults ended, with and without a result.
     never_marked: the marks of rules that no step has made, if the system knows its marks.
+    sizes, settings: the numbers of actors that the runs had, and the names of the settings that they drew.
+    shortfall: why the runs are too little for a pass, or None.
+    slowest: with too few runs, the code that took the most time, and its share of the time.
+    lost_workers: why there was only one worker, although the machine has more cores.
     """
 
     seed: int
-    complete_within: Mapping[str, int] | None
-    runs: int
-    events: int
-    longest: int
-    recoveries: int
-    inconclusive: int
-    never_marked: tuple[str, ...]
-    workers: int
-    machines: int
+    complete_within: Mapping[str, int] | None = None
+    runs: int = 0
+    events: int = 0
+    longest: int = 0
+    recoveries: int = 0
+    inconclusive: int = 0
+    never_marked: tuple[str, ...] = ()
+    workers: int = 1
+    machines: int = 1
+    sizes: tuple[int, ...] = ()
+    settings: tuple[str, ...] = ()
+    shortfall: Shortfall | None = None
+    slowest: tuple[str, float] | None = None
+    lost_workers: str | None = None
 
 
 @frozen(kw_only=True)

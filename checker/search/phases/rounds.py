@@ -10,16 +10,19 @@ from typing import Final, TypeAlias
 from attrs import evolve
 
 from checker.engine.watchdog import Limits, Watchdog
+from checker.machine import peak_resident_bytes
 from checker.model.state_space import DROPS
 from checker.model.system import Bounds
+from checker.search.phases import NO_BOUND
 from checker.search.phases.guide import Guide
-from checker.search.phases.run import NO_BOUND
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
 
 FIRST_SLICE_S: Final = 1.0
 PATIENCE: Final = 3  # a slice counts processor time, but ends after so many times as much on the wall clock
-MOST_MEMORY_BYTES: Final = 1 << 30
+MOST_MEMORY_BYTES: Final = 256 << 20  # by which all searches may grow the process; objects keep each state they meet
+BACKGROUND_PER_EVENT: Final = 2  # an event may cause a write at its actor, and one at the receiver of its message
+LARGEST_LEAD: Final = 2.5  # of a bound over one that has stalled: ten commands say little if no election is allowed
 
 Explore: TypeAlias = Callable[[SearchProblem], Report]
 
@@ -38,6 +41,9 @@ class Rounds:
         self.report: Report | None = None  # of the search within `bounds`
         self.slice_s = FIRST_SLICE_S
         self.spent_s = 0.0
+        self._most_bytes = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES
+        self._grown_bytes = 0
+        self.engine_bytes = 0  # by which the first search has grown the process, mostly with the engine's modules
         self._stalled: set[str] = set()
         self._companions = self._find_companions()
         followers = {name for names in self._companions.values() for name in names}
@@ -49,15 +55,13 @@ class Rounds:
         """Return the budgets that rise with another one: restarts with crashes, background events with all others."""
         kinds = self._problem.space.system.local_kinds
         budgets = {kind.name: kind.budget for kind in kinds}
-        background = [name for name in self._problem.space.budgets if name in self._guide.background]
+        background = [budget for name in self._guide.background if (budget := budgets[name]) is not None]
         companions = {}
         for kind in kinds:
             follower = budgets.get(self._guide.follow_up(kind) or "")
             if kind.budget is not None and kind.budget not in background:
-                companions[kind.budget] = [
-                    *background * 2,
-                    *([follower] if follower not in (None, kind.budget) else ()),
-                ]
+                followers = [] if follower is None or follower == kind.budget else [follower]
+                companions[kind.budget] = background * BACKGROUND_PER_EVENT + followers
         return companions
 
     def _raisable(self) -> list[str]:
@@ -72,9 +76,19 @@ class Rounds:
         return self.report is not None and not self._raisable() and not has_rest
 
     @property
+    def can_end(self) -> bool:
+        """True if each budget that rises has a bound."""
+        return all(self._problem.space.bounds.of(name) < NO_BOUND for name in self._open)
+
+    @property
     def has_more(self) -> bool:
-        """True if a larger space is left to search."""
-        return self.report is None or bool(self._raisable())
+        """True if a larger space is left to search, and memory for it."""
+        return (self.report is None or bool(self._raisable())) and self._grown_bytes < self._most_bytes
+
+    @property
+    def next_s(self) -> float:
+        """The time that the next search is expected to take. Most need a small part of their slice."""
+        return self.slice_s / 8
 
     def take_next(self, is_over: Callable[[], bool]) -> Report:
         """Search the next space for at most a slice, or until *is_over*. Return its report."""
@@ -94,8 +108,8 @@ class Rounds:
         return report
 
     def _candidates(self) -> list[str]:
-        """Return the bounds that may rise. None runs far ahead of a stalled one, without which it may mean nothing."""
-        most = 2.5 * min(map(self._cost, self._stalled), default=math.inf)
+        """Return the bounds that may rise: those that have not stalled, and are not far above one that has."""
+        most = LARGEST_LEAD * min(map(self._cost, self._stalled), default=math.inf)
         return [name for name in self._raisable() if name not in self._stalled and self._cost(name) <= most]
 
     def _cost(self, name: str) -> float:
@@ -103,14 +117,20 @@ class Rounds:
 
     def _search(self, bounds: Mapping[str, int], is_over: Callable[[], bool]) -> Report:
         problem, begin_s = self._problem, time.perf_counter()
-        memory = problem.watch.limits.memory_bytes or MOST_MEMORY_BYTES
+        before_bytes = peak_resident_bytes()
+        last_bytes = before_bytes + self._most_bytes - self._grown_bytes if self.spent_s else math.inf
         end_of_work_s, end_s = time.process_time() + self.slice_s, begin_s + PATIENCE * self.slice_s
 
         def should_stop() -> bool:
-            return time.process_time() > end_of_work_s or time.perf_counter() > end_s or is_over()
+            is_late = time.process_time() > end_of_work_s or time.perf_counter() > end_s
+            return is_late or peak_resident_bytes() > last_bytes or is_over()
 
-        watch = Watchdog(Limits(memory_bytes=memory), should_stop=should_stop)
+        watch = Watchdog(Limits(memory_bytes=self._most_bytes), should_stop=should_stop)
         space = evolve(problem.space, bounds=Bounds(dict(bounds)))
         report = self._explore(evolve(problem, space=space, watch=watch, workers=1, tables=[], property_checkers=[]))
+        if self.spent_s:
+            self._grown_bytes += peak_resident_bytes() - before_bytes
+        else:
+            self.engine_bytes = peak_resident_bytes() - before_bytes
         self.spent_s += min(time.perf_counter() - begin_s, PATIENCE * self.slice_s)  # more is the engine's start
         return report

@@ -1,18 +1,13 @@
-"""One run without bounds, by the numbers of a `StepMemo`.
-
-It follows the rules of `checker/model/state_space.py`, which replays every run that is reported. Losses and
-duplications are implied, so that they need not be chosen in advance:
-
-* A message is lost by never arriving. In a queue, it is lost when one behind it arrives.
-* A message that arrives again was duplicated before it arrived the last time. In a queue, only the latest can.
-"""
+"""One sampled run: its network, its budgets and its moves. It follows the rules of `checker/model/network.py`."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import Final, NamedTuple
-
-from attrs import frozen
+import math
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from random import Random
+from time import perf_counter
+from typing import Any, Final, NamedTuple
 
 from checker.model.state_space import (
     DISCONNECTS,
@@ -24,104 +19,163 @@ from checker.model.state_space import (
     Drop,
     Duplication,
     LocalEvent,
+    StateSpace,
 )
 from checker.model.step_runner import StepViolation
-from checker.model.system import Deliver, Disconnected, Local, State
-from checker.search.phases.steps import CROWDED, REFUSED, Outcome, PredicateHolds, StepMemo
+from checker.model.system import Deliver, Disconnected, Event, EventKind, Local, State, Step
+from checker.search.phases import NO_BOUND
+from checker.search.phases.actors import Actors, StepFailed
+from checker.search.phases.checks import Checklist, Checks, StepRefused, Violated
+from checker.search.phases.hints import Hints
+from checker.traces.lines import kind_of
+from checker.traces.recording import describe_message
 
 LOCAL, ARRIVAL, REPEAT, LOSS, CUT = range(5)
-NO_BOUND: Final = 1_000_000
-"""The amount of a budget that has no bound."""
+DICE_BITS: Final = 60
+
+
+class Parcel:
+    """A message between the actors at two places. The move numbered `cause` has sent it, in the state `sender`."""
+
+    __slots__ = ("cause", "event", "label", "sender", "source", "target")
+
+    def __init__(self, source: int, target: int, event: Deliver | Disconnected, cause: int, sender: State) -> None:
+        self.source, self.target, self.event, self.cause, self.sender = source, target, event, cause, sender
+        self.label: str | None = None  # its type, once somebody has asked
+
+    @property
+    def message(self) -> Any:
+        """The message, or the notice of a lost connection."""
+        return self.event.message if isinstance(self.event, Deliver) else self.event
 
 
 class Move(NamedTuple):
-    """One action. `subject` is a stimulus, or for `CUT` two actors in one number. `choice` picks an outcome."""
+    """One action at the actor at a place. `subject` is a kind of event, a parcel, or for `CUT` the other actor.
+
+    `number` stays the same when the move is repeated in a shorter run. `dice` have decided on `choice`.
+    """
 
     verb: int
-    subject: int
-    choice: int = 0
+    actor: int
+    subject: Any
+    number: int
+    dice: int = 0
+    choice: str | None = None
 
 
 class Found(Exception):
-    """The last move of `run` violates a property, or reaches the goal."""
+    """The last move of `run` violates the property `name`, or reaches the goal."""
 
-    def __init__(self, run: SampledRun, finding: StepViolation) -> None:
-        super().__init__(finding.property)
-        self.run, self.name, self.reason = run, finding.property, finding.reason
+    def __init__(self, run: SampledRun, violation: StepViolation) -> None:
+        super().__init__(violation.property)
+        self.run, self.name, self.reason = run, violation.property, violation.reason
 
 
-@frozen
-class _Rules:
-    """The rules of the state space, in the form that a run needs."""
+class RunEnds(Exception):
+    """The run cannot go on: a live node has failed, or has taken a step that is no part of the run."""
 
-    is_ordered: bool
-    is_tcp: bool
-    allowed: dict[str | None, int]  # how often each budget may be spent, with what was spent before the run
-    blocked: frozenset[tuple[int, int]]
-    places: dict[str, int]  # of the kinds of local events
 
-    @classmethod
-    def of(cls, table: StepMemo) -> _Rules:
-        space, actors = table.space, range(len(table.actors))
-        start, is_free = space.initial(), space.network_rules.keeps_messages
-        allowed: dict[str | None, int] = {name: space.bounds.of(name) + start.used_of(name) for name in space.budgets}
+class TimeIsUp(BaseException):
+    """The search ends in the middle of a run. The checked code cannot catch this."""
+
+
+class MoveCounts:
+    """The moves of runs, and how often each local event, fault and mark has occurred."""
+
+    def __init__(self) -> None:
+        self.moves = 0
+        self.events: Counter[str] = Counter()
+        self.marks: Counter[str] = Counter()
+        self.end_s = math.inf  # of `perf_counter`; a later move raises TimeIsUp
+
+
+class RunRules:
+    """The rules of *space* and of its *guide*, in the form that runs need."""
+
+    def __init__(self, space: StateSpace, guide: Hints) -> None:
+        network, self.space, self.guide = space.network_rules, space, guide
+        self.start = None if space.start is None else space.initial()
+        self.actors = space.system.actors
+        self.places = {actor: place for place, actor in enumerate(self.actors)}
+        self.kinds = {kind.name: kind for kind in space.system.local_kinds}
+        self.is_ordered, self.is_tcp = network.is_ordered, network.has_connections
+        self.used: dict[str | None, int] = {} if self.start is None else {**dict(self.start.used)}
+        self.allowed: dict[str | None, int] = {
+            name: space.bounds.of(name) + self.used.get(name, 0) for name in space.budgets
+        }
         for name, may in ((DROPS, space.allow.drop), (DUPLICATES, space.allow.duplicate)):
-            allowed[name] = NO_BOUND if is_free else allowed.get(name, 0) if may else 0
-        blocked = frozenset(
-            (source, target)
-            for source in actors
-            for target in actors
-            if not space.allow.deliver or (table.actors[source], table.actors[target]) in space.blocked
+            self.allowed[name] = NO_BOUND if network.keeps_messages else self.allowed.get(name, 0) if may else 0
+        self.allowed[None] = NO_BOUND
+        self.blocked = frozenset(
+            (self.places[source], self.places[target])
+            for source in self.actors
+            for target in self.actors
+            if not space.allow.deliver or (source, target) in space.blocked
         )
-        places = {kind.name: place for place, kind in enumerate(table.kinds)}
-        return cls(
-            space.network_rules.is_ordered,
-            space.network_rules.has_connections,
-            allowed | {None: NO_BOUND},
-            blocked,
-            places,
-        )
+        self.is_open = not self.blocked and not self.is_ordered  # any message in flight can arrive
+
+    def label(self, parcel: Parcel) -> str:
+        """Return the type of the message in *parcel*, as a trace shows it."""
+        if parcel.label is None:
+            message = parcel.message
+            is_notice = isinstance(message, Disconnected)
+            word = "" if is_notice else kind_of(describe_message(self.space.system, message))
+            parcel.label = word or type(message).__name__
+        return parcel.label
 
 
 class SampledRun:
     """The moves from the initial state, and the state after them. A move that violates a property raises `Found`.
 
     flight: the messages in flight, oldest first.
-    arrived: the messages that can arrive once more.
-    sent: every message that was sent, in order.
-    is_pruned: a `prune` predicate holds, so no move is possible.
-    is_patient: calls may pile up. Otherwise a call is impossible while `MOST_OPEN_CALLS` wait.
+    arrived: the messages that can arrive once more, in the order of their first arrival.
+    sent: the messages that were sent since somebody last took them out of this list.
+    choice_rate: the chance that a step draws its outcome. Otherwise it takes the plain one.
+    on_step: is told of each step, with the place of its actor, the state before, and the event.
     """
 
-    def __init__(self, table: StepMemo) -> None:
-        start, places = table.space.initial(), {actor: place for place, actor in enumerate(table.actors)}
-        self.table, self.rules = table, _Rules.of(table)
-        self.states = [table.state_number(actor, state) for actor, state in enumerate(start.states)]
-        self.monitors = [table.value_number(state) for _, state in start.monitors]
-        self.used: dict[str | None, int] = {name: count for name, count in start.used}  # noqa: C416  # a wider key
-        self.flight = [
-            table.message(places[source], places[target], message)
-            for (source, target), content in start.channels
-            for message in content.messages()
-        ]
-        self.arrived: list[int] = []
-        self.sent: list[int] = []
+    def __init__(
+        self, rules: RunRules, actors: Actors, checklist: Checklist, random: Random, counts: MoveCounts
+    ) -> None:
+        self.rules, self.random, self.counts = rules, random, counts
+        self._actors, self._muted = actors, checklist.muted
+        self.states = actors.begin()
+        self.checks = Checks(checklist, self.states, {} if rules.start is None else dict(rules.start.monitors))
+        self.used = dict(rules.used)
+        self.flight: dict[Parcel, None] = {}
+        self.arrived: dict[Parcel, None] = {}
+        self.sent: list[Parcel] = []
         self.moves: list[Move] = []
         self.outputs: list[object] = []
-        self.is_pruned = self.is_patient = False
+        self.on_step: Callable[[int, State, Event, Step], None] | None = None
+        self.choice_rate = 0.0
+        self._numbered = 0
+        for (source, target), content in () if rules.start is None else rules.start.channels:
+            for message in content.messages():
+                event = message if isinstance(message, Disconnected) else Deliver(source, message)
+                place = rules.places[source]
+                self._post(Parcel(place, rules.places[target], event, -1 - len(self.flight), self.states[place]))
+
+    def begin(self) -> None:
+        """Check the initial state."""
+        try:
+            self.checks.begin()
+        except Violated as violated:
+            raise Found(self, violated.violation) from None
+
+    @property
+    def can_fork(self) -> bool:
+        """True if a copy costs next to nothing, because states are values."""
+        return self._actors.keep_states
 
     def fork(self) -> SampledRun:
         """Return a copy that can go another way."""
         other = SampledRun.__new__(SampledRun)
         vars(other).update(vars(self))
-        other.states, other.monitors, other.used = [*self.states], [*self.monitors], {**self.used}
-        other.flight, other.arrived, other.moves = [*self.flight], [*self.arrived], [*self.moves]
-        other.sent, other.outputs = [], []
+        other.states, other.used, other.moves = [*self.states], {**self.used}, [*self.moves]
+        other.flight, other.arrived, other.sent, other.outputs = {**self.flight}, {**self.arrived}, [], []
+        other.checks = self.checks.fork(other.states)
         return other
-
-    def values(self) -> list[State]:
-        """Return the state of each actor."""
-        return [self.table.states[state] for state in self.states]
 
     def may_spend(self, budget: str | None) -> bool:
         """Check whether *budget* has something left."""
@@ -130,223 +184,226 @@ class SampledRun:
     def _spend(self, budget: str | None) -> None:
         self.used[budget] = self.used.get(budget, 0) + 1
 
-    def outcomes(self, stimulus: int) -> tuple[Outcome, ...]:
-        """Return what *stimulus* would do now."""
-        return self.table.outcomes(self.states[self.table.stimuli[stimulus].target], stimulus)
-
     # Local events
 
-    def local_stimulus(self, actor: int, place: int) -> int | None:
-        """Return the local event of the kind at *place*, or None if budgets, filter or guide rule it out."""
-        table = self.table
-        kind = table.kinds[place]
-        if not self.may_spend(kind.budget) or not table.space.allow.allows(kind.name, table.actors[actor]):
-            return None
-        if kind.budget in table.guide.sampled_only and not table.guide.permits(self.values(), kind, actor):
-            return None
-        return table.local(actor, place, self.used.get(kind.budget, 0) if kind.numbered else 0)
-
-    def happen(self, actor: int, name: str, choice: int = 0) -> bool:
+    def happen(self, actor: int, name: str, like: Move | None = None) -> bool:
         """Let the local event *name* happen at *actor*. Return False if it is impossible, or the system has none."""
-        place = self.rules.places.get(name)
-        stimulus = None if place is None else self.local_stimulus(actor, place)
-        if place is None or stimulus is None or (taken := self._try(stimulus, choice)) is None:
+        rules = self.rules
+        kind = rules.kinds.get(name)
+        if kind is None or not self.may_spend(kind.budget) or not rules.space.allow.allows(name, rules.actors[actor]):
             return False
-        budget = self.table.kinds[place].budget
-        self._spend(budget)
-        if budget in self.table.guide.sampled_only:
+        if kind.budget in rules.guide.sampled_only:
+            if not rules.guide.permits(self.states, kind, actor):
+                return False
             self.lose_all()
-        self._commit(LOCAL, stimulus, *taken)
-        return True
+        event = Local(name, self.used.get(kind.budget, 0) if kind.numbered else 0)
+        return self._take(LOCAL, actor, kind, event, like)
 
     # Messages
 
-    def can_arrive(self, message: int) -> bool:
-        """Check whether *message*, which is in flight or has arrived before, can arrive next."""
-        stimulus = self.table.stimuli[message]
-        if (stimulus.source, stimulus.target) in self.rules.blocked and type(stimulus.event) is not Disconnected:
+    def can_arrive(self, parcel: Parcel) -> bool:
+        """Check whether *parcel*, which is in flight or has arrived before, can arrive next."""
+        rules = self.rules
+        if rules.blocked and (parcel.source, parcel.target) in rules.blocked and type(parcel.event) is Deliver:
             return False
-        if message not in self.flight:
-            return message in self.arrived and self.may_spend(DUPLICATES)
-        ahead = len(self.ahead_of(message))
-        return not ahead or self.used.get(DROPS, 0) + ahead <= self.rules.allowed[DROPS]
+        if parcel not in self.flight:
+            return parcel in self.arrived and self.may_spend(DUPLICATES)
+        return not rules.is_ordered or self.used.get(DROPS, 0) + len(self.ahead_of(parcel)) <= rules.allowed[DROPS]
 
-    def ahead_of(self, message: int) -> list[int]:
-        """Return the messages that are ahead of *message* in its queue."""
-        if not self.rules.is_ordered:
-            return []
-        stimuli = self.table.stimuli
-        channel = stimuli[message][:2]
-        return [other for other in self.flight[: self.flight.index(message)] if stimuli[other][:2] == channel]
+    def ahead_of(self, parcel: Parcel) -> list[Parcel]:
+        """Return the messages that are ahead of *parcel* in its queue."""
+        ahead = []
+        for other in self.flight if self.rules.is_ordered else ():
+            if other is parcel:
+                break
+            if other.source == parcel.source and other.target == parcel.target:
+                ahead.append(other)
+        return ahead
 
-    def deliver(self, message: int, choice: int = 0) -> bool:
-        """Let *message* arrive, for the first time or again. Return False if that is impossible."""
-        if not self.can_arrive(message) or (taken := self._try(message, choice)) is None:
-            return False
-        if message not in self.flight:
-            self._spend(DUPLICATES)
-            self._commit(REPEAT, message, *taken)
-            return True
-        for other in self.ahead_of(message):
-            self._lose(other)
-        self.flight.remove(message)
-        if self.rules.is_ordered:
-            self._forget_arrivals(message)
-        if message not in self.arrived:
-            self.arrived.append(message)
-        self._commit(ARRIVAL, message, *taken)
-        return True
+    def deliver(self, parcel: Parcel, like: Move | None = None) -> bool:
+        """Let *parcel* arrive, for the first time or again. Those ahead of it in a queue are lost."""
+        verb = ARRIVAL if parcel in self.flight else REPEAT
+        is_possible = (verb == ARRIVAL and self.rules.is_open) or self.can_arrive(parcel)
+        return is_possible and self._take(verb, parcel.target, parcel, parcel.event, like)
+
+    def deliver_in_turn(self, parcel: Parcel) -> bool:
+        """Deliver *parcel* if it is in flight, after those that are ahead of it in its queue."""
+        if self.rules.is_ordered and parcel in self.flight:
+            for other in self.ahead_of(parcel):
+                if other in self.flight and not self.deliver(other):
+                    break
+        return parcel in self.flight and self.deliver(parcel)
 
     def lose_all(self) -> None:
         """Make sure that no message that was sent so far arrives, as far as messages can be lost."""
         self.arrived.clear()
         if self.rules.is_ordered:
             while self.flight and self.may_spend(DROPS):
-                self._lose(self.flight[0])
+                self._lose(next(iter(self.flight)))
         elif self.rules.allowed[DROPS] >= NO_BOUND:
             self.flight.clear()
 
-    def _lose(self, message: int) -> None:
-        self.flight.remove(message)
+    def _arrive(self, parcel: Parcel) -> None:
+        if self.rules.is_ordered:
+            for other in self.ahead_of(parcel):
+                self._lose(other)
+            self._forget_arrivals(parcel)
+        del self.flight[parcel]
+        self.arrived[parcel] = None
+
+    def _lose(self, parcel: Parcel) -> None:
+        del self.flight[parcel]
         self._spend(DROPS)
-        self._forget_arrivals(message)
-        self.moves.append(Move(LOSS, message))
+        self._forget_arrivals(parcel)
+        self.moves.append(Move(LOSS, parcel.target, parcel, -1))
 
-    def _forget_arrivals(self, message: int) -> None:
-        stimuli = self.table.stimuli
-        self.arrived = [other for other in self.arrived if stimuli[other][:2] != stimuli[message][:2]]
+    def _forget_arrivals(self, parcel: Parcel) -> None:
+        """Let no earlier message of a queue come again: a copy stands directly behind its original."""
+        ends = parcel.source, parcel.target
+        self.arrived = {other: None for other in self.arrived if (other.source, other.target) != ends}
 
-    def cut(self, one: int, other: int) -> bool:
+    def _post(self, parcel: Parcel) -> None:
+        self.flight[parcel] = None
+        self.sent.append(parcel)
+
+    # Connections
+
+    def cut(self, one: int, other: int, *, like: Move | None = None) -> bool:
         """Lose the connection between two actors. Return False if that is impossible."""
-        if self.is_pruned or not self.rules.is_tcp or not self.may_spend(DISCONNECTS):
+        if self.checks.is_pruned or not self.rules.is_tcp or not self.may_spend(DISCONNECTS):
             return False
         self._spend(DISCONNECTS)
-        self.moves.append(Move(CUT, min(one, other) * len(self.states) + max(one, other)))
-        self._empty(one, other, notice=True)
-        self._empty(other, one, notice=True)
+        number = self._number(like)
+        self.moves.append(Move(CUT, min(one, other), max(one, other), number))
+        self._break(one, other, number)
+        self._post(Parcel(other, one, Disconnected(self.rules.actors[other]), number, self.states[other]))
         return True
 
-    def _notice(self, source: int, target: int) -> int:
-        return self.table.message(source, target, Disconnected(self.table.actors[source]))
+    def _break(self, actor: int, peer: int, cause: int) -> None:
+        """Empty both channels between *actor* and *peer*, and tell the peer."""
+        ends = {actor, peer}
+        self.flight = {one: None for one in self.flight if {one.source, one.target} != ends}
+        self._post(Parcel(actor, peer, Disconnected(self.rules.actors[actor]), cause, self.states[actor]))
 
-    def _empty(self, source: int, target: int, *, notice: bool) -> None:
-        stimuli = self.table.stimuli
-        self.flight = [message for message in self.flight if stimuli[message][:2] != (target, source)]
-        if notice:
-            self.flight.append(self._notice(source, target))
-            self.sent.append(self.flight[-1])
-
-    def _send_on_connections(self, actor: int, outcome: Outcome) -> list[int]:
-        """Apply the lost connections of a step, and return the messages that it sends on living ones."""
-        for peer in range(len(self.states)) if outcome.step.disconnects else ():
+    def _dead_connections(self, actor: int, step: Step, cause: int) -> set[int]:
+        """Break the connections that *step* loses. Return the peers whose loss *actor* has yet to hear of."""
+        for peer in range(len(self.states)) if step.disconnects else ():
             if peer != actor:
-                self._empty(actor, peer, notice=True)
-                self._empty(peer, actor, notice=False)
-        stimuli = self.table.stimuli
-        return [one for one in outcome.sends if self._notice(stimuli[one].target, actor) not in self.flight]
+                self._break(actor, peer, cause)
+        return {one.source for one in self.flight if one.target == actor and type(one.event) is Disconnected}
 
     # Steps
 
-    def _try(self, stimulus: int, choice: int) -> tuple[int, Outcome, list[int], list[StepViolation]] | None:
-        """Return the place of the outcome, the outcome, and the monitors and violations after it. Change nothing."""
-        outcomes = () if self.is_pruned else self.outcomes(stimulus)
-        if not outcomes:
-            return None
-        choice %= len(outcomes)
-        outcome = outcomes[choice]
-        monitors, violations = self.monitors, [*outcome.violations]
-        for place, seen in outcome.seen:
-            state, broken = self.table.advance(place, monitors[place], seen)
-            if state == REFUSED or (state == CROWDED and not self.is_patient):
-                return None
-            if state != monitors[place]:
-                monitors = [*monitors[:place], state, *monitors[place + 1 :]]
-            if broken is not None:
-                violations.append(StepViolation(self.table.space.monitors[place].name, broken))
-        return choice, outcome, monitors, violations
+    def _number(self, like: Move | None) -> int:
+        """Return the number of a new move. One that repeats another keeps its number."""
+        number = self._numbered + 1 if like is None else like.number
+        if number > self._numbered:
+            self._numbered = number
+        return number
 
-    def _commit(
-        self,
-        verb: int,
-        stimulus: int,
-        choice: int,
-        outcome: Outcome,
-        monitors: list[int],
-        violations: list[StepViolation],
-    ) -> None:
-        actor = self.table.stimuli[stimulus].target
-        self.table.moves += 1
-        self.moves.append(Move(verb, stimulus, choice))
-        sends = self._send_on_connections(actor, outcome) if self.rules.is_tcp else outcome.sends
-        self.flight += sends
-        self.sent += sends
-        self.outputs += outcome.step.outputs
-        has_changed = outcome.state != self.states[actor] or monitors is not self.monitors
-        self.states[actor], self.monitors = outcome.state, monitors
-        if violations:
-            self._report(violations)
-        if has_changed:
-            self.check()
+    def _take(self, verb: int, actor: int, subject: Any, event: Event, like: Move | None) -> bool:
+        """Let *actor* take *event*, with the dice of the move *like* or with new ones."""
+        if self.checks.is_pruned:
+            return False
+        if perf_counter() > self.counts.end_s:
+            raise TimeIsUp
+        before, violation = self.states[actor], None
+        is_drawn = like is None and self.random.random() < self.choice_rate
+        dice = self.random.getrandbits(DICE_BITS) if is_drawn else 0 if like is None else like.dice
+        try:
+            step = self._actors.step(actor, before, event, dice, None if like is None else like.choice)
+        except StepFailed as failed:
+            step, violation = Step(before), failed.violation
+        if step is None:
+            if type(event) is not Disconnected:
+                return False
+            step = Step(before)
+        try:
+            if violation is None:
+                self.checks.see(actor, before, event, step)
+        except Violated as violated:
+            violation = violated.violation
+        except StepRefused:
+            if self.can_fork:
+                return False
+            raise RunEnds from None
+        self._commit(Move(verb, actor, subject, self._number(like), dice, step.choice), step)
+        if violation is not None:
+            self._report(violation)
+        if self.on_step is not None:
+            self.on_step(actor, before, event, step)
+        return True
 
-    def check(self) -> None:
-        """Raise Found if an invariant does not hold, or the goal does."""
-        if findings := self.table.findings(self.states, self.monitors):
-            self._report(findings)
+    def _commit(self, move: Move, step: Step) -> None:
+        verb, actor, subject, number = move[:4]
+        counts, rules = self.counts, self.rules
+        if verb == ARRIVAL:
+            self._arrive(subject)
+        elif verb == REPEAT:
+            self._spend(DUPLICATES)
+        else:
+            self._spend(subject.budget)
+            counts.events[subject.name] += 1
+        counts.moves += 1
+        self.moves.append(move)
+        state = self.states[actor] = step.state
+        dead = self._dead_connections(actor, step, number) if rules.is_tcp else ()
+        for send in step.sends:
+            target = rules.places[send.target]
+            if target not in dead:
+                self._post(Parcel(actor, target, Deliver(rules.actors[actor], send.message), number, state))
+        for mark in step.marks:
+            counts.marks[mark] += 1
+        self.outputs += step.outputs
 
-    def _report(self, findings: list[StepViolation]) -> None:
-        predicates = self.table.predicates
-        for finding in findings:
-            if finding.property in self.table.muted:
-                continue
-            is_goal = predicates.goal is not None and finding.property == predicates.goal.name
-            if is_goal or not isinstance(finding, PredicateHolds):
-                raise Found(self, finding)
-            self.is_pruned |= any(finding.property == prune.name for prune in predicates.prune)
+    def _report(self, violation: StepViolation) -> None:
+        if violation.property not in self._muted:
+            raise Found(self, violation)
+        if not self.can_fork:
+            raise RunEnds
 
     # Replays
 
     def repeat(self, move: Move) -> bool:
         """Make *move* of another run, or the most similar one. Return False if there is none."""
+        if max(move.actor, move.subject if move.verb == CUT else 0) >= len(self.states):
+            return False  # the other run had more actors
         if move.verb == CUT:
-            return self.cut(*divmod(move.subject, len(self.states)))
-        stimuli = self.table.stimuli
-        wanted = stimuli[move.subject]
+            return self.cut(move.actor, move.subject, like=move)
         if move.verb == LOCAL:
-            return self.happen(wanted.target, wanted.label, move.choice)
+            return self.happen(move.actor, move.subject.name, move)
         if move.verb == LOSS:
             return False  # the arrival of a later message implies it
-        if self.deliver(move.subject, move.choice):
-            return True
-        pool = self.flight if move.verb == ARRIVAL else self.arrived
-        alike = (one for one in pool[::-1] if stimuli[one][:2] == wanted[:2] and stimuli[one].label == wanted.label)
-        return any(self.deliver(one, move.choice) for one in alike)
+        return any(self.deliver(parcel, move) for parcel in self._alike(move))
 
-    def actions(self) -> list[Action]:
-        """Return the moves as actions of the state space."""
-        return list(self._actions())
+    def _alike(self, move: Move) -> Iterator[Parcel]:
+        """Yield the messages between the same actors as that of *move*, the most similar first."""
+        wanted, label = move.subject, self.rules.label
+        ends = wanted.source, wanted.target
+        pools = [[one for one in pool if (one.source, one.target) == ends] for pool in (self.flight, self.arrived)]
+        pools = pools if move.verb == ARRIVAL else pools[::-1]
+        siblings = [one for pool in pools for one in pool if one.cause == wanted.cause and label(one) == label(wanted)]
+        if len(siblings) > 1:
+            text = describe_message(self.rules.space.system, wanted.message)
+            siblings.sort(key=lambda one: describe_message(self.rules.space.system, one.message) != text)
+        yield from siblings
+        yield from (one for one in reversed(pools[0]) if label(one) == label(wanted))
+        yield from (one for pool in pools for one in pool if one.cause == wanted.cause)  # its type has changed
 
-    def _actions(self) -> Iterator[Action]:
-        table, states = self.table, SampledRun(self.table).states
-        for at, move in enumerate(self.moves):
-            if move.verb == CUT:
-                yield Disconnect(*(table.actors[one] for one in divmod(move.subject, len(states))))
-                continue
-            stimulus = table.stimuli[move.subject]
-            event, target, source = stimulus.event, table.actors[stimulus.target], table.actors[stimulus.source]
-            message = event.message if isinstance(event, Deliver) else event
-            if move.verb == LOSS:
-                yield Drop(source, target, message)
-                continue
-            outcome = table.outcomes(states[stimulus.target], move.subject)[move.choice]
-            states[stimulus.target] = outcome.state
-            if isinstance(event, Local):
-                yield LocalEvent(target, event.kind, outcome.step.choice)
-                continue
-            following = next((later.verb for later in self.moves[at + 1 :] if _delivers(later, move.subject)), None)
-            if following == REPEAT and not table.space.network_rules.keeps_messages:
-                yield Duplication(source, target, message)
-            yield Delivery(source, target, message, outcome.step.choice)
+    def actions(self, count: int | None = None) -> list[Action]:
+        """Return the first *count* moves, or all, as actions of the state space. The actors must keep their states."""
+        moves = self.moves
+        return [action for at, move in enumerate(moves[:count]) for action in self._actions(move, moves[at + 1 :])]
 
-
-def _delivers(move: Move, message: int) -> bool:
-    return move.verb in (ARRIVAL, REPEAT) and move.subject == message
+    def _actions(self, move: Move, later: Sequence[Move]) -> Iterator[Action]:
+        names = self.rules.actors
+        if move.verb == CUT:
+            yield Disconnect(names[move.actor], names[move.subject])
+        elif isinstance(move.subject, EventKind):
+            yield LocalEvent(names[move.actor], move.subject.name, move.choice or "")
+        else:
+            ends = names[move.subject.source], names[move.actor], move.subject.message
+            comes_again = any(one.subject is move.subject for one in later)
+            if comes_again and not self.rules.space.network_rules.keeps_messages:
+                yield Duplication(*ends)
+            yield Drop(*ends) if move.verb == LOSS else Delivery(*ends, move.choice or "")

@@ -1,134 +1,140 @@
-"""One worker of the search without bounds: it lets the methods take turns, and tests recovery after their runs."""
+"""One worker of the search without bounds: it takes sampled runs, tests recovery after them, and minimises findings."""
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Hashable
+from contextlib import suppress
 from random import Random
 from typing import Final
 
 from attrs import Factory, define, evolve, frozen
 
 from checker.engine.watchdog import never_stop
-from checker.model.sample import Sample
+from checker.model.lanes import Lanes
+from checker.model.live import StaleState
+from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
-from checker.model.state_space import EventFilter, StateSpace
+from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import RECOVERS
-from checker.search.phases.guide import Inconclusive, guide_of
-from checker.search.phases.methods import random_runs, rare_situations, small_kinds
-from checker.search.phases.run import NO_BOUND, Found, SampledRun
-from checker.search.phases.shrink import Finding, shrunk
-from checker.search.phases.steps import StepMemo, TimeIsUp
-from checker.search.problem import Predicates
-from checker.traces.replay import Properties
+from checker.search.phases.checks import Sightings
+from checker.search.phases.guide import Guide, Inconclusive
+from checker.search.phases.run import ARRIVAL, Found, Move, MoveCounts, RunEnds, SampledRun, TimeIsUp
+from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect, check_rules
+from checker.search.phases.variants import Mode, Question, Variant, Variants, Variation
 
-METHODS: Final = {random_runs: 3, rare_situations: 3, small_kinds: 1}  # each with its share of the work
-RECOVERY_SHARE: Final = 0.12  # of the work
-STEP_BYTES: Final = 1_500  # a step in the table, with its share of states and views
-MOVES_PER_STEP: Final = 25  # that take as much memory, in kept runs and checked views
-MOST_STEPS: Final = 300_000  # in a table; then the worker begins anew, so that its memory stops growing
+RECOVERY_SHARE: Final = 0.25  # of the moves; a test that never comes to rest would otherwise take all the time
+WARNINGS_EVERY: Final = 8  # runs; their rules read every message, which would halve the speed
+TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
+FIRST_AUDIT, AUDIT_FACTOR, AUDITED_MOVES = 2, 4, 100
+"""The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
+It is slow and keeps its states, so it gets ever rarer."""
+MOST_FALSE_ALARMS: Final = 3  # of the fast twins of properties; each costs a run, so they are then left out
 
 
 @frozen(kw_only=True)
 class Task:
     """The job of each worker. It can be sent to another process."""
 
-    space: StateSpace
-    properties: Properties
-    predicates: Predicates
+    question: Question
     runs: int | None = None
     stop_at_first: bool = True
     checks_recovery: bool = True
-    tests_every_step: bool = False
-    least_tested: int = 0
-    most_steps: int = MOST_STEPS
+    is_stepped: bool = False  # it uses no live nodes
 
 
 @define
 class Tally:
-    """The counts and the findings of workers."""
+    """The counts and the findings of workers. `progressed` counts the runs in which a request has succeeded."""
 
     runs: int = 0
     moves: int = 0
     longest: int = 0
-    states: int = 0  # of single actors
-    steps: int = 0
+    progressed: int = 0
     recoveries: int = 0
     inconclusive: int = 0
-    tested_every_step: bool = True
     marks: Counter[str] = Factory(Counter)
     events: Counter[str] = Factory(Counter)
+    delivered: Counter[str] = Factory(Counter)
     matches: Counter[str] = Factory(Counter)
+    sizes: Counter[int] = Factory(Counter)
     findings: list[Finding] = Factory(list)
 
     def __add__(self, other: Tally) -> Tally:
-        return Tally(
-            self.runs + other.runs,
-            self.moves + other.moves,
-            max(self.longest, other.longest),
-            self.states + other.states,
-            self.steps + other.steps,
-            self.recoveries + other.recoveries,
-            self.inconclusive + other.inconclusive,
-            self.tested_every_step and other.tested_every_step,
-            self.marks + other.marks,
-            self.events + other.events,
-            self.matches + other.matches,
-            self.findings + other.findings,
-        )
+        sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
+        return Tally(**sums | {"longest": max(self.longest, other.longest)})
 
 
 class Sampler:
-    """A worker of *task*. Its runs depend on its *seed*, and not on any clock."""
+    """A worker of *task*. Its runs depend on its *seed*, and not on any clock. Close it after use.
+
+    on_suspect: is called before a run is minimised.
+    """
 
     def __init__(self, task: Task, seed: int) -> None:
-        self._task, self._guide = task, guide_of(task.space.system)
-        self._random = Random(seed)
-        self._seed = seed
-        self._sample = Sample(every=task.tests_every_step, least=task.least_tested)
-        self._own = Tally()  # without what the present table counts
-        self._endings = self._guide.endings if task.checks_recovery and can_end_faults(task.space) else 0
+        self._task, self._seed = task, seed
+        self._variants = Variants(task.question, may_be_live=not task.is_stepped)
+        self._tests_recovery = task.checks_recovery and self.guide.can_recover_in(task.question.space)
+        self.choices = task.question.choices()
+        self._own, self._counts, self._sightings = Tally(), MoveCounts(), Sightings()
+        self._muted: set[str] = set()
+        self._warned: set[str] = set()
+        self._suspects: list[Suspect] = []
+        self._audits: list[tuple[Variant, tuple[Move, ...]]] = []
+        self._lanes: Lanes | None = None
+        self._block = -1, Variation()  # of runs that share a variant, and so the lines of its pipe
+        self._begun = self._recovery_moves = self._false_alarms = 0
         self._has_ended = False
-        self._begin()
+        self.on_suspect: Callable[[], None] = lambda: None
 
-    def _begin(self) -> None:
-        task = self._task
-        self._table = StepMemo(task.space, task.properties, task.predicates, self._guide, self._sample)
-        self._table.muted |= {finding.name for finding in self._own.findings}
-        self._methods: list[Iterator[SampledRun]] = [
-            method(self._guide, self._table, self._random) for method in METHODS
-        ]
-        self._spent = [0.0] * len(METHODS)
-        self._spent_on_recovery = 0
+    @property
+    def guide(self) -> Guide:
+        """The guide of the system that was given."""
+        return self._variants.given.guide
 
     @property
     def is_done(self) -> bool:
         """True if a finding has ended the search."""
-        goal = self._task.predicates.goal
-        return any(self._task.stop_at_first or (goal and one.name == goal.name) for one in self._own.findings)
-
-    @property
-    def findings(self) -> list[Finding]:
-        """The violations so far, one for each property, and the run to the goal."""
-        return self._own.findings
-
-    def take_recorded(self) -> list[RecordedStep]:
-        """Return some of the steps since the last call, with their results."""
-        return self._table.take_recorded()
-
-    def tally(self) -> Tally:
-        """Return what was done so far."""
-        table = self._table
-        counted = Tally(moves=table.moves, states=len(table.states), steps=table.events.total())
-        counted.marks, counted.events, counted.matches = table.marks, table.events, table.matches
-        counted.tested_every_step = self._sample.has_all
-        return self._own + counted
+        goal, found = self._task.question.predicates.goal, [one for one in self.findings if not one.is_warning]
+        return any(self._task.stop_at_first or (goal and one.name == goal.name) for one in found)
 
     @property
     def is_spent(self) -> bool:
         """True if this worker has taken all its runs."""
         return self._has_ended or (self._task.runs is not None and self._own.runs >= self._task.runs)
+
+    @property
+    def has_more_to_see(self) -> bool:
+        """True if sampled runs cover more than a complete search of the given system: recovery, or other variants."""
+        return (self._task.checks_recovery and self.guide.tests_recovery) or any(self.choices)
+
+    @property
+    def findings(self) -> list[Finding]:
+        """The violations and the warnings so far, one for each name, and the run to the goal."""
+        return self._own.findings
+
+    def observations(self, monitor: str) -> list[Hashable]:
+        """Return the first distinct observations of *monitor*."""
+        return list(self._sightings.observations.get(monitor, ()))
+
+    def take_recorded(self) -> list[RecordedStep]:
+        """Return some of the steps of the given system since the last call, with their results."""
+        return self._variants.given.stepped.take_recorded()
+
+    def tally(self) -> Tally:
+        """Return what was done so far."""
+        counts = self._counts
+        own = Tally(moves=counts.moves, marks=counts.marks, events=counts.events, matches=self._sightings.matches)
+        return self._own + own
+
+    def close(self) -> None:
+        """End all runs, and their live nodes."""
+        if self._lanes is not None:
+            self._lanes.close()
+        self._lanes = None
+        self._variants.close()
 
     def work_for(self, seconds: float) -> Tally:
         """Take runs for *seconds*, and return what was done in all."""
@@ -137,58 +143,156 @@ class Sampler:
         return self.tally()
 
     def work(
-        self,
-        is_over: Callable[[], bool],
-        is_interrupted: Callable[[], bool] = never_stop,
-        must_end: Callable[[], bool] = never_stop,
+        self, is_over: Callable[[], bool], stops_minimising: Callable[[], bool] = never_stop, end_s: float = math.inf
     ) -> None:
-        """Take whole runs until *is_over*. *must_end* ends even a run, for good. *is_interrupted* ends minimising."""
-        while not self.is_done and not self.is_spent and not is_over():
-            self._table.must_end = must_end
-            try:
-                self._take_run(is_interrupted)
-            except Found as found:
-                self._keep(shrunk(self._guide, found.run, found.name, found.reason, None, is_interrupted))
-                self._methods = [method(self._guide, self._table, self._random) for method in METHODS]
-            except TimeIsUp:
-                self._own.runs -= 1
-                self._has_ended = True
-            if max(len(self._table.steps), self._table.moves // MOVES_PER_STEP) > self._task.most_steps:
-                self._own = self.tally()
-                self._begin()
-
-    def _keep(self, finding: Finding) -> None:
-        self._own.findings.append(evolve(finding, seed=self._seed))
-        self._table.muted.add(finding.name)
-
-    def _take_run(self, is_interrupted: Callable[[], bool]) -> None:
-        table, own = self._table, self._own
-        turn, before = self._spent.index(min(self._spent)), table.work
-        own.runs += 1
-        if not any(self._spent):
-            SampledRun(table).check()
-        run = next(self._methods[turn])
-        own.longest = max(own.longest, len(run.moves))
-        self._spent[turn] += (table.work - before + 1) / [*METHODS.values()][turn]
-        if self._endings and RECOVERS not in table.muted and self._spent_on_recovery <= RECOVERY_SHARE * table.work:
-            before = table.work
-            self._test_recovery(run, is_interrupted)
-            self._spent_on_recovery += table.work - before
-
-    def _test_recovery(self, run: SampledRun, is_interrupted: Callable[[], bool]) -> None:
-        ending = self._random.randrange(self._endings)
+        """Take runs until *is_over*. At the time *end_s* of `perf_counter`, the worker ends for good."""
+        self._counts.end_s = end_s
         try:
-            reason = self._guide.recovery_problem(run.fork(), ending)
+            while not self.is_done and not self.is_spent and not is_over():
+                self._advance(stops_minimising)
+        except TimeIsUp:
+            self._has_ended = True
+
+    def _advance(self, stops_minimising: Callable[[], bool]) -> None:
+        try:
+            if self._variants.given.width == 1:
+                self._take_run(0)
+            else:
+                self._lanes = self._lanes or Lanes(self._take_run, self._variants.given.width)
+                self._lanes.advance()
+            while self._audits:
+                self._audit(*self._audits.pop())
+            if self._suspects:
+                self._examine(stops_minimising)
+        except StaleState:  # a property needs states that stay valid
+            self.close()
+            self._variants = Variants(self._task.question, may_be_live=False)
+            self._begun, self._suspects, self._audits = self._own.runs, [], []
+
+    # Runs
+
+    def _take_run(self, slot: int) -> bool:
+        """Take the next run. Return False if all have begun."""
+        if self._task.runs is not None and self._begun >= self._task.runs:
+            return False
+        number, own = self._begun, self._own
+        self._begun += 1
+        variant = self._variant_of(number)
+        mode = Mode.FAST if self._false_alarms < MOST_FALSE_ALARMS else Mode.LIVE
+        run = variant.new_run(mode, slot, Random(self._seed << 40 | number), self._muted, self._counts, self._sightings)
+        if number % WARNINGS_EVERY == 0:
+            self._watch_warnings(variant, run, mode)
+        variant.users += 1
+        try:
+            run.begin()
+            variant.guide.style(run).take_phases()
+            self._test_recovery(variant, run, mode)
+        except Found as found:
+            moves = tuple(found.run.moves)
+            self._suspects.append(
+                Suspect(variant=variant, name=found.name, reason=found.reason, moves=moves, mode=mode)
+            )
+        except RunEnds:
+            pass
+        finally:
+            variant.users -= 1
+        own.runs, own.longest = own.runs + 1, max(own.longest, len(run.moves))
+        own.progressed += variant.guide.has_progress(run)
+        own.sizes[len(run.states)] += 1
+        self._note_network(run, has_types=number < TYPES_EVERY or number % TYPES_EVERY == 0)
+        if variant.is_live and _is_audited(number):
+            self._audits.append((variant, tuple(run.moves[:AUDITED_MOVES])))
+        return True
+
+    def _variant_of(self, number: int) -> Variant:
+        """The first runs and the audited ones have the system as it was given."""
+        block = number // self._variants.given.width
+        if block != self._block[0]:
+            self._block = block, self.choices.draw(Random(f"{self._seed} {block}"))
+        return self._variants[self._block[1] if block and not _is_audited(number) else Variation()]
+
+    def _note_network(self, run: SampledRun, *, has_types: bool) -> None:
+        events = self._own.events
+        for budget, name in FAULT_EVENTS.items():
+            events[name] += run.used.get(budget, 0) - run.rules.used.get(budget, 0)
+        if not run.rules.is_ordered and run.may_spend("drops"):
+            events[FAULT_EVENTS["drops"]] += len(run.flight)  # a message that never arrives is lost
+        for move in run.moves if has_types else ():
+            if move.verb == ARRIVAL and move.subject.message is move.subject.event:
+                events["disconnected"] += 1
+            elif move.verb == ARRIVAL:
+                self._own.delivered[run.rules.label(move.subject)] += 1
+
+    def _watch_warnings(self, variant: Variant, run: SampledRun, mode: Mode) -> None:
+        guide, given = variant.guide, {rule.name for rule in variant.question.properties.step_rules}
+        left_out = {*given, *self._warned, *(() if run.can_fork else guide.looking_ahead)}
+
+        def on_broken(rule: StepRule, reason: str) -> None:
+            if rule.name not in self._warned:
+                self._warned.add(rule.name)
+                moves = tuple(run.moves)
+                self._suspects.append(
+                    Suspect(variant=variant, name=rule.name, reason=reason, moves=moves, rule=rule, mode=mode)
+                )
+
+        if rules := [rule for rule in guide.warnings if rule.name not in left_out]:
+            check_rules(run, rules, on_broken)
+
+    def _test_recovery(self, variant: Variant, run: SampledRun, mode: Mode) -> None:
+        is_due = self._recovery_moves <= RECOVERY_SHARE * self._counts.moves
+        if not self._tests_recovery or RECOVERS in self._muted or not is_due or run.checks.is_pruned:
+            return
+        moves, ending = tuple(run.moves), variant.guide.draw_ending(run.random)
+        try:
+            stuck = variant.guide.recovery_problem(run, ending)
         except Inconclusive:
             self._own.inconclusive += 1
             return
-        self._own.recoveries += 1
-        if reason is not None:
-            self._keep(shrunk(self._guide, run, RECOVERS, reason, ending, is_interrupted))
+        finally:
+            self._recovery_moves += len(run.moves) - len(moves)
+        if stuck is None:
+            self._own.recoveries += 1
+        elif not stuck.is_excused or stuck.demand not in self._warned:
+            self._warned |= {stuck.demand} if stuck.is_excused else set()
+            suspect = Suspect(variant=variant, name=RECOVERS, reason=stuck.reason, moves=moves, mode=mode)
+            self._suspects.append(evolve(suspect, ending=ending, stuck=stuck))
+
+    def _audit(self, variant: Variant, moves: tuple[Move, ...]) -> None:
+        counts = MoveCounts()
+        counts.end_s = self._counts.end_s
+        run = variant.new_run(Mode.STEPPED, SLOT, Random(0), self._muted, counts, self._sightings)
+        self._watch_warnings(variant, run, Mode.STEPPED)
+        try:
+            with suppress(RunEnds):
+                run.begin()
+                for move in moves:
+                    run.repeat(move)
+        except Found as found:
+            suspect = Suspect(variant=variant, name=found.name, reason=found.reason, moves=tuple(run.moves))
+            self._suspects.append(evolve(suspect, mode=Mode.STEPPED))
+
+    # Findings
+
+    def _examine(self, stop: Callable[[], bool]) -> None:
+        """Minimise one suspect of each name. A program that ends fails all its runs, so prefer one that repeats."""
+        suspects, self._suspects = sorted(self._suspects, key=lambda one: len(one.moves)), []
+        self.on_suspect()
+        groups: dict[tuple[str, bool], list[Suspect]] = {}
+        for suspect in suspects:
+            groups.setdefault((suspect.name, bool(suspect.stuck and suspect.stuck.is_excused)), []).append(suspect)
+        for (name, _), group in groups.items():
+            current = (evolve(one, variant=self._variants[one.variant.variation]) for one in group)
+            shrinkers = [Shrinker(one, self._variants, stop) for one in current if name not in self._muted]
+            real = [one for one in shrinkers if not one.is_false_alarm()]
+            self._false_alarms += len(shrinkers) - len(real)
+            if real and not self.is_done:
+                finding = next((one for one in real if len(real) > 1 and one.repeats()), real[0]).finding()
+                self._own.findings.append(evolve(finding, seed=self._seed))
+                self._muted |= set() if finding.is_warning else {name}
 
 
-def can_end_faults(space: StateSpace) -> bool:
-    """Check whether *space* lets a system do all that it needs to recover."""
-    needed = guide_of(space.system).needed_to_recover(space.system.local_kinds)
-    is_free = not space.blocked and space.allow == EventFilter() and space.state_constraint is None
-    return is_free and all(space.bounds.of(budget) >= NO_BOUND for budget in needed)
+def _is_audited(number: int) -> bool:
+    audited = FIRST_AUDIT
+    while audited < number:
+        audited *= AUDIT_FACTOR
+    return audited == number

@@ -1,116 +1,243 @@
-"""Minimises a sampled run, on the table that knows most of its steps already."""
+"""Minimises a sampled run, and turns it into actions of the state space. Each attempt is a new run from the start."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from typing import Final
+from itertools import chain
+from random import Random
+from typing import Any, Final, NamedTuple
 
-from attrs import field, frozen
+from attrs import evolve, frozen
 
-from checker.engine.watchdog import never_stop
+from checker.model.live import StaleState
+from checker.model.properties import StepRule, as_reason
 from checker.model.state_space import Action
+from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
+from checker.model.system import Event, State, Step
 from checker.search.phases import RECOVERS
-from checker.search.phases.guide import Guide, Inconclusive
-from checker.search.phases.run import LOCAL, LOSS, Found, Move, SampledRun
-from checker.search.phases.steps import StepMemo
-from checker.traces.minimise import Attempt, minimise
+from checker.search.phases.checks import Sightings
+from checker.search.phases.guide import Inconclusive, Stuck
+from checker.search.phases.run import LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun, TimeIsUp
+from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
+from checker.traces.minimise import minimise
 
-MOST_WORK: Final = 600_000  # some seconds
-MOST_S: Final = 20.0  # for systems whose steps are slow
-NEAR: Final = 6  # moves that are removed in pairs are at most so far apart
+MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
+NEAR: Final = 6  # moves that are removed in pairs are at most so far apart; all pairs would take too long
+SHORT: Final = 20  # moves, of which all pairs are tried
+SLOT: Final = 1_000  # of the live nodes, beyond those of the sampled runs
 
 
-@frozen
+@frozen(kw_only=True)
+class Suspect:
+    """The `moves` of a run that seems to violate the property `name`, or to reach the goal of this name.
+
+    If the system does not recover after them, `ending` has ended the faults. A `rule` is no property, but a warning.
+    """
+
+    variant: Variant
+    name: str
+    reason: str
+    moves: tuple[Move, ...]
+    ending: Any = None
+    stuck: Stuck | None = None
+    rule: StepRule | None = None
+    mode: Mode = Mode.FAST  # in which it was found
+
+
+@frozen(kw_only=True)
 class Finding:
-    """A run that violates the property *name*, or reaches the goal of this name.
+    """A minimised run that violates the property `name`, or reaches the goal of this name.
 
-    If the system does not recover, the faults end after the first `calm_from` of the `actions`.
+    If the system is `stuck`, the faults end after the first `calm_from` of the `actions`.
     """
 
     name: str
     reason: str
     actions: tuple[Action, ...]
-    calm_from: int | None = None
+    variation: Variation = Variation()  # noqa: RUF009  # it is immutable
     seed: int = 0
-    about: Mapping[str, str] = field(factory=dict)
+    is_warning: bool = False
+    stuck: Stuck | None = None
+    calm_from: int = 0
 
 
-def shrunk(
-    guide: Guide, run: SampledRun, name: str, reason: str, ending: int | None, stop: Callable[[], bool]
-) -> Finding:
-    """Return *run* without needless moves. With an *ending*, the system does not recover after *run*."""
-    table, muted = run.table, run.table.muted
-    space, last_work = table.space, table.work + MOST_WORK
-    table.must_end = never_stop
-    last_s = time.perf_counter() + MOST_S
-    others = {one.name for one in (*table.conditions, *space.monitors, *space.step_rules)}
-    table.muted = others - {name, *(prune.name for prune in table.predicates.prune)}
-
-    def attempt(moves: Sequence[Move]) -> tuple[Move, ...] | None:
-        again = _replay(guide, table, moves, name, ending)
-        return None if again is None else tuple(move for move in again[0].moves if move.verb != LOSS)
-
-    def is_over() -> bool:
-        return table.work > last_work or time.perf_counter() > last_s or stop()
-
-    try:
-        moves = attempt(run.moves)
-        if moves is None:  # the step that was tested is not tested again
-            return Finding(name, reason, tuple(run.actions()))
-        smallest = _smallest(moves, attempt, is_over)
-        result = _replay(guide, table, _smallest(_plainer(run, smallest, attempt), attempt, is_over), name, ending)
-    finally:
-        table.muted = muted
-    assert result is not None, "the table gives the same answers again"
-    start, whole, reason = result
-    if ending is None:
-        return Finding(name, reason, tuple(whole.actions()))
-    return Finding(name, reason, tuple(whole.actions()), len(start.actions()), about=guide.about_recovery(whole))
+class _Failure(NamedTuple):
+    run: SampledRun
+    reason: str
+    length: int  # of the moves that were given; the rest are those of the recovery
+    stuck: Stuck | None = None
 
 
-def _plainer(run: SampledRun, moves: tuple[Move, ...], attempt: Attempt[Move]) -> tuple[Move, ...]:
-    """Return *moves* with the guide's plainer events, wherever they fail too."""
-    table = run.table
-    for at in reversed(range(len(moves))):
-        if at < len(moves) and moves[at].verb == LOCAL:
-            actor, label = table.stimuli[moves[at].subject].target, table.stimuli[moves[at].subject].label
-            for names in table.guide.plainer(label):
-                plain = [Move(LOCAL, table.local(actor, run.rules.places[name], 0)) for name in names]
-                if (again := attempt((*moves[:at], *plain, *moves[at + 1 :]))) is not None:
-                    moves = again
-                    break
-    return moves
+def check_rules(run: SampledRun, rules: Sequence[StepRule], on_broken: Callable[[StepRule, str], None]) -> None:
+    """Let *run* check *rules* after each step, and tell *on_broken* the reason of each violation."""
+
+    def on_step(actor: int, before: State, event: Event, step: Step) -> None:
+        for rule in rules:
+            reason = as_reason(rule.check(run.rules.actors[actor], before, event, step))
+            if reason is not None:
+                on_broken(rule, reason)
+
+    run.on_step = on_step
 
 
-def _smallest(moves: tuple[Move, ...], attempt: Attempt[Move], stop: Callable[[], bool]) -> tuple[Move, ...]:
-    """Remove chunks, then pairs, which a crash and its restart need, until neither helps."""
-    while True:
-        moves = minimise(moves, attempt, stop).events
-        pairs = ((one, other) for one in range(len(moves)) for other in range(one + 2, min(len(moves), one + NEAR)))
-        candidates = ((*moves[:one], *moves[one + 1 : other], *moves[other + 1 :]) for one, other in pairs)
-        shorter = next(filter(None, (None if stop() else attempt(one) for one in candidates)), None)
-        if shorter is None:
-            return moves
-        moves = shorter
+class Shrinker:
+    """Minimises *suspect* until *stop* returns True. Plainer *variants* are preferred, if they fail too."""
+
+    def __init__(self, suspect: Suspect, variants: Variants, stop: Callable[[], bool]) -> None:
+        self._suspect, self._variants, self._stop = suspect, variants, stop
+        self._variant, self._best = suspect.variant, suspect.moves
+        self._counts = MoveCounts()
+        self._is_hasty = False
+
+    def is_false_alarm(self) -> bool:
+        """Check whether only the fast twin of the property objects to the run."""
+        if self._suspect.mode is not Mode.FAST or self._variant.make_watch is None or self._suspect.stuck:
+            return False
+        return self._replay(self._best, Mode.FAST)[1] is not None and self._replay(self._best, Mode.LIVE)[1] is None
+
+    def repeats(self) -> bool:
+        """Check whether the run fails again."""
+        return self._attempt(self._best) is not None
+
+    def finding(self) -> Finding:
+        """Return the smallest run that is found. If `System.step` does not repeat it, return the run as it was."""
+        suspect = self._suspect
+        for is_hasty in (True, False) if suspect.stuck else (False,):
+            self._variant, self._best, self._is_hasty = suspect.variant, suspect.moves, is_hasty
+            with suppress(TimeIsUp):
+                self._minimise()
+            self._is_hasty = False
+            if (failure := self._replay(self._best, Mode.STEPPED)[1]) is not None:
+                return self._finding(failure)
+        self._variant, self._best = suspect.variant, suspect.moves
+        run, failure = self._replay(suspect.moves, Mode.STEPPED)
+        if failure is None and self._is_misread():
+            raise StaleState
+        return self._finding(failure or _Failure(run, suspect.reason, len(run.moves)))
+
+    def _is_misread(self) -> bool:
+        """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
+        variant, name = self._variant, self._suspect.name
+        own = {one.name for one in variant.guide.own_properties()}
+        is_foreign = any(one.name == name and name not in own for one in every_property(variant.question.properties))
+        return variant.is_live and is_foreign and self.repeats()
+
+    def _finding(self, failure: _Failure) -> Finding:
+        suspect, run, stuck = self._suspect, failure.run, failure.stuck
+        if stuck is not None:
+            del run.moves[stuck.loop[1] :]
+            stuck = evolve(stuck, loop=(len(run.actions(stuck.loop[0])), len(run.actions())))
+        return Finding(
+            name=suspect.name,
+            reason=failure.reason,
+            actions=tuple(run.actions()),
+            variation=self._variant.variation,
+            is_warning=suspect.rule is not None or (suspect.stuck is not None and suspect.stuck.is_excused),
+            stuck=stuck,
+            calm_from=len(run.actions(failure.length)),
+        )
+
+    # Attempts
+
+    def _is_over(self) -> bool:
+        return self._counts.moves > MOST_MOVES or self._stop()
+
+    def _minimise(self) -> None:
+        if self.repeats():
+            self._remove_moves()
+            self._use_plainer_variant()
+            self._use_plainer_moves()
+            self._remove_moves()
+
+    def _remove_moves(self) -> None:
+        """Remove chunks, then moves with all that they cause, then pairs, until none of that helps."""
+        while not self._is_over():
+            with suppress(ValueError):  # it does not fail any more, so the system is not deterministic
+                minimise(self._best, self._attempt, self._is_over)
+            candidates = chain(_without_effects(self._best), _without_pairs(self._best))
+            if not any(not self._is_over() and self._attempt(one) is not None for one in candidates):
+                return
+
+    def _use_plainer_variant(self) -> None:
+        for variation in () if self._is_over() else self._variant.variation.plainer():
+            before, self._variant = self._variant, self._variants[variation]
+            if self.repeats():
+                self._use_plainer_variant()
+                return
+            self._variant = self._variants[before.variation]
+
+    def _use_plainer_moves(self) -> None:
+        """Use the guide's plainer events, and the first option of each choice, wherever the run fails so too."""
+        guide, kinds = self._variant.guide, self._variant.rules.kinds
+        for at in reversed(range(len(self._best))):
+            if at >= len(self._best) or self._is_over():
+                continue
+            moves, move = self._best, self._best[at]
+            sequences = guide.plainer(move.subject.name) if move.verb == LOCAL else ()
+            options = [[move._replace(subject=kinds[name]) for name in names] for names in sequences]
+            options += [[move._replace(dice=0, choice=None)]] if move.choice else []
+            any(self._attempt((*moves[:at], *plain, *moves[at + 1 :]), may_grow=True) for plain in options)
+
+    def _attempt(self, moves: Sequence[Move], *, may_grow: bool = False) -> tuple[Move, ...] | None:
+        """Return the moves that took effect, if the run of *moves* fails. Keep the shortest such run."""
+        mode = self._suspect.mode
+        failure = self._replay(moves, mode)[1]
+        if failure is not None and mode is Mode.FAST and self._variant.make_watch and not failure.stuck:
+            failure = self._replay(moves, Mode.LIVE)[1]
+        if failure is None:
+            return None
+        taken = tuple(move for move in failure.run.moves[: failure.length] if move.verb != LOSS)
+        if may_grow or len(taken) <= len(self._best):
+            self._best = taken
+        return taken
+
+    def _replay(self, moves: Sequence[Move], mode: Mode) -> tuple[SampledRun, _Failure | None]:
+        """Return the run of *moves*, and how it fails. Only the property of the suspect is checked."""
+        suspect, variant = self._suspect, self._variant
+        question = variant.question
+        others = {NO_HANDLER_ERROR, *(one.name for one in every_property(question.properties))}
+        muted = (others | {one.name for one in question.predicates.watched}) - {suspect.name}
+        run = variant.new_run(mode, SLOT, Random(0), muted, self._counts, Sightings())
+        run.checks.is_patient = True
+
+        def on_broken(rule: StepRule, reason: str) -> None:
+            raise Found(run, StepViolation(rule.name, reason))
+
+        if suspect.rule is not None:
+            check_rules(run, [rule for rule in variant.guide.warnings if rule.name == suspect.name], on_broken)
+        try:
+            run.begin()
+            for move in moves:
+                run.repeat(move)
+            return run, None if suspect.name != RECOVERS else self._recovery(run)
+        except Found as found:
+            return run, _Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
+        except (RunEnds, Inconclusive):
+            return run, None
+
+    def _recovery(self, run: SampledRun) -> _Failure | None:
+        length, wanted = len(run.moves), self._suspect.stuck
+        stuck = self._variant.guide.recovery_problem(run, self._suspect.ending, is_hasty=self._is_hasty)
+        if stuck is None or wanted is None or (stuck.demand, stuck.is_excused) != (wanted.demand, wanted.is_excused):
+            return None
+        return _Failure(run, stuck.reason, length, stuck)
 
 
-def _replay(
-    guide: Guide, table: StepMemo, moves: Sequence[Move], name: str, ending: int | None
-) -> tuple[SampledRun, SampledRun, str] | None:
-    """Return the run of *moves*, the same with its ending, and the reason; or None if it does not violate *name*."""
-    run = SampledRun(table)
-    run.is_patient = True
-    try:
-        run.check()
+def _without_effects(moves: Sequence[Move]) -> Iterator[list[Move]]:
+    """Yield *moves* without one of them, and without the arrivals of all messages that go back to it."""
+    for first in reversed(moves):
+        gone = {first.number}
         for move in moves:
-            run.repeat(move)
-    except Found as found:
-        return (run, run, found.reason) if found.name == name else None
-    if ending is not None and name == RECOVERS:
-        with suppress(Found, Inconclusive):
-            whole = run.fork()
-            reason = guide.recovery_problem(whole, ending)
-            return None if reason is None else (run, whole, reason)
-    return None
+            if isinstance(move.subject, Parcel) and move.subject.cause in gone:
+                gone.add(move.number)
+        if len(gone) > 1:
+            yield [move for move in moves if move.number not in gone]
+
+
+def _without_pairs(moves: Sequence[Move]) -> Iterator[tuple[Move, ...]]:
+    """Yield *moves* without two that need each other, such as a crash and its restart."""
+    reach = len(moves) if len(moves) <= SHORT else NEAR
+    for one in range(len(moves)):
+        for other in range(one + 2, min(len(moves), one + reach)):
+            yield (*moves[:one], *moves[one + 1 : other], *moves[other + 1 :])

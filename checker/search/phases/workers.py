@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final, Protocol
@@ -21,7 +22,6 @@ from checker.model.step_runner import describe_error
 from checker.search.phases.sampler import Sampler, Tally, Task
 
 SLICE_S: Final = 0.5
-LAST_REPORT_S: Final = 1.0  # for which the end of the search waits
 
 
 class RemoteSampler:
@@ -119,25 +119,37 @@ def pack(value: object) -> bytes:
 
 
 class SamplerPool:
-    """One worker of *task* for each of *seeds*. *ray* is as in `Unbounded`. Raise UsageError if they cannot start."""
+    """The further workers of *task*. *ray* is as in `Unbounded`. `excuse` says why optional ones are missing."""
 
-    def __init__(self, task: Task, seeds: Sequence[int], ray: bool | str) -> None:
-        self.tallies = {seed: Tally() for seed in seeds}
+    def __init__(self, task: Task, ray: bool | str) -> None:
+        self.tallies: dict[int, Tally] = {}
         self.machines: set[str] = set()
-        self._is_over, self._failure = False, ""
+        self.has_started = False
+        self.excuse: str | None = None
+        self._task, self._ray = task, ray
+        self._is_over, self._is_optional, self._failure = False, False, ""
         self._cluster: Any = None
-        self._connections = self._connect(task, seeds, ray) if seeds else []
+        self._connections: list[SamplerLink] = []
+        self._threads: list[threading.Thread] = []
+
+    def start(self, seeds: Sequence[int], *, is_optional: bool) -> None:
+        """Start one worker for each of *seeds*. Raise UsageError if they cannot start, unless that *is_optional*."""
+        self.has_started, self._is_optional = True, is_optional
+        try:
+            packed = pack(self._task) if seeds else b""
+        except Exception as error:
+            self.excuse = f"the system or a property cannot be sent to a worker: {describe_error(error)}"
+            if is_optional:
+                return
+            raise UsageError(f"{self.excuse}; define it in a module, or search with one worker") from error
+        self._connections = self._connect(packed, seeds, self._ray)
+        self.tallies = {seed: Tally() for seed in seeds}
         pairs = zip(seeds, self._connections, strict=True)
         self._threads = [threading.Thread(target=self._follow, args=pair, daemon=True) for pair in pairs]
         for thread in self._threads:
             thread.start()
 
-    def _connect(self, task: Task, seeds: Sequence[int], ray: bool | str) -> list[SamplerLink]:
-        try:
-            packed = pack(task)
-        except Exception as error:
-            cause = f"the system or a property cannot be sent to a worker: {describe_error(error)}"
-            raise UsageError(f"{cause}; define it in a module, or search with one worker") from error
+    def _connect(self, packed: bytes, seeds: Sequence[int], ray: bool | str) -> list[SamplerLink]:
         if not ray:
             return [_WorkerProcess(packed, seed) for seed in seeds]
         from checker.distributed.ray_pool import RayCluster
@@ -157,6 +169,10 @@ class SamplerPool:
                 answer = connection.work()
             except Exception as error:
                 answer = f"it has ended ({describe_error(error):.200})"
+            if isinstance(answer, str) and self._is_optional and not self.tallies[seed].moves:
+                self.excuse = None if self._is_over else f"a worker could not begin: {answer}"
+                self.tallies = {other: tally for other, tally in self.tallies.items() if other != seed}
+                return
             if isinstance(answer, str):
                 self._failure = f"the worker with the seed {seed} is lost, so the search has no result: {answer}"
                 return
@@ -173,11 +189,11 @@ class SamplerPool:
         if self._failure:
             raise CheckerError(f"{self._failure}. Every machine needs raftframe and the modules of the system")
 
-    def finish(self, *, waits: bool) -> None:
-        """Ask for no more work. If it *waits*, take the reports of the slices that have begun."""
-        self._is_over = True
-        for thread in self._threads if waits else ():
-            thread.join(LAST_REPORT_S)
+    def finish(self, patience_s: float) -> None:
+        """Ask for no more work, and wait so long for the reports of the slices that have begun."""
+        self._is_over, end_s = True, time.perf_counter() + patience_s
+        for thread in self._threads:
+            thread.join(max(0.0, end_s - time.perf_counter()))
 
     def close(self) -> None:
         """End all workers."""

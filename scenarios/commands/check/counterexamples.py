@@ -10,6 +10,7 @@ from attrs import evolve
 
 from checker.model.properties import Property, as_property
 from checker.model.temporal import Eventually
+from checker.raft.adapter import RaftAdapter
 from checker.raft.system import RaftSystem
 from checker.raft.unbounded.cluster import retried_serial
 from checker.search.phases import RECOVERS
@@ -34,11 +35,12 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, gen
 
     Raise ValueError if no scenario can show the run.
     """
-    setup = own_dialect(evolve(header, is_system_replaced=True), "")
+    drawn = len(failure.space.system.actors) if isinstance(failure.space.system, RaftAdapter) else None
+    setup = own_dialect(evolve(header, is_system_replaced=True, server_count=drawn or header.server_count), "")
     setup.references = _needed(setup, failure.property)
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
     name = _name_in_header(setup, failure.property)
-    if failure.trace.loop is not None or name in (one.name for one in setup.temporal_properties):
+    if (failure.trace.loop is not None and name != RECOVERS) or name in (one.name for one in setup.temporal_properties):
         return str(searching_counterexample(setup, failure, name, **where))
     return scenario_of_run(setup, failure, name, place, generated)
 

@@ -107,6 +107,9 @@ class CheckOptions:
         sources=NO_SCENARIO, is_common=True)
     seed: int | None = _flag(
         None, "--seed N", METHOD, "Without --bound: seed of the runs (default 0).", type=_SEED, searches=Search.SAMPLED)
+    runs: int | None = _flag(
+        None, "--runs N", METHOD, "Without --bound: take N sampled runs with each worker, however long that takes.",
+        type=_COUNT, searches=Search.SAMPLED)
     without: tuple[str, ...] = _flag(
         (), "--without NAME", SIZE, "Without --bound: no events of this bound, such as drops.",
         searches=Search.SAMPLED, is_common=True)
@@ -181,7 +184,9 @@ class CheckOptions:
     exact: bool = _flag(
         False, "--exact", METHOD, "Compare whole states instead of 64-bit fingerprints.",
         searches=Search.EXACT | Search.RECOVERY, repeats=False)
-    workers: int = _flag(1, "--workers N", LARGE, "Number of threads or processes (default 1).", type=_COUNT)
+    workers: int | None = _flag(
+        None, "--workers N", LARGE, "Number of threads or processes (default 1; without --bound, one for each core).",
+        type=_COUNT)
     engine: str = _flag(
         "local", "--engine KIND", LARGE, "Use local threads (default), or ray for several machines.",
         type=click.Choice(["local", "ray"]), searches=Search.SAMPLED | Search.RAY)

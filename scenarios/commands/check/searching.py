@@ -157,11 +157,13 @@ def _numbers(
 
 
 def _strategy(options: CheckOptions, kind: Search) -> Strategy:
-    workers = options.workers
+    workers = options.workers or 1
     match kind:
         case Search.SAMPLED:
             ray = options.ray_address or options.engine == "ray"
-            return Unbounded(seed=options.seed or 0, recovery=RECOVERS not in options.ignore, workers=workers, ray=ray)
+            count = workers if ray or options.runs else options.workers  # the result of --runs depends on no machine
+            recovery = RECOVERS not in options.ignore
+            return Unbounded(seed=options.seed or 0, runs=options.runs, recovery=recovery, workers=count, ray=ray)
         case Search.RAY:
             return Distributed(workers, options.ray_address)
         case Search.WALKS:

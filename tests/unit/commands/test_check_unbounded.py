@@ -74,7 +74,7 @@ def test_the_written_scenario_fails_with_the_bug_and_passes_without(call, words)
 
 
 def test_a_pass_exits_with_0_and_says_what_was_sampled(call):
-    code, output, _ = call("check", "--limit", "time=1", "--seed", "7", "--format", "json")
+    code, output, _ = call("check", "--runs", "5", "--seed", "7", "--format", "json")
 
     report = json.loads(output)
     assert (code, report["verdict"], report["complete"], report["sampling"]["seed"]) == (0, "pass", False, 7)

@@ -23,19 +23,14 @@ from checker import (
     replay,
 )
 from checker.errors import CheckerError
-from checker.model.sample import Sample
-from checker.model.state_space import StateSpace
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.builtin import adapt
-from checker.search.phases.guide import Inconclusive, guide_of
-from checker.search.phases.run import SampledRun
-from checker.search.phases.search import without_bounds
-from checker.search.phases.steps import StepMemo
-from checker.search.problem import Predicates
-from checker.traces.replay import Properties
+from checker.raft.unbounded.recovery import FaultEnding
+from checker.search.phases.guide import Inconclusive
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.states import CandidateState, FollowerState
+from tests.differential.sampling import new_run, open_variant
 
 
 @frozen
@@ -288,16 +283,15 @@ def test_an_adapted_leader_is_not_blamed_for_a_transfer_whose_order_is_lost(even
     raft = RaftAdapter(
         builtin.system, server=server, message=message, reply=reply, features=["transfer"], events=events
     )
-    space = StateSpace(system=raft, bounds=without_bounds(raft, "unordered", None, has_temporal=False))
-    guide = guide_of(raft)
-    run = SampledRun(StepMemo(space, Properties(), Predicates.of(None, (), ()), guide, Sample()))
+    variant = open_variant(raft)
+    run = new_run(variant, 0)
     run.happen(0, "timeout")
     while run.flight:
-        run.deliver(run.flight[0])
+        run.deliver(next(iter(run.flight)))
     assert run.happen(0, "transfer to s2")
 
     with pytest.raises(Inconclusive) if events else nullcontext():
-        assert guide.recovery_problem(run, ending=1) is None
+        assert variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=None, seed=0)) is None
 
 
 LEASES = Options(check_quorum=True, linearizable_reads=True, lease_reads=True, prevote=True, transfer=True)

@@ -1,0 +1,178 @@
+"""The live nodes of a `RaftAdapter`. The adapter's own `Stepper` takes their steps, on the user's live nodes.
+
+The stepper sometimes looks ahead: it ticks a follower up to its election, and keeps the state before the last tick. A
+live node cannot go back. So a `Moment` knows the events that led to it, and a new node takes them again if the stepper
+returns to it. Messages, timeouts and heartbeats never need that, so it is rare.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property
+from typing import Any, TypeAlias
+
+from checker.errors import NondeterminismError, UsageError
+from checker.model.live import Answer, Chooser, LiveNodes, Request, StaleState
+from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.raft.adapter.properties import server_of
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
+from checker.raft.view import ServerView
+
+ReadChange: TypeAlias = Callable[[Any, Any, ServerView], ServerView]  # of a state, the one before, and that one's view
+
+
+class _LiveServer:
+    """One live node of the user's, in the run `slot` of its live nodes. `spare` is the slot for taking events again."""
+
+    __slots__ = ("actor", "adapted", "chooser", "now", "slot", "spare", "state")
+    adapted: AdaptedServer
+    chooser: Chooser
+    now: Moment
+
+    def __init__(self, actor: ActorId, state: State, slot: int, spare: int) -> None:
+        self.actor, self.state, self.slot, self.spare = actor, state, slot, spare
+
+
+class Moment:
+    """Stands for the state of a live node after `_event`. While the node is in it, it has the node's attributes."""
+
+    __slots__ = ("_choice", "_earlier", "_event", "_server", "_view")
+
+    def __init__(self, server: _LiveServer, view: ServerView, earlier: Moment | None, event: Any, choice: str) -> None:
+        self._server, self._view, self._earlier, self._event, self._choice = server, view, earlier, event, choice
+
+    def _state(self) -> Any:
+        if self._server.now is not self:
+            raise StaleState
+        return self._server.state
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._state(), name)
+
+    def __getitem__(self, name: Any) -> Any:
+        return self._state()[name]
+
+
+class _MomentSystem:
+    """The user's live *nodes* with the method `step` of a system, whose states are moments."""
+
+    def __init__(self, nodes: LiveNodes, read: ReadChange) -> None:
+        self._nodes, self._read = nodes, read
+
+    def step(self, _actor: ActorId, moment: Moment, event: Event) -> Step | None:
+        if moment._server.now is not moment:
+            self.return_to(moment)
+        step = self.take(moment._server, event)
+        return step and Step(moment._server.now, step.sends, step.marks, step.outputs, step.choice, step.disconnects)
+
+    def take(self, server: _LiveServer, event: Event) -> Step | None:
+        """Let *server* take *event*, and return its own step."""
+        (step,) = self._nodes.take(((server.slot, server.actor, event, server.chooser),))
+        if type(step) is Step:
+            view = self._read(step.state, server.state, server.now._view)
+            server.state, server.now = step.state, Moment(server, view, server.now, event, step.choice)
+        elif isinstance(step, Exception):
+            raise step
+        return step
+
+    def return_to(self, wanted: Moment) -> None:
+        """Make a new node, and let it take the events that have led to *wanted*."""
+        server, way, moment = wanted._server, [], wanted
+        while moment._earlier is not None:
+            way.append(moment)
+            moment = moment._earlier
+        server.slot = server.spare
+        server.state = self._nodes.begin(server.slot)[server.actor]
+        for moment in reversed(way):
+            (step,) = self._nodes.take(((server.slot, server.actor, moment._event, moment._choice),))
+            if not isinstance(step, Step):
+                raise NondeterminismError(f"{server.actor} does not take the same events a second time: {step!r}")
+            server.state = step.state
+        server.now = wanted
+
+
+class _MomentReader:
+    """The adapter's reader, for moments and live messages."""
+
+    def __init__(self, reader: Reader) -> None:
+        self._reader, self.message = reader, reader.live_message
+
+    def server(self, moment: Moment) -> ServerView:
+        return moment._view
+
+    def __getattr__(self, name: str) -> Any:
+        value = vars(self)[name] = getattr(self._reader, name)
+        return value
+
+
+class LiveRaft:
+    """The live nodes of the adapter with *stepper*. *nodes* are those of the user's system.
+
+    *read* is a faster way to read their states, if there is one.
+    """
+
+    ASKS_SHARED_NODES = True
+
+    def __init__(self, stepper: Stepper, nodes: LiveNodes, read: ReadChange | None) -> None:
+        self.width = nodes.width
+        self._nodes, self._reader = nodes, stepper.reader
+        self._actors = {name: actor for actor, name in stepper.reader.names.items()}
+        self._system = _MomentSystem(nodes, read or (lambda state, *_: self._reader.read_server(state)))
+        for name, member in vars(Stepper).items():
+            if isinstance(member, cached_property):  # it is measured on a new server, which moments do not offer
+                getattr(stepper, name)
+        self._stepper = copy.copy(stepper)
+        vars(self._stepper).update(system=self._system, reader=_MomentReader(stepper.reader))
+        self._runs: dict[int, dict[Any, _LiveServer]] = {}
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        """Make new servers for *run*."""
+        slot = run * (len(self._actors) + 1)
+        states, servers = self._nodes.begin(slot), {}
+        for place, (name, actor) in enumerate(self._actors.items(), 1):
+            server = servers[name] = _LiveServer(actor, states[actor], slot, slot + place)
+            view = self._reader.read_server(server.state)
+            server.now = Moment(server, view, None, None, "")
+            server.adapted = AdaptedServer(server.now, view)
+        self._runs[run] = servers
+        return {name: server.adapted for name, server in servers.items()}
+
+    def take(self, requests: Sequence[Request]) -> list[Answer]:
+        """Return the answer to each request."""
+        answers: list[Answer] = []
+        for run, name, event, chooser in requests:
+            server = self._runs[run][name]
+            server.chooser = chooser
+            try:
+                answers.append(self._step(str(name), server, event))
+            except ImpossibleValueError as error:
+                answers.append(ValueError(error.fact))  # a finding: the adapter has passed its trial
+            except UsageError:
+                raise
+            except Exception as error:
+                answers.append(error)
+        return answers
+
+    def _step(self, name: str, server: _LiveServer, event: Event) -> Step | None:
+        before = server.adapted
+        if type(event) is Deliver and before.is_up and self._stepper.keeps_names:  # as below, with fewer objects
+            own = self._system.take(server, event) or Step(None)
+            for send in own.sends:
+                self._reader.live_message(send.message)
+            delivery = self._stepper.adapted(before, event, own, server.now._view, server.now)
+            server.adapted = server_of(delivery.state)
+            return delivery
+        steps = self._stepper.step(name, before, event)
+        step = steps[0] if steps else None
+        after: Any = before if step is None else step.state
+        if server.now is not after.state:
+            self._system.return_to(after.state)
+        server.adapted = after
+        return step
+
+    def close(self) -> None:
+        """End all runs."""
+        self._runs.clear()
+        self._nodes.close()

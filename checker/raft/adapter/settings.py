@@ -1,0 +1,39 @@
+"""Checks the settings that a `RaftAdapter` declares, and those that a run has chosen."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from checker.errors import did_you_mean
+from checker.model.description import show
+from checker.raft.adapter.views import AdapterError
+
+_EXAMPLE = "settings={'prevote': [False, True]}"
+
+
+def check_settings(settings: object, *, is_made: bool) -> None:
+    """Raise AdapterError unless *settings* has a list of values for each name, which a scenario can write."""
+    if not isinstance(settings, Mapping):
+        raise AdapterError(f"settings is {show(settings)}; write a dict, as in {_EXAMPLE}")
+    if settings and is_made:
+        raise AdapterError("settings go to the function that makes the system; give RaftAdapter such a function")
+    for name, values in settings.items():
+        if not isinstance(name, str) or not name.isidentifier():
+            raise AdapterError(f"the setting {show(name)} is no name of an argument; write one, as in {_EXAMPLE}")
+        if isinstance(values, str) or not isinstance(values, Sequence) or not values:
+            raise AdapterError(f"the setting {name} is {show(values)}; write its values as a list, as in {_EXAMPLE}")
+        for value in () if isinstance(values, range) else values:
+            if not isinstance(value, str | int | float | None):
+                raise AdapterError(f"the setting {name} has {show(value)}; write texts, numbers, bools or None")
+
+
+def chosen_values(known: Mapping[str, Sequence[Any]], values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return *values*. Raise AdapterError unless each is one of the *known* values of its setting."""
+    for name, value in values.items():
+        if name not in known:
+            way_out = did_you_mean(name, known) if known else f"declare it, as in {_EXAMPLE}"
+            raise AdapterError(f"this Raft has no setting {name!r}; {way_out}")
+        if value not in known[name]:
+            raise AdapterError(f"the setting {name} has no value {value!r}; write one of {show(known[name])}")
+    return dict(values)

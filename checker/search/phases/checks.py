@@ -1,0 +1,226 @@
+"""Checks the properties of a sampled run after each step. An invariant runs only if one of its views has changed."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Hashable, Sequence
+from typing import Any, Final, Protocol
+
+from attrs import Factory, define
+
+from checker.history import PossibleOrders
+from checker.model.live import STALE, StaleState
+from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate, StepRule, as_reason, failed_assertion
+from checker.model.step_runner import StepViolation, advance_monitor, describe_error
+from checker.model.system import ActorId, Event, State, Step
+from checker.search.problem import Predicates
+from checker.traces.replay import Properties
+
+MOST_OPEN_CALLS: Final = 4  # the monitor `linearizable` takes time exponential in the calls that wait
+MOST_OBSERVATIONS: Final = 1_000  # of one monitor, that are kept to tell whether it was ever at risk
+_CROWDED: Final = object()  # the state of a monitor with too many open calls, which sees no further step
+
+
+class Violated(Exception):
+    """A property does not hold, or the goal does."""
+
+    def __init__(self, violation: StepViolation) -> None:
+        super().__init__(violation.reason)
+        self.violation = violation
+
+
+class StepRefused(Exception):
+    """The step is no part of the run: no real system takes it, or it would open one call too many."""
+
+
+class Watch(Protocol):
+    """The fast twin of some properties, for one run."""
+
+    def see(self, actor: int, before: Any, event: Event, step: Step) -> str | None:
+        """Return the name of a property that the step of the actor at a place violates, or None."""
+
+
+class Histories:
+    """Reads the states of monitors. This class knows `linearizable`; a subclass may know more."""
+
+    def is_void(self, history: Hashable) -> bool:
+        """Check whether a monitor in the state *history* has given up, because no real system has this run."""
+        return False
+
+    def open_calls(self, history: Hashable) -> int:
+        """Return the number of calls for whose results a monitor in the state *history* waits."""
+        return len(history.open_calls) if type(history) is PossibleOrders else 0
+
+
+@define
+class Sightings:
+    """The number of times that each predicate has held, and the first distinct observations of each monitor."""
+
+    matches: Counter[str] = Factory(Counter)
+    observations: dict[str, dict[Hashable, None]] = Factory(dict)
+
+
+@define(kw_only=True)
+class Checklist:
+    """The checks of all runs of one system. The properties in `muted` are never reported.
+
+    `shows_before` is False if the state before a step is gone after it, as that of a live object is.
+    """
+
+    actors: Sequence[ActorId]
+    properties: Properties
+    predicates: Predicates
+    histories: Histories
+    muted: Collection[str]
+    sightings: Sightings = Factory(Sightings)
+    make_watch: Callable[[Sequence[State]], Watch] | None = None
+    compares_views: bool = True
+    shows_before: bool = True
+
+
+class Checks:
+    """The monitors and views of one run, which begins with *states*. `begin` and `see` raise Violated.
+
+    is_pruned: a `prune` predicate holds.
+    is_patient: calls may pile up, and a monitor then gives up. Otherwise `see` refuses one call too many.
+    """
+
+    def __init__(self, plan: Checklist, states: Sequence[State], histories: dict[str, Hashable]) -> None:
+        given, muted = plan.properties, plan.muted
+        self._plan, self._states = plan, states
+        self._rules: list[StepRule] = [rule for rule in given.step_rules if rule.name not in muted]
+        self._monitors = given.monitors
+        self._histories = [histories.get(monitor.name, monitor.initial) for monitor in given.monitors]
+        self._seen = [plan.sightings.observations.setdefault(monitor.name, {}) for monitor in given.monitors]
+        every: tuple[Invariant | Predicate, ...] = (*given.invariants, *plan.predicates.all)
+        conditions = [one for one in every if one.name not in muted]
+        self._conditions = [(one, given.monitors.index(one.monitor) if one.monitor else -1) for one in conditions]
+        self._views: list[dict[ActorId, Any]] = [{} for _ in conditions]
+        self._watch = None if plan.make_watch is None else plan.make_watch(states)
+        self._is_idle = not (self._rules or self._monitors or conditions)
+        self.is_pruned = self.is_patient = False
+
+    @property
+    def histories(self) -> Sequence[Hashable]:
+        """The state of each monitor."""
+        return self._histories
+
+    def fork(self, states: Sequence[State]) -> Checks:
+        """Return a copy for a run whose actors keep their states."""
+        other = Checks.__new__(Checks)
+        vars(other).update(vars(self), _states=states, _views=[dict(views) for views in self._views])
+        return other
+
+    def begin(self) -> None:
+        """Check the first state."""
+        for (condition, _), views in zip(self._conditions, self._views, strict=True):
+            for actor, state in zip(self._plan.actors, self._states, strict=True):
+                views[actor] = self._view(condition, actor, state)
+        for (condition, read), views in zip(self._conditions, self._views, strict=True):
+            self._judge(condition, views, read)
+
+    def see(self, place: int, before: State, event: Event, step: Step) -> None:
+        """Check the step of the actor at *place*. Raise StepRefused, and change nothing, if no run has it."""
+        if self._watch is not None:
+            name = self._watch.see(place, before, event, step)
+            if name is not None and name not in self._plan.muted:
+                raise Violated(StepViolation(name, f"{name} does not hold"))
+        if self._is_idle:
+            return
+        actor, earlier = self._plan.actors[place], self._histories
+        shown = before if self._plan.shows_before else STALE
+        broken = self._advance(actor, shown, event, step) if self._monitors else None
+        for rule in self._rules:
+            try:
+                said = rule.check(actor, shown, event, step)
+            except (Exception, SystemExit) as error:
+                said = _raised(error)
+            if said is not None:
+                raise Violated(StepViolation(rule.name, str(as_reason(said))))
+        if broken is not None:
+            raise Violated(broken)
+        if step.state is not before or earlier is not self._histories or not self._plan.compares_views:
+            self._judge_changes(actor, step.state, earlier)
+
+    def _advance(self, actor: ActorId, before: State, event: Event, step: Step) -> StepViolation | None:
+        """Move the monitors, and return the first violation. `_histories` is a new list if one has moved."""
+        histories, broken = self._histories, None
+        for at, monitor in enumerate(self._monitors):
+            try:
+                seen = monitor.observe(actor, before, event, step)
+                if seen is None or histories[at] is _CROWDED:
+                    continue
+                move = self._move(at, monitor, seen)
+            except StepRefused:
+                raise
+            except (Exception, SystemExit) as error:
+                move = MonitorMove(histories[at], _raised(error))
+            if move.state is not histories[at]:
+                histories = [*histories[:at], move.state, *histories[at + 1 :]]
+            name = monitor.name
+            if move.broken is not None and name not in self._plan.muted and name not in self._plan.properties.silent:
+                broken = broken or StepViolation(name, move.broken)
+        self._histories = histories
+        return broken
+
+    def _move(self, at: int, monitor: Monitor, seen: Hashable) -> MonitorMove:
+        if len(self._seen[at]) < MOST_OBSERVATIONS or not self._plan.compares_views:
+            self._keep(at, seen)
+        move, reader = advance_monitor(monitor, self._histories[at], seen), self._plan.histories
+        if reader.is_void(move.state):
+            raise StepRefused
+        if reader.open_calls(move.state) <= MOST_OPEN_CALLS:
+            return move
+        if not self.is_patient:
+            raise StepRefused
+        return MonitorMove(_CROWDED, move.broken)
+
+    def _keep(self, at: int, seen: Hashable) -> None:
+        try:
+            hash(seen)
+        except TypeError:
+            if self._plan.compares_views:
+                raise
+            raise StaleState from None  # it holds a part of a live node, which will change
+        if len(self._seen[at]) < MOST_OBSERVATIONS:
+            self._seen[at][seen] = None
+
+    def _judge_changes(self, actor: ActorId, state: State, earlier: Sequence[Hashable]) -> None:
+        compares, histories = self._plan.compares_views, self._histories
+        for (condition, read), views in zip(self._conditions, self._views, strict=True):
+            view, old = self._view(condition, actor, state), views[actor]
+            views[actor] = view
+            is_same = compares and (view is old or (view is not state and type(view) is type(old) and view == old))
+            if not is_same or (read >= 0 and histories[read] is not earlier[read]):
+                self._judge(condition, views, read)
+
+    def _view(self, condition: Invariant | Predicate, actor: ActorId, state: State) -> Any:
+        try:
+            return condition.view(actor, state)
+        except (Exception, SystemExit) as error:
+            raise Violated(StepViolation(condition.name, _raised(error))) from None
+
+    def _judge(self, condition: Invariant | Predicate, views: dict[ActorId, Any], read: int) -> None:
+        history = None if read < 0 else self._histories[read]
+        if history is _CROWDED:
+            return
+        try:
+            if isinstance(condition, Invariant):
+                reason = as_reason(condition.check(dict(views), history))
+            else:
+                reason = self._on_match(condition) if condition.holds(dict(views), history) else None
+        except (Exception, SystemExit) as error:
+            reason = _raised(error)
+        if reason is not None:
+            raise Violated(StepViolation(condition.name, reason))
+
+    def _on_match(self, predicate: Predicate) -> str | None:
+        """Count *predicate*, which holds. Return a reason if it is the goal."""
+        predicates = self._plan.predicates
+        self._plan.sightings.matches[predicate.name] += 1
+        self.is_pruned |= any(predicate is one for one in predicates.prune)
+        return "it holds" if predicate is predicates.goal else None
+
+
+def _raised(error: BaseException) -> str:
+    return failed_assertion(error) or f"the property raised {describe_error(error)}"

@@ -1,0 +1,74 @@
+"""Turns the findings of workers into counterexamples, after the system's own code has repeated them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable
+
+from attrs import evolve
+
+from checker.engine.discoveries import Discovery
+from checker.model.state_space import (
+    DISCONNECTS,
+    DROPS,
+    DUPLICATES,
+    Action,
+    Disconnect,
+    Drop,
+    Duplication,
+    LocalEvent,
+    StateSpace,
+)
+from checker.model.system import Bounds
+from checker.search.confirm import CounterexampleReplay
+from checker.search.phases import RECOVERS
+from checker.search.phases.guide import guide_of
+from checker.search.phases.shrink import Finding
+from checker.search.phases.variants import Question
+from checker.search.report import Counterexample, Witness
+from checker.traces.replay import Properties, replay_in_space
+from checker.traces.trace import Violation
+
+FAULTS_END = "faults end after step"
+"""The key in `Trace.about` of a run after which a system does not recover."""
+
+
+def counterexample_of(question: Question, finding: Finding) -> Counterexample:
+    """Return the counterexample of *finding*. Its space has the variant of the system that the run has drawn."""
+    question = question.varied(finding.variation)
+    space, properties = _space_of(question.space, finding.actions), question.properties
+    if finding.stuck is not None:
+        found = _stuck_run(evolve(space, monitors=(), step_rules=()), finding)
+    else:
+        if finding.is_warning:
+            rules = tuple(rule for rule in guide_of(space.system).warnings if rule.name == finding.name)
+            space, properties = evolve(space, monitors=(), step_rules=rules), Properties(step_rules=rules)
+        discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
+        found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
+    if settings := " ".join(f"{name}={value}" for name, value in finding.variation.settings):
+        return evolve(found, trace=evolve(found.trace, about={**found.trace.about, "settings": settings}))
+    return found
+
+
+def witness_of(question: Question, finding: Finding) -> Witness:
+    """Return the run to the goal."""
+    question = question.varied(finding.variation)
+    replay = CounterexampleReplay(_space_of(question.space, finding.actions), question.properties)
+    return replay.witness(Discovery(finding.name, 0, None, None, depth=1), finding.actions)
+
+
+def _stuck_run(space: StateSpace, finding: Finding) -> Counterexample:
+    assert finding.stuck is not None, "the caller has looked"
+    run = replay_in_space(space, Properties(), finding.actions)
+    run = evolve(run, violation=Violation(RECOVERS, finding.reason, len(run.transitions)))
+    about = {"network": space.network, FAULTS_END: str(finding.calm_from), **finding.stuck.about}
+    trace = evolve(run.trace(f"{RECOVERS}: {finding.reason}", about), loop=finding.stuck.loop[0])
+    return Counterexample(RECOVERS, finding.reason, run.schedule, trace, space, None)
+
+
+def _space_of(space: StateSpace, actions: Iterable[Action]) -> StateSpace:
+    """Return *space* with the smallest bounds that allow *actions*."""
+    budgets = {kind.name: kind.budget for kind in space.system.local_kinds}
+    faults: dict[type, str] = {Drop: DROPS, Duplication: DUPLICATES, Disconnect: DISCONNECTS}
+    spent = Counter(budgets[one.kind] if isinstance(one, LocalEvent) else faults.get(type(one)) for one in actions)
+    return evolve(space, bounds=Bounds({name: count for name, count in spent.items() if name is not None}))

@@ -1,0 +1,30 @@
+"""Makes single sampled runs for tests."""
+
+from random import Random
+
+from checker.model.state_space import StateSpace
+from checker.search.phases.checks import Sightings
+from checker.search.phases.run import MoveCounts
+from checker.search.phases.search import without_bounds
+from checker.search.phases.variants import Mode, Question, Variant, Variation
+from checker.search.problem import Predicates
+from checker.traces.replay import Properties
+
+
+def variant_of(space, properties=None):
+    question = Question(space=space, properties=properties or Properties(), predicates=Predicates.of(None, (), ()))
+    return Variant(question, Variation(), may_be_live=True)
+
+
+def open_variant(system, properties=(), network="unordered"):
+    """Return the variant of *system* in which every event may happen."""
+    checked = Properties.by_shape(properties)
+    bounds = without_bounds(system, network, None, has_temporal=False)
+    observers = {"monitors": checked.monitors, "step_rules": checked.step_rules}
+    return variant_of(StateSpace(system=system, bounds=bounds, network=network, **observers), checked)
+
+
+def new_run(variant, seed, mode=Mode.FAST, muted=()):
+    run = variant.new_run(mode, 0, Random(seed), muted, MoveCounts(), Sightings())
+    run.begin()
+    return run
