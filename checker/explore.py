@@ -50,6 +50,7 @@ from checker.model.system import (
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.reductions.choice import ReductionChoice, choose_reductions
 from checker.reductions.symmetry import may_derive_images
+from checker.search.alone import after_application
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.phases.search import explore_unbounded, report_if_too_slow, without_bounds
@@ -145,7 +146,8 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
         expect_events(space.system, space.bounds, lambda budget: f'bounds=Bounds({{"{budget}": 2}})')
     with relaxed_gc():  # else each pause between two searches ends in a collection
         if isinstance(strategy, Unbounded):
-            return explore_unbounded(problem, strategy, _explore_reduced, tests_every_step=test_every_step)
+            sample = partial(explore_unbounded, problem, strategy, _explore_reduced, tests_every_step=test_every_step)
+            return after_application(problem, strategy, sample)
         if reuse_steps and _may_reuse_steps(problem, strategy):
             return _explore_with_cache(problem, strategy, reductions)
         return _explore_and_compare(problem, strategy, reductions)

@@ -265,6 +265,7 @@ class RaftSystem:
     """
 
     GUIDE = "checker.raft.unbounded.builtin:BuiltinGuide"  # of the search without bounds
+    APPLICATION_SEARCH = "checker.raft.application_search:search_application"
 
     def __init__(
         self,

@@ -39,6 +39,18 @@ class Gap:
     count: int = 0
 
 
+@frozen(kw_only=True)
+class ApplicationCoverage:
+    """The coverage of the search of an application alone."""
+
+    states: int  # distinct ones, found breadth first
+    depth: int  # every sequence of so many commands was tried
+    complete: bool  # the commands lead to no other state
+    sequences: int  # random ones, which are longer
+    steps: int  # distinct pairs of state and command among these
+    has_found: bool  # the first counterexample of the report comes from here
+
+
 class Why(Enum):
     """The reason why no run had an event, a command or an option. The values are those of the JSON report."""
 

@@ -17,7 +17,7 @@ from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.model.temporal import Strength, TemporalProperty
 from checker.search import wording
-from checker.search.facts import Gap, Missed
+from checker.search.facts import ApplicationCoverage, Gap, Missed
 from checker.traces.files import write_file
 from checker.traces.pytest_file import ImportableName, render_pytest
 from checker.traces.replay import replay_schedule
@@ -147,6 +147,7 @@ class Report:
     unconfirmed: tuple[str, ...] = ()  # the events and marks of a proof's abstraction for which no run was found
     exercised: tuple[str, ...] = ()  # the commands and options that some run has
     missed: tuple[Missed, ...] = ()  # the events, faults, commands and options that no run has, and why
+    application: ApplicationCoverage | None = None  # if the application was searched alone first
     deadlocks: int  # expanded states without a successor
     pruned: int  # states that were not expanded because of `prune`
     violations: tuple[Counterexample, ...]  # shortest first; one for each violated property

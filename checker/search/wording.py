@@ -65,6 +65,8 @@ _WHY: Final = {
 
 def summary(report: Report, bounds: str) -> str:
     """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
+    if report.application is not None and report.application.has_found:
+        return "found by trying sequences of the commands on the application alone, and repeated on the cluster"
     sampling = report.sampling
     if sampling is not None and (report.violations or report.reached):
         return f"found without bounds, after {sampling.runs:,} sampled runs; seed {sampling.seed} repeats it"
@@ -185,6 +187,7 @@ def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]
     recovered += [f"{sampling.inconclusive:,} tries gave no result"] * bool(sampling.inconclusive)
     events = [one for one in report.missed if one.sort == "event"]
     return {
+        "application alone": _application_coverage(report),
         "searched completely": [whole],
         "only sampled": [f"{sampling.runs:,} deeper runs{where}", *sizes, f"seed {sampling.seed}"],
         "drawn for each run": [*[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1), *sampling.settings],
@@ -192,6 +195,16 @@ def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],
     }
+
+
+def _application_coverage(report: Report) -> list[str]:
+    alone = report.application
+    if alone is None:
+        return []
+    if alone.complete:
+        return ["every sequence of the commands", _counted(alone.states, "state")]
+    every = f"every sequence of up to {_counted(alone.depth, 'command')}"
+    return [every, _counted(alone.states, "state"), _counted(alone.sequences, "random longer sequence")]
 
 
 def left_out(missed: Iterable[Missed]) -> Iterator[str]:

@@ -76,6 +76,7 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
             for failure in report.violations
         ],
         "sampling": None if report.sampling is None else asdict(report.sampling),
+        "application": None if report.application is None else asdict(report.application),
         "files": dict(files),
     }
 
