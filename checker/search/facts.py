@@ -1,12 +1,20 @@
-"""The facts about what a verdict does not cover. A report holds them, and `wording.py` puts them into words."""
+"""The facts of a report: the verdict, the counts, and what the verdict does not cover. `wording.py` has the words."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum, StrEnum, auto
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from attrs import field, frozen
+
+from checker.engine.graph import Graph
+from checker.search.counterexample import Counterexample, Witness
+
+if TYPE_CHECKING:
+    from checker.engine.interface import WorkerStats
+
+Verdict = Literal["pass", "fail", "unknown"]
 
 
 class GapKind(Enum):
@@ -88,3 +96,115 @@ class Shortfall(StrEnum):
     FEW_RUNS = "few runs"
     NO_EVENT = "no event"
     NO_SUCCESS = "no success"  # no command of a Raft was ever confirmed
+
+
+@frozen(kw_only=True)
+class Sampling:
+    """The coverage of a search without bounds.
+
+    seed: the seed with which one worker finds the counterexample again; without one, that of the first worker.
+    complete_within: the largest bounds within which every run was searched, or None if no such search has ended.
+    runs, events, longest: the runs that were only sampled, their events in all, and the events of the longest.
+    recoveries, inconclusive: the runs after which the faults ended, with and without a result.
+    never_marked: the marks of rules that no step has made, if the system knows its marks.
+    sizes, settings: the numbers of actors that the runs had, and the names of the settings that they drew.
+    shortfall: why the runs are too little for a pass, or None.
+    slowest: with too few runs, the code that took the most time, and its share of the time.
+    lost_workers: why there was only one worker, although the machine has more cores.
+    """
+
+    seed: int
+    complete_within: Mapping[str, int] | None = None
+    runs: int = 0
+    events: int = 0
+    longest: int = 0
+    recoveries: int = 0
+    inconclusive: int = 0
+    never_marked: tuple[str, ...] = ()
+    workers: int = 1
+    machines: int = 1
+    sizes: tuple[int, ...] = ()
+    settings: tuple[str, ...] = ()
+    shortfall: Shortfall | None = None
+    slowest: tuple[str, float] | None = None
+    lost_workers: str | None = None
+
+
+@frozen
+class SometimesResult:
+    """The result of a `sometimes` predicate.
+
+    `count` is the number of distinct tuples of its views on which it held. `depth` is the smallest depth at which it
+    held, None if it never did. With confluent deliveries, a shorter run to it may exist.
+    """
+
+    count: int
+    depth: int | None
+
+
+@frozen(kw_only=True)
+class ReportFacts:
+    """The fields of a `Report`."""
+
+    verdict: Verdict
+    complete: bool  # every state within the bounds was expanded, or a proof covers them
+    limits_hit: tuple[str, ...]  # of max_depth, max_states, max_time_s, max_memory_bytes, memory, disk, interrupted
+    states: int  # distinct states
+    transitions: int  # from expanded states, including those to known states
+    depth: int  # levels of the search: the initial state is at depth 1, a run of n events reaches depth n + 1
+    searched_events: int | None = None  # every run of so many events was searched, if not all runs were
+    searched_by: str | None = None  # the method that got so far, if the counts are those of another one
+    seconds: float  # of the search
+    compile_seconds: float  # of compiling the kernel before it, or of loading it
+    distinct_steps: int  # distinct pairs of actor state and event on which the system's code was run
+    tested_every_step: bool = True  # each distinct step ran twice, and its images under symmetry ran too
+    steps_reused: int = 0  # distinct steps whose results an earlier run has kept on disk
+    search_reused: bool = False  # the counts are those of an earlier run, and all properties answered as they did then
+    steps_compared: int = 0  # distinct steps that a process with another hash seed has taken again
+    not_compared: str | None = None  # why none were, if none were
+    gaps: tuple[Gap, ...] = ()  # properties that were never at risk, and runs that the verdict says nothing about
+    not_explored: str | None = None  # what the system left out, such as random numbers, and how to try it
+    not_reused: str | None = None  # why no steps were kept or taken from an earlier run, although that was asked for
+    properties: tuple[str, ...] = ()  # the names of those that were checked, beside the contract of `step`
+    happened: tuple[str, ...] = ()  # the kinds of events and the faults that some run has
+    delivered: tuple[str, ...] | None = None  # the types of messages among these; None if the search does not tell
+    unconfirmed: tuple[str, ...] = ()  # the events and marks of a proof's abstraction for which no run was found
+    exercised: tuple[str, ...] = ()  # the commands and options that some run has
+    missed: tuple[Missed, ...] = ()  # the events, faults, commands and options that no run has, and why
+    application: ApplicationCoverage | None = None  # if the application was searched alone first
+    deadlocks: int  # expanded states without a successor
+    pruned: int  # states that were not expanded because of `prune`
+    violations: tuple[Counterexample, ...]  # shortest first; one for each violated property
+    reached: Witness | None  # the goal
+    sometimes: Mapping[str, SometimesResult]
+    marks: Mapping[str, int]  # in how many distinct steps that can happen each mark was made; 0 for any other
+    events: Mapping[str, int]  # on how many distinct pairs each kind of event was tried
+    never_enabled: tuple[str, ...]  # the kinds of local events that the bounds allow, and that no actor ever took
+    first_depth: Mapping[str, int]  # of marks and events: how many events the shortest run with it has
+    visited_bytes: int  # memory of the visited set at the end
+    disk_bytes: int  # the most that was on disk at one time, of a search that spills
+    collision_probability: float  # upper bound of the probability that two states shared a fingerprint
+    graph: Graph | None = field(default=None, repr=False)
+    reduced_by: tuple[str, ...] = ()  # the reductions used; with any, all counts are those of the reduced space
+    states_represented: int | None = None  # with symmetry: the states of the full space that `states` represent
+    not_reduced: Mapping[str, str] = field(factory=dict)  # the reductions asked for and not used, and why
+    worker_stats: tuple[WorkerStats, ...] = ()  # of a distributed search
+    decided_by: str | None = None  # the method, if it was no search; `states` then counts abstract states
+    shortest: bool = True  # no shorter run to what was found exists
+    sampling: Sampling | None = None  # of a search without bounds
+    departures: tuple[Counterexample, ...] = ()  # runs that are only warnings, such as a broken rule of figure 2
+
+    @property
+    def is_exhaustive(self) -> bool:
+        """True if no run within the bounds was left out, so that what has not happened is impossible there."""
+        return self.complete and not self.pruned and self.not_explored is None
+
+    @property
+    def states_per_second(self) -> float:
+        """Return the distinct states per second of search."""
+        return self.states / self.seconds if self.seconds else 0.0
+
+    @property
+    def unmet_sometimes(self) -> tuple[str, ...]:
+        """Return the names of the `sometimes` predicates that never held."""
+        return tuple(name for name, result in self.sometimes.items() if not result.count)

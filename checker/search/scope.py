@@ -19,7 +19,7 @@ from checker.model.system import EventKind, Feature
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
-from checker.search.report import Report
+from checker.search.report import Counterexample, Report
 
 
 def with_scope(report: Report, problem: SearchProblem) -> Report:
@@ -42,10 +42,17 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     return evolve(
         report,
         properties=names,
+        violations=_with_original(report.violations, space),
+        departures=_with_original(report.departures, space),
         gaps=(*_nothing_happened(report, space), *report.gaps, *no_property),
         exercised=tuple(feature.name for feature in features if feature not in unused),
         missed=(*events, *(_missed_feature(one, report, space) for one in unused), *_places_left_out(space)),
     )
+
+
+def _with_original(found: tuple[Counterexample, ...], space: StateSpace) -> tuple[Counterexample, ...]:
+    """Tell the runs on a variant of the system which one a test can import."""
+    return tuple(one if one.space.system is space.system else evolve(one, original=space.system) for one in found)
 
 
 def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:

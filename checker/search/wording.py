@@ -8,14 +8,10 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from checker.search.facts import LEAST_RUNS, VACUOUS, Gap, GapKind, Missed, Shortfall, Why
+from checker.search.facts import LEAST_RUNS, VACUOUS, Gap, GapKind, Missed, ReportFacts, Sampling, Shortfall, Why
 from checker.search.phases import RECOVERS
-
-if TYPE_CHECKING:
-    from checker.search.phases.report import Sampling
-    from checker.search.report import Report
 
 MOST_TYPES: Final = 20  # of messages, in the text of a report
 WIDTH: Final = 116
@@ -63,7 +59,7 @@ _WHY: Final = {
 # --- the verdict -----------------------------------------------------------------------------------------------------
 
 
-def summary(report: Report, bounds: str) -> str:
+def summary(report: ReportFacts, bounds: str) -> str:
     """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
     if report.application is not None and report.application.has_found:
         return "found by trying sequences of the commands on the application alone, and repeated on the cluster"
@@ -101,7 +97,7 @@ def _shortfall(sampling: Sampling) -> str:
     return "this is no proof"
 
 
-def notes(report: Report) -> Iterator[str]:
+def notes(report: ReportFacts) -> Iterator[str]:
     """Yield the lines below the verdict: what it covers and relies on, the warnings, and what to try next."""
     if report.verdict != "fail":
         checked = [*report.properties, *[RECOVERS] * bool(report.sampling and report.sampling.recoveries)]
@@ -122,7 +118,7 @@ def notes(report: Report) -> Iterator[str]:
         yield f"next: {step}"
 
 
-def next_step(report: Report) -> str | None:
+def next_step(report: ReportFacts) -> str | None:
     """Return what to try if the verdict is `unknown`."""
     if report.verdict != "unknown":
         return None
@@ -133,7 +129,7 @@ def next_step(report: Report) -> str | None:
     )
 
 
-def _next_without_bounds(report: Report, sampling: Sampling) -> str:
+def _next_without_bounds(report: ReportFacts, sampling: Sampling) -> str:
     if sampling.shortfall is Shortfall.NO_SUCCESS:
         return "see why a command fails, with `raftframe run portable/clients`"
     if sampling.shortfall is Shortfall.NO_EVENT:
@@ -162,7 +158,7 @@ def _counted(count: int, noun: str) -> str:
 # --- what was covered ------------------------------------------------------------------------------------------------
 
 
-def coverage(report: Report) -> dict[str, list[str]]:
+def coverage(report: ReportFacts) -> dict[str, list[str]]:
     """Return the lists that say what the runs had and lacked, by title."""
     if report.sampling is not None:
         return _sampled_coverage(report, report.sampling)
@@ -177,7 +173,7 @@ def coverage(report: Report) -> dict[str, list[str]]:
     }
 
 
-def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]]:
+def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list[str]]:
     within = " ".join(f"{name}={count}" for name, count in (sampling.complete_within or {}).items())
     whole = "nothing" if sampling.complete_within is None else f"every run within {within or 'bounds of 0'}"
     where = f" by {sampling.workers} workers" * (sampling.workers > 1)
@@ -189,7 +185,7 @@ def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]
     return {
         "application alone": _application_coverage(report),
         "searched completely": [whole],
-        "only sampled": [f"{sampling.runs:,} deeper runs{where}", *sizes, f"seed {sampling.seed}"],
+        "only sampled": [f"{_counted(sampling.runs, 'deeper run')}{where}", *sizes, f"seed {sampling.seed}"],
         "drawn for each run": [*[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1), *sampling.settings],
         "recovered": recovered,
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
@@ -197,7 +193,7 @@ def _sampled_coverage(report: Report, sampling: Sampling) -> dict[str, list[str]
     }
 
 
-def _application_coverage(report: Report) -> list[str]:
+def _application_coverage(report: ReportFacts) -> list[str]:
     alone = report.application
     if alone is None:
         return []
@@ -244,7 +240,7 @@ def remedy(missed: Missed, *, has_bounds: bool = True) -> str:
 # --- warnings --------------------------------------------------------------------------------------------------------
 
 
-def warnings(report: Report) -> tuple[str, ...]:
+def warnings(report: ReportFacts) -> tuple[str, ...]:
     """Return the reasons why the verdict says less than it seems to."""
     found = [*gaps(report, vacuous=False)]
     if report.verdict != "fail":
@@ -261,7 +257,7 @@ def warnings(report: Report) -> tuple[str, ...]:
     return tuple(found)
 
 
-def gaps(report: Report, *, vacuous: bool) -> tuple[str, ...]:
+def gaps(report: ReportFacts, *, vacuous: bool) -> tuple[str, ...]:
     """Return a sentence for each property that was never at risk, or else for the runs that were not checked."""
     return tuple(_gap(gap) for gap in report.gaps if (gap.kind in VACUOUS) == vacuous)
 
@@ -276,7 +272,7 @@ def _gap(gap: Gap) -> str:
     )
 
 
-def never_happened(report: Report) -> Iterator[str]:
+def never_happened(report: ReportFacts) -> Iterator[str]:
     """Yield the warnings about events that were allowed. Only a search of every run can call one impossible."""
     if report.never_enabled:
         names = ", ".join(report.never_enabled)
@@ -292,7 +288,7 @@ def _names(missed: Iterable[Missed]) -> str:
     return ", ".join(one.name for one in missed)
 
 
-def unused(report: Report) -> Iterator[str]:
+def unused(report: ReportFacts) -> Iterator[str]:
     """Yield a sentence for each command and option that the user has asked for, and that no run had."""
     for one in report.missed:
         if one.sort == "feature" and one.is_expected:

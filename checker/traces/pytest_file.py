@@ -43,7 +43,8 @@ def test_{function}() -> None:
 class ImportableName:
     """A global name of a module. `folder` must be on Python's path. `arguments` are those of a function to call.
 
-    `wrapper` is the class of `checker` that makes a condition a property, such as `Eventually`.
+    `wrapper` is the class of `checker` that makes a condition a property, such as `Eventually`. `calls` follow
+    the name in the test, as in `.with_servers(5)`.
     """
 
     module: str
@@ -51,6 +52,7 @@ class ImportableName:
     name: str
     arguments: str | None = None
     wrapper: str | None = None
+    calls: str = ""
 
     @classmethod
     def of(cls, module: ModuleType, name: str, arguments: str | None = None) -> ImportableName:
@@ -79,7 +81,7 @@ class ImportableName:
         """Return what a test writes after the import."""
         if self.wrapper is not None:
             return f"{self.wrapper}({self.name})"
-        return self.name if self.arguments is None else f"{self.name}({self.arguments})"
+        return (self.name if self.arguments is None else f"{self.name}({self.arguments})") + self.calls
 
 
 def _modules(thing: object) -> Iterator[ModuleType]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from scenarios.language.terms import Span
 
@@ -94,15 +94,21 @@ def _of_diagnostic(diagnostic: Diagnostic, rule: str, subject: str, trace: Trace
 
 
 def annotations_of_check(report: Report, options: CheckOptions, references: Mapping[str, str]) -> list[Annotation]:
-    """Return an annotation for each violated property, or one for a search without a verdict.
+    """Return an annotation for each violated property, a warning for each departure, and one without a verdict.
 
     *references* has the user's own properties by name.
     """
     command = options.command_line()
+    found = [
+        _of_counterexample(one, _code(options, references.get(one.property)), command) for one in report.violations
+    ]
+    found += [evolve(_of_counterexample(one, _code(options), command), is_error=False) for one in report.departures]
     if report.verdict == "unknown":
         headline = report.summary(" ".join(options.bounds))
-        return [Annotation(rule="unknown", subject=command, headline=headline, place=_code(options), is_error=False)]
-    return [_of_counterexample(one, _code(options, references.get(one.property)), command) for one in report.violations]
+        found.append(
+            Annotation(rule="unknown", subject=command, headline=headline, place=_code(options), is_error=False)
+        )
+    return found
 
 
 def _of_counterexample(failure: Counterexample, place: Span | None, command: str) -> Annotation:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping
+from enum import Enum
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -15,7 +16,7 @@ from scenarios.commands.common import counted
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 
 if TYPE_CHECKING:
-    from checker.explore import Report
+    from checker.explore import Counterexample, Report
     from raftframe import Options
 
 
@@ -65,29 +66,31 @@ def report_as_json(report: Report, files: Mapping[str, str]) -> dict[str, Any]:
         "missed": [{"name": one.name, "why": one.why.value} for one in report.missed],
         "warnings": list(report.warnings),
         "next_step": report.next_step,
-        "violations": [
-            {
-                "property": failure.property,
-                "reason": failure.reason,
-                "steps": len(failure.schedule),
-                "events": [step.name for step in failure.trace.steps],
-                "departures": [{"step": step, **asdict(one)} for step, one in failure.trace.departures.items()],
-            }
-            for failure in report.violations
-        ],
-        "sampling": None if report.sampling is None else asdict(report.sampling),
+        "violations": [*map(_counterexample_as_json, report.violations)],
+        "departures": [*map(_counterexample_as_json, report.departures)],
+        "sampling": None if report.sampling is None else asdict(report.sampling, value_serializer=_plain),
         "application": None if report.application is None else asdict(report.application),
         "files": dict(files),
     }
 
 
+def _plain(_owner: object, _field: object, value: object) -> object:
+    return value.value if isinstance(value, Enum) else value
+
+
+def _counterexample_as_json(failure: Counterexample) -> dict[str, Any]:
+    return {
+        "property": failure.property,
+        "reason": failure.reason,
+        "steps": len(failure.schedule),
+        "events": [step.name for step in failure.trace.steps],
+        "departures": [{"step": step, **asdict(one)} for step, one in failure.trace.departures.items()],
+    }
+
+
 def print_report(report: Report, options: CheckOptions, system: System) -> None:
     """Print the counterexamples, the verdict, what it covers, and what to do next."""
-    from checker.views import print_text
-
-    for failure in report.violations:
-        print_text(failure.trace)
-        click.echo("")
+    _print_runs(report)
     click.echo(f"{report.verdict}: {report.summary(' '.join(options.bounds))}")
     pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
     if report.search_reused:
@@ -111,10 +114,22 @@ def print_report(report: Report, options: CheckOptions, system: System) -> None:
         _print_mutant_hint(options.state_map)
     if report.violations and options.seed is not None:
         _print_repetition(report, options)
-    if report.verdict == "fail":
+    if report.verdict == "fail" or report.departures:
         _print_file_hint(report, options)
     if options.coverage:
         click.echo(_coverage_text(report, system))
+
+
+def _print_runs(report: Report) -> None:
+    from checker.views import print_text
+
+    for failure in report.violations:
+        print_text(failure.trace)
+        click.echo("")
+    for departure in report.departures:
+        click.echo("warning: no property has fallen in this run")
+        print_text(departure.trace)
+        click.echo("")
 
 
 def _print_repetition(report: Report, options: CheckOptions) -> None:

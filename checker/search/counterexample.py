@@ -1,0 +1,95 @@
+"""The runs that a search has found: to a violation, and to the goal."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from pathlib import Path
+
+from attrs import evolve, field, frozen
+
+from checker.errors import UsageError
+from checker.liveness.endless_run import EndlessRun
+from checker.model.properties import Property, as_given
+from checker.model.state_space import Action, StateSpace
+from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
+from checker.model.system import System
+from checker.model.temporal import Strength, TemporalProperty
+from checker.traces.files import write_file
+from checker.traces.pytest_file import ImportableName, render_pytest
+from checker.traces.replay import replay_schedule
+from checker.traces.schedule import Schedule
+from checker.traces.trace import Trace
+from checker.traces.variants import Variant
+
+
+@frozen
+class Counterexample:
+    """A property that does not hold, and the shortest run that violates it."""
+
+    property: str
+    reason: str
+    schedule: tuple[Action, ...]  # the actions to replay
+    trace: Trace
+    space: StateSpace = field(repr=False, eq=False)
+    violated: Property | TemporalProperty | None = field(repr=False, eq=False)  # None for one that is always checked
+    fairness: Mapping[str, Strength] = field(factory=dict, repr=False, eq=False)  # that the search was given
+    original: System | None = field(default=None, repr=False, eq=False)  # of the search, if the run has a variant
+
+    def write(self, path: Path | str) -> None:
+        """Write this run as a pytest file, which fails until the property holds.
+
+        Raise UsageError if system or property have no global name, or if no test can replay the run.
+        """
+        system = ImportableName.find("the system", self.original or self.space.system)
+        violated = None
+        if self.violated is not None and self._attribute_with_property() is None:
+            given = self.violated if isinstance(self.violated, TemporalProperty) else as_given(self.violated)
+            violated = ImportableName.find(f"the property {self.property}", given)
+        write_file(path, self.as_test(Path(path), system, violated))
+
+    def as_test(
+        self, path: Path, system: ImportableName, violated: ImportableName | None, *, found_by: str = ""
+    ) -> str:
+        """Return the text of the pytest file *path*, which imports *system* and *violated*."""
+        if self.space.start is not None:
+            raise UsageError("a test replays runs from the first state of each actor: search without initial=")
+        if self.original is not None:
+            system = evolve(system, calls=Variant.of(self.original, self.trace).calls)
+        own = self._attribute_with_property()
+        if self.violated is not None and violated is None and own is None:
+            raise UsageError(f"no test can import the property {self.property}: write a scenario instead")
+        text = partial(render_pytest, self.trace, path, system=system, violated=violated, own=own, found_by=found_by)
+        if isinstance(self.violated, TemporalProperty):
+            self._replay_loop(self.violated)
+            return text(options={"bounds": self.space.bounds.budgets, "fairness": self.fairness})
+        if self.property in (DETERMINISTIC_STEP, UNCHANGED_INPUT):  # the test searches
+            return text()
+        schedule = Schedule.parse(self.space.system, "\n".join(self.trace.schedule))
+        properties = [] if self.violated is None else [self.violated]
+        run = replay_schedule(self.space.system, schedule, properties=properties, network=self.space.network)
+        if run.violation is None or run.violation.property != self.property:
+            raise UsageError(f"no test can show that {self.property} is violated: write a scenario instead")
+        return text()
+
+    def _attribute_with_property(self) -> str | None:
+        """Return the attribute of the system that has the violated property, as those of a `RaftAdapter` do."""
+        lists = {name: getattr(self.space.system, name, None) for name in ("properties", "rules")}
+        return next((name for name, own in lists.items() if isinstance(own, tuple) and self.violated in own), None)
+
+    def _replay_loop(self, violated: TemporalProperty) -> None:
+        """Raise UsageError if a test would not find that this run violates a temporal property."""
+        schedule = evolve(Schedule.parse(self.space.system, "\n".join(self.trace.schedule)), loop=self.trace.loop)
+        bounds, network = self.space.bounds.budgets, self.space.network
+        run = EndlessRun.replay(violated, schedule, network=network, bounds=bounds, fairness=self.fairness)
+        if run is None or not run.is_violation():
+            raise UsageError(f"no test can show that {self.property} is violated: search without blocked= and allow=")
+
+
+@frozen
+class Witness:
+    """A shortest run that reaches the goal."""
+
+    name: str
+    schedule: tuple[Action, ...]
+    trace: Trace

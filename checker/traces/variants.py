@@ -1,0 +1,46 @@
+"""Reads from a trace which variant of a system it is about. Sampled runs draw the number of actors, and settings."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, Final
+
+from attrs import frozen
+
+from checker.errors import UsageError
+from checker.model.live import SupportsSettings
+from checker.model.system import System
+from checker.traces.trace import Trace
+
+SETTINGS: Final = "settings"
+"""The key in `Trace.about` for the settings that differ from the defaults: `prevote=True batch=1`."""
+
+
+@frozen
+class Variant:
+    """The differences from a system. `servers` is None if the number of actors is the same."""
+
+    servers: int | None
+    settings: Mapping[str, Any]
+
+    @classmethod
+    def of(cls, system: System, trace: Trace) -> Variant:
+        """Return how the system of *trace* differs from *system*. Raise UsageError for an unknown setting."""
+        text, known = trace.about.get(SETTINGS, ""), system.settings if isinstance(system, SupportsSettings) else {}
+        pairs = ((name, value) for name, values in known.items() for value in values) if text else ()
+        settings = {name: value for name, value in pairs if f" {name}={value} " in f" {text} "}
+        if len(" ".join(f"{name}={value}" for name, value in settings.items())) != len(text):
+            raise UsageError(f"the run has the settings {text}, which the system no longer offers")
+        is_resized = len(trace.actors) != len(system.actors) and hasattr(system, "with_servers")
+        return cls(len(trace.actors) if is_resized else None, settings)
+
+    def applied_to(self, system: Any) -> Any:  # Any: a system with the optional methods that the variant needs
+        """Return this variant of *system*."""
+        system = system if self.servers is None else system.with_servers(self.servers)
+        return system.with_settings(self.settings) if self.settings else system
+
+    @property
+    def calls(self) -> str:
+        """The source text that does what `applied_to` does, to stand behind a system."""
+        sized = "" if self.servers is None else f".with_servers({self.servers})"
+        return sized + (f".with_settings({dict(self.settings)!r})" if self.settings else "")
