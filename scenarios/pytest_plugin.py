@@ -76,9 +76,13 @@ class ScenarioItem(pytest.Item):
 
     def runtest(self) -> None:
         """Run the instance, and raise the exception that stands for its verdict in pytest."""
+        debugs, shows = self.config.getoption("usepdb", False), self.config.getoption("capture", None) == "no"
+        conclude(self._run_for_debugging(stops=debugs) if debugs or shows else self._run())
+
+    def _run(self) -> InstanceResult:
         from scenarios.runner.files import run_instance
 
-        result = run_instance(
+        return run_instance(
             self.instance,
             seed=self.config.getoption("--scenario-seed"),
             state_map=self.config.getoption("--scenario-state-map")
@@ -86,7 +90,27 @@ class ScenarioItem(pytest.Item):
             else None,
             text=self.loaded.text,
         )
-        conclude(result)
+
+    def _run_for_debugging(self, *, stops: bool) -> InstanceResult:
+        """Run the instance as `raftframe replay` does, on the real terminal. If it *stops*, that includes `--pdb`."""
+        from checker.model.debugging import DEBUGGING
+        from checker.traces.recorder import stop_before_blamed_step
+
+        capture: Any = self.config.pluginmanager.getplugin("capturemanager")
+        if capture is not None:
+            capture.suspend_global_capture(in_=True)
+        try:
+            with DEBUGGING.session(stops_at_exceptions=stops):
+                result = self._run()
+                for number, step in enumerate(() if result.trace is None else result.trace.steps, start=1):
+                    for line in step.printed:
+                        print(f"{step.actor}, step {number}: {line}")
+                if stops and not result.ok and result.trace is not None:
+                    stop_before_blamed_step(result.trace)
+                return result
+        finally:
+            if capture is not None:
+                capture.resume_global_capture()
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """Return the diagnostics of a failed scenario. Any other exception is a bug of raftframe and keeps its

@@ -26,19 +26,17 @@ from checker.errors import UsageError
 from checker.model.description import describe, shorten, show
 from checker.model.real_types import with_real_types, without_real_types
 from checker.model.system import ActorId, Event, State, Step
+from checker.model.tracebacks import OUR_FOLDERS, Detailed, explain, with_details
 
 MAX_SHOWN = 200  # characters of states in a reason
 MIN_SHOWN = 20  # characters of one of them
-_OUR_FOLDERS = tuple(f"{Path(__file__).resolve().parents[2] / name}/" for name in ("checker", "raftframe", "scenarios"))
 
 T = TypeVar("T")
 Reason: TypeAlias = str | None
 
 
-class PropertyMistake(str):
+class PropertyMistake(Detailed):
     """The reason of a property that is wrong itself: it has raised, or returned something that is no answer."""
-
-    __slots__ = ()
 
 
 def as_reason(said: object) -> Reason:
@@ -54,11 +52,21 @@ def as_reason(said: object) -> Reason:
 def failed_assertion(error: BaseException) -> Reason:
     """Return the reason of a violation if *error* comes from an `assert` of a property, and else None."""
     frames = traceback.extract_tb(error.__traceback__)
-    if type(error) is not AssertionError or not frames or frames[-1].filename.startswith(_OUR_FOLDERS):
+    if type(error) is not AssertionError or not frames or frames[-1].filename.startswith(OUR_FOLDERS):
         return None
     frame = frames[-1]
     text = " ".join(" ".join(map(str, error.args)).split()) or f"`{frame.line or 'assert'}` does not hold"
-    return f"{text} ({Path(frame.filename).name}:{frame.lineno})"
+    is_rewritten = "assert " in str(error)  # pytest has put the values into its text
+    reason: str = with_details(
+        f"{text} ({Path(frame.filename).name}:{frame.lineno})", () if is_rewritten else explain(error)
+    )
+    return reason
+
+
+def raised_by_property(error: BaseException, text: str) -> str:
+    """Return the reason of a property that has raised *error*, which *text* describes."""
+    mistake = f"the property raised {text}"
+    return failed_assertion(error) or with_details(mistake, explain(error), PropertyMistake)
 
 
 class ReturnedFalse(str):

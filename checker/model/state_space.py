@@ -44,7 +44,7 @@ from checker.model.network import FAULTS as FAULTS
 from checker.model.network import NETWORKS as NETWORKS
 from checker.model.network import Network as Network
 from checker.model.network import NetworkRules, Traffic, rules_of, traffic_of_disconnect
-from checker.model.properties import Invariant, Monitor, PropertyMistake, StepRule, as_reason, failed_assertion
+from checker.model.properties import Invariant, Monitor, StepRule, as_reason, raised_by_property
 from checker.model.step_runner import (
     StepObservers,
     StepOutcome,
@@ -428,7 +428,7 @@ def check_invariant(system: System, invariant: Invariant, global_state: GlobalSt
         }
         return as_reason(invariant.check(views, history))
     except (Exception, SystemExit) as error:
-        return failed_assertion(error) or PropertyMistake(f"the property raised {describe_error(error)}")
+        return raised_by_property(error, describe_error(error))
 
 
 def make_state(

@@ -7,10 +7,12 @@ import sys
 import types
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from types import MappingProxyType
 from typing import Any, Final
 
 from checker.errors import CannotCheckError, NondeterminismError, UsageError, did_you_mean
+from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message, show
 from checker.model.properties import as_tuple
 from checker.model.step_runner import MAX_OUTCOMES
@@ -34,6 +36,7 @@ from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.driver import POWER_FAILURE, RESTART, START, UserProgram
 from checker.objects.steps.live import LiveObjects
 from checker.objects.steps.live_state import LiveState, read_live
+from checker.objects.steps.repeating import repeat
 from checker.objects.steps.runner import History, ObjectRunner
 from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record, Result, record_of
 from checker.objects.world.disk import read_files
@@ -217,12 +220,23 @@ class ObjectSystem:
         while self._to_compare:
             self._compare_histories(self._to_compare.pop(), record, event)
         if isinstance(outcome, Exception):
+            if DEBUGGING.calls is not None and not isinstance(outcome, BlockingCallError):
+                self._note_call(DEBUGGING.calls, record, event, None)
             raise outcome
         if outcome is None:
             return None
         after, reaction = outcome
         crashes = self.runner.driver.is_crash(event)
-        return Step(after, reaction.sends, reaction.marks, reaction.replies, reaction.choice, crashes)
+        step = Step(after, reaction.sends, reaction.marks, reaction.replies, reaction.choice, crashes)
+        if DEBUGGING.calls is not None:
+            self._note_call(DEBUGGING.calls, record, event, step)
+        return step
+
+    def _note_call(self, calls: list[HandlerCall], record: Record, event: NodeEvent, step: Step | None) -> None:
+        state = next(one for one in self._states[record.actor].values() if record_of(one) is record)
+        calls.append(
+            HandlerCall(state, without_options(event), step, partial(repeat, self.runner, record.histories[0], event))
+        )
 
     def live(self) -> LiveObjects | None:
         """Return nodes that only go forward, or None if only `step` can run this program.

@@ -1,9 +1,9 @@
 """Traces as JSON, so that a trace outlives the process that found it.
 
-This is version 1 of the schema. The reader refuses other versions. It also refuses unknown keys, because they come from
-a newer writer, and the reader would drop them silently.
+This is version 2 of the schema. A trace without `printed` and `details` is written as version 1. The reader refuses
+other versions. It also refuses unknown keys, because they come from a newer writer, and it would drop them silently.
 
-    {"format": "raftframe trace", "version": 1,
+    {"format": "raftframe trace", "version": 1 or 2,
      "title": TEXT,
      "actors": [TEXT, ...],
      "before": {ACTOR: {FIELD: TEXT}},
@@ -18,13 +18,15 @@ a newer writer, and the reader would drop them silently.
      "steps": [{"kind": one of checker.traces.trace.StepKind, "name": TEXT,
                 "actor": TEXT or null, "message": N or null, "line": N or null,
                 "sent": [MESSAGE, ...], "lost": [N, ...], "marks": [TEXT, ...], "outputs": [TEXT, ...],
+                "printed": [TEXT, ...],
                 "after": {ACTOR: {FIELD: TEXT}},
                 "changes": [{"actor": TEXT, "field": TEXT, "before": TEXT, "after": TEXT}, ...],
                 "logs": {ACTOR: LOG},
                 "departure": {"reference": TEXT,
                               "differences": [{"name": TEXT, "here": TEXT, "reference": TEXT}, ...]}}, ...]}
     MESSAGE = {"number": N, "source": TEXT, "target": TEXT, "text": TEXT}
-    VIOLATION = {"property": TEXT, "reason": TEXT, "step": N}
+    VIOLATION = {"property": TEXT, "reason": TEXT, "step": N,
+                 "details": [TEXT, ...]}                           optional: a traceback, and the values in an assert
     LOG = {"kept": N, "appended": [{"term": N, "text": TEXT}, ...],
            "commit": N, "snapshot_index": N, "snapshot_term": N}
 
@@ -43,11 +45,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from attrs import asdict
+from attrs import asdict, evolve
 
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
 from checker.input_files import json_at, open_recording, too_long
+from checker.model.tracebacks import details_of, with_details
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
     ActorLog,
@@ -63,10 +66,11 @@ from checker.traces.trace import (
 )
 
 FORMAT = "raftframe trace"
-VERSION = 1
+VERSION = 2
+PLAIN_VERSION: Final = 1
 LONGEST_TRACE: Final = 1 << 27  # characters
 _OPTIONAL_IN_STEP: Final = frozenset(
-    ("actor", "message", "line", "sent", "lost", "marks", "outputs", "after", "changes", "logs", "departure")
+    ("actor", "message", "line", "sent", "lost", "marks", "outputs", "printed", "after", "changes", "logs", "departure")
 )
 
 _T = TypeVar("_T")
@@ -83,9 +87,12 @@ class TraceFileError(UsageError):
 def to_json(trace: Trace) -> str:
     """Return *trace* as indented JSON that ends with a newline. Equal traces give equal bytes."""
     logs: dict[str, ActorLog] = {}
+    is_plain = not any(step.printed for step in trace.steps) and not any(
+        details_of(one.reason) for one in trace.violations
+    )
     document = {
         "format": FORMAT,
-        "version": VERSION,
+        "version": PLAIN_VERSION if is_plain else VERSION,
         "title": trace.title,
         "about": dict(trace.about),
         "described": trace.described,
@@ -95,8 +102,8 @@ def to_json(trace: Trace) -> str:
         "in_flight": [asdict(message) for message in trace.in_flight],
         "steps": [_step_out(step, logs) for step in trace.steps],
         "schedule": list(trace.schedule),
-        "violation": None if trace.violation is None else asdict(trace.violation),
-        "violations": [asdict(violation) for violation in trace.violations],
+        "violation": None if trace.violation is None else _violation_out(trace.violation),
+        "violations": [_violation_out(violation) for violation in trace.violations],
         **({} if trace.loop is None else {"loop": trace.loop}),
     }
     return json.dumps(document, indent=1, ensure_ascii=False) + "\n"
@@ -156,6 +163,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "lost": list(step.lost),
         "marks": list(step.marks),
         "outputs": list(step.outputs),
+        "printed": list(step.printed),
         "after": {actor: dict(fields) for actor, fields in step.after.items()},
         "changes": [asdict(change) for change in step.changes],
         "logs": _logs_out(step.logs, logs),
@@ -190,8 +198,8 @@ def _check_version(top: Mapping[str, _Json]) -> None:
     if top.get("format") != FORMAT:
         raise TraceFileError(f'not a trace: "format" should be "{FORMAT}", not {_quote(top.get("format"))}')
     version = top.get("version")
-    if version != VERSION or isinstance(version, bool):
-        raise TraceFileError(f"version {_quote(version)} of the trace format is not known here; this reads {VERSION}")
+    if version not in (PLAIN_VERSION, VERSION) or isinstance(version, bool):
+        raise TraceFileError(f"version {_quote(version)} of the trace format is not known here; this reads 1 and 2")
 
 
 def _check_sense(trace: Trace) -> None:
@@ -228,8 +236,16 @@ def _change_in(value: _Json, where: str) -> FieldChange:
     return FieldChange(**_parts(value, where, actor=_text, field=_text, before=_text, after=_text))
 
 
+def _violation_out(violation: Violation) -> dict[str, _Json]:
+    details = details_of(violation.reason)
+    return asdict(violation) | ({"details": list(details)} if details else {})
+
+
 def _violation_in(value: _Json, where: str) -> Violation:
-    return Violation(**_parts(value, where, property=_text, reason=_text, step=_number))
+    rest = dict(_object(value, where))
+    details = _list(rest.pop("details", []), f"{where}.details", _text)
+    violation = Violation(**_parts(rest, where, property=_text, reason=_text, step=_number))
+    return evolve(violation, reason=with_details(violation.reason, details)) if details else violation
 
 
 def _parts(value: _Json, where: str, **read: Callable[[_Json, str], Any]) -> dict[str, Any]:
@@ -250,6 +266,7 @@ def _step_in(value: _Json, where: str, logs: dict[str, ActorLog]) -> TraceStep:
         sent=_list(found.get("sent", []), f"{where}.sent", _message_in),
         marks=_list(found.get("marks", []), f"{where}.marks", _text),
         outputs=_list(found.get("outputs", []), f"{where}.outputs", _text),
+        printed=_list(found.get("printed", []), f"{where}.printed", _text),
         after=_states(found.get("after", {}), f"{where}.after"),
         line=_optional(found.get("line"), f"{where}.line", _number),
         lost=_list(found.get("lost", []), f"{where}.lost", _number),

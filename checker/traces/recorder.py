@@ -8,6 +8,7 @@ from typing import Any, Protocol
 from attrs import evolve
 
 from checker.model.channels import ExactMessage
+from checker.model.debugging import DEBUGGING
 from checker.model.network import Traffic
 from checker.model.state_space import (
     Delivery,
@@ -20,6 +21,7 @@ from checker.model.state_space import (
     Transition,
     event_of,
 )
+from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import ActorId, Message, State, Step, System
 from checker.traces.departures import departure_of, has_departures, result_of, without_harmless_departures
 from checker.traces.recording import (
@@ -66,6 +68,7 @@ class Recorder:
         self._actors = {str(actor): actor for actor in states}
         self._has_departures = has_departures(system)
         self._reactions: dict[int, tuple[State, Any, Step | str]] = {}  # by step, until they are compared
+        self._next_reaction: tuple[State, Any, Step | str] | None = None  # while the user debugs
 
     def step(
         self,
@@ -85,6 +88,11 @@ class Recorder:
         sent_messages, lost_numbers = tuple(map(sent_message, sent)), tuple(one.number for one in lost)
         step = TraceStep(kind, name, actor, number, sent_messages, marks, outputs, {}, self.line, lost_numbers)
         self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
+        reaction, self._next_reaction = self._next_reaction, None
+        if reaction is not None and actor in self._actors:
+            calls = DEBUGGING.calls_of(self.system, self._actors[str(actor)], *reaction)
+            printed = tuple(line for call in calls for line in call.repeat(False))
+            self.steps[-1] = evolve(self.steps[-1], printed=printed, calls=tuple(calls))
 
     def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
         return with_change(self.system, step, self._actors[name], was, now)
@@ -93,6 +101,8 @@ class Recorder:
         """Remember the next step, for a comparison with the reference: its *result* is a text if the code raised."""
         if self._has_departures:
             self._reactions[len(self.steps)] = before, event, result
+        if DEBUGGING.is_on and hasattr(self.system, "states_per_step"):  # other systems run no objects
+            self._next_reaction = before, event, result
 
     def departure_of(self, name: str, before: State, event: Any, result: Step | str) -> Departure | None:
         """Return how a reaction departs from the reference, or None. A subclass may know other kinds of *event*."""
@@ -107,6 +117,24 @@ class Recorder:
             self.steps[number] = evolve(step, departure=departure)
         steps = without_harmless_departures(self.system, self.steps)
         return evolve(self.beginning, steps=steps, about=dict(about), loop=self.loop)
+
+
+def stop_before_blamed_step(trace: Trace, line: int | None = None) -> str:
+    """Open the debugger before the step that violates a property, or else before the first one of a *line*.
+
+    Return why that is impossible, or "". A step that has raised has opened the debugger already.
+    """
+    violation = trace.violation
+    if violation is not None and violation.property == NO_HANDLER_ERROR:
+        return ""
+    steps = [one for one in trace.steps if one.line == line and one.calls][:1]
+    if violation is not None:
+        steps = list(trace.steps[: violation.step][-1:])
+    if not steps or not steps[0].calls:
+        nothing = "no step has failed" if line is None else f"line {line} runs no handler of a Python node"
+        return nothing if violation is None else f"step {violation.step} runs no handler of a Python node"
+    steps[0].calls[-1].repeat(True)
+    return ""
 
 
 class MessagesInFlight:

@@ -13,6 +13,8 @@ from typing import Final
 
 from attrs import field, frozen
 
+from checker.model.debugging import HandlerCall
+
 
 class StepKind(StrEnum):
     """The kind of one step of a trace."""
@@ -139,6 +141,8 @@ class TraceStep:
     changes: tuple[FieldChange, ...] = ()
     logs: Mapping[str, ActorLog] = field(factory=dict)
     departure: Departure | None = None
+    printed: tuple[str, ...] = ()  # what the actor printed and logged; only a run that is debugged keeps that
+    calls: tuple[HandlerCall, ...] = field(default=(), eq=False, repr=False)  # of the user's code, in such a run
 
 
 @frozen

@@ -14,11 +14,11 @@ of a log. So the size grows with what happens, not with the number of steps time
      "opens": STEP, "headline": TEXT,
      "loop": STEP or null,                     the steps after this one repeat for ever
      "about": [[TEXT, TEXT], ...],
-     "violations": [[STEP, TEXT, TEXT], ...],  the property and the reason
+     "violations": [[STEP, TEXT, TEXT, TEXT ...], ...],    the property, the reason, and the lines of its details
      "steps": [{"kind": one of checker.traces.trace.StepKind,
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
-                "marks": [T, ...], "outputs": [T, ...], "line": N,
+                "marks": [T, ...], "outputs": [T, ...], "printed": [T, ...], "line": N,
                 "fields": {ACTOR: {T: T or null}}, "logs": {ACTOR: LOG},
                 "changed": {ACTOR: [T, ...]},  fields; only of systems that do not describe their states
                 "parts": [[ACTOR, T, T, T], ...],    a part of a field that changed, its text before and after
@@ -37,6 +37,7 @@ from typing import Final
 
 from attrs import define, field
 
+from checker.model.tracebacks import details_of
 from checker.traces.lines import kind_of, message_line, one_line
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import ActorLog, Departure, LogEntry, StepKind, TraceStep
@@ -75,7 +76,9 @@ class _Writer:
             "headline": headline,
             "loop": trace.loop,
             "about": [[one_line(name), one_line(text)] for name, text in trace.about.items()],
-            "violations": [[one.step, one_line(one.property), one.reason] for one in trace.violations],
+            "violations": [
+                [one.step, one_line(one.property), one.reason, *details_of(one.reason)] for one in trace.violations
+            ],
             "before": {self._lane(actor): self._fields({}, fields) for actor, fields in trace.before.items()},
             "logs": self._logs(trace.logs),
             "messages": self._messages(),
@@ -144,6 +147,7 @@ class _Writer:
             "lost": [self.messages[number] for number in step.lost if number in self.messages],
             "marks": self._all(step.marks),
             "outputs": self._all(step.outputs),
+            "printed": self._all(step.printed),
             "line": step.line,
             "fields": {
                 self._lane(actor): self._fields(before.states.get(actor, {}), fields)

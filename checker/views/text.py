@@ -21,6 +21,7 @@ from typing import IO
 
 from attrs import frozen
 
+from checker.model.tracebacks import details_of
 from checker.traces.lines import first_departure, loop_text, message_line, one_line
 from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep
 from checker.views.columns import LONGEST, Fields
@@ -77,6 +78,12 @@ def _lines(trace: Trace, width: int | None) -> list[_Line]:
     broken = {violation.step for violation in trace.violations}
     for moment in diagram.steps:
         lines += table.lines(moment, width, broken=moment.number in broken)
+        for text in () if moment.step is None else moment.step.printed:
+            indent = " " * (table.number_width + 3)
+            lines += [
+                (_Span(part, "dim"),)
+                for part in _wrapped(one_line(text), width, first=f"{indent}│ ", rest=f"{indent}│ ")
+            ]
     lines += [_cut((_Span(f"{'∞':>{table.number_width}} {text}", "bold"),), width) for text in loop_text(trace)]
     return [*lines, *_verdict(trace, width), *_legend(diagram, fields, width)]
 
@@ -248,6 +255,7 @@ def _verdict(trace: Trace, width: int | None) -> list[_Line]:
             first = "    " if number else "! "
             wrapped = _wrapped(one_line(part), width, first=first, rest="  " + first)
             lines += [(_Span(line, "bold red"),) for line in wrapped]
+        lines += [_cut((_Span(f"    {text}", "red"),), width) for text in details_of(violation.reason)]
     return lines
 
 
@@ -261,6 +269,7 @@ def _legend(diagram: Diagram, fields: _Shown, width: int | None) -> list[_Line]:
         "! breaks the property": diagram.trace.violation is not None,
         "[marks]": any(step.marks for step in diagram.trace.steps),
         "=> output": any(step.outputs for step in diagram.trace.steps),
+        "│ prints": any(step.printed for step in diagram.trace.steps),
         "> sends": any(step.sent for step in diagram.trace.steps),
         "× loses": any(step.lost for step in diagram.trace.steps),
     }

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
 from attrs import evolve
@@ -12,6 +12,9 @@ from checker.errors import UsageError
 from scenarios.commands.common import EXIT_CODES, json_option, pairs, print_json, rules_options
 from scenarios.commands.loading import is_scenario_name, one_instance
 
+if TYPE_CHECKING:
+    from checker.traces.trace import Trace
+
 
 @click.command("replay")
 @click.argument("source")
@@ -19,18 +22,35 @@ from scenarios.commands.loading import is_scenario_name, one_instance
 @rules_options
 @click.option("--seed", type=int, help="Use this seed instead of the scenario's own.")
 @click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
+@click.option(
+    "--pdb", "debugs", is_flag=True,
+    help="Open Python's debugger at an exception, before the step that fails, or else at the line of --to.",
+)  # fmt: skip
 @json_option
 def command(
-    source: str, to_line: int | None, state_map: str | None, seed: int | None, as_json: bool, system: str | None
+    source: str,
+    to_line: int | None,
+    state_map: str | None,
+    seed: int | None,
+    as_json: bool,
+    system: str | None,
+    debugs: bool = False,
 ) -> None:
     """Run SOURCE again, and print every step: a scenario, or a trace that `raftframe check --trace` wrote.
 
+    Each step shows what its node has printed and logged, and stops at `breakpoint()`.
+
     The exit code is that of `raftframe run`. It is 3 if the code no longer does what the trace says.
     """
+    from checker.model.debugging import DEBUGGING
+
+    if debugs and as_json:
+        raise UsageError("--pdb prints its prompt where --json prints its object: leave out one of them")
+    click.get_current_context().with_resource(DEBUGGING.session(stops_at_exceptions=debugs))
     if not is_scenario_name(source):
         if to_line is not None or seed is not None:
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
-        _replay_trace(source, state_map, system, as_json)
+        _replay_trace(source, state_map, system, as_json, debugs)
     from checker.views import print_text
     from scenarios.runner.files import run_instance
     from scenarios.runner.results import RunInterrupt
@@ -48,10 +68,12 @@ def command(
         for failure in result.failures:
             click.echo(str(failure))
         click.echo(f"{result.verdict}: {result.id}{f' ({result.reason})' if result.reason else ''}")
+    if debugs and result.trace is not None and not is_interrupted:
+        _debug(result.trace, to_line)
     raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
-def _replay_trace(source: str, state_map: str | None, reference: str | None, as_json: bool) -> None:
+def _replay_trace(source: str, state_map: str | None, reference: str | None, as_json: bool, debugs: bool) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.liveness.endless_run import EndlessRun
     from checker.model.temporal import split_properties
@@ -109,4 +131,13 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
     else:
         print_text(again)
         click.echo(f"{verdict}: {source}{f' ({reason})' if reason else ''}")
+    if debugs:
+        _debug(again, None)
     raise click.exceptions.Exit(EXIT_CODES[verdict])
+
+
+def _debug(trace: Trace, line: int | None) -> None:
+    from checker.traces.recorder import stop_before_blamed_step
+
+    if why_not := stop_before_blamed_step(trace, line):
+        click.echo(f"--pdb has not stopped: {why_not}")

@@ -14,6 +14,7 @@ from urllib.parse import quote_plus
 from attrs import asdict, field, frozen
 
 from checker.model.state_space import Action
+from checker.model.tracebacks import details_of, with_details
 from checker.traces.json_format import to_json as trace_to_json
 from checker.traces.trace import Trace, TraceStep, Violation
 from scenarios.language.diagnostics import Diagnostic, render
@@ -80,7 +81,9 @@ class Failure:
     def violation(self) -> Violation:
         """The failure as a violation in a trace."""
         reason = self.diagnostic.label or self.diagnostic.message
-        return Violation(self.check, f"{reason} (because: {self.because})" if self.because else reason, self.step)
+        if self.because:
+            reason = with_details(f"{reason} (because: {self.because})", details_of(reason))
+        return Violation(self.check, reason, self.step)
 
     def __str__(self) -> str:
         return render(self.diagnostic)

@@ -13,6 +13,7 @@ from typing import Generic, TypeAlias, TypeVar
 from attrs import define, evolve, field, frozen
 
 from checker.model.properties import PropertyMistake
+from checker.model.tracebacks import details_of
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic, Via
 from scenarios.language.loaded import Instance
@@ -250,7 +251,7 @@ class Run(Generic[ClusterT]):
             since=self.baseline_step,
             until=broken,
             chain=tuple(reversed(self.chain)),
-            extra=extra,
+            extra=(*details_of(label), *extra),
         )
         outermost = self.chain[0].span.line if self.chain else statement.span.line
         is_mistake = is_mistake or isinstance(label, PropertyMistake)

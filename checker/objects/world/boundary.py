@@ -21,6 +21,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache, partial
 from typing import Any, Final
 
+from checker.model.debugging import DEBUGGING
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
@@ -32,7 +33,7 @@ from checker.objects.ground.redirects import (
 )
 from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
-from checker.objects.world import clocks, file_locks, files, randomness, refusals, replacements
+from checker.objects.world import clocks, file_locks, files, randomness, refusals, replacements, shown_step
 from checker.objects.world.refusals import close_module, refusal
 
 _HARMLESS_IN_OS: Final = (
@@ -55,7 +56,7 @@ def install() -> None:
     """Redirect everything that Python itself has. Libraries follow when they are imported."""
     expect_cpython()
     with outside():
-        for part in (clocks, files, randomness, replacements, refusals):
+        for part in (clocks, files, randomness, replacements, shown_step, refusals):
             part.install()
         _install_process()
         _install_logging()
@@ -139,7 +140,7 @@ def _make_handler(handler: logging.Handler, level: int = logging.NOTSET) -> None
 
 def _handle(handler: logging.Handler, record: logging.LogRecord) -> Any:
     is_real = isinstance(handler, logging.FileHandler) or type(handler).__module__ == "logging.handlers"
-    if is_real and not hasattr(handler, OF_NODE):
+    if (is_real or DEBUGGING.is_on) and not hasattr(handler, OF_NODE):
         return False
     return original(logging.Handler.handle)(handler, record)
 
@@ -165,6 +166,18 @@ def _install_log_configuration(module: Any) -> None:
 def _install_fcntl(module: Any) -> None:
     file_locks.install(module)
     close_module(module)
+
+
+def _install_coverage(module: Any) -> None:
+    """Let coverage.py see the real disk when it meets a file for the first time, which is often within a step."""
+
+    def call_outside(function: Function, *given: Any) -> Any:
+        with outside():
+            return original(function)(*given)
+
+    for name in ("_should_trace", "_check_include_omit_etc"):
+        if (function := getattr(module.Coverage, name, None)) is not None:
+            redirect(function, partial(call_outside, function))
 
 
 def _refuse_calls(text: str, *names: str) -> Callable[[Any], None]:
@@ -193,6 +206,8 @@ class LibraryHooks:
             "sqlite3": _install_databases,
             "logging.config": _install_log_configuration,
             "fcntl": _install_fcntl,
+            "coverage.control": _install_coverage,
+            "pdb": shown_step.install_debugger,
             "_dbm": files.install_dbm,
             "_gdbm": files.install_dbm,
             "_multiprocessing": close_module,

@@ -217,7 +217,7 @@ class DatabaseConnection(sqlite3.Connection):
 
 
 for _kind in (Cursor, DatabaseConnection):
-    add_holder(_kind, Holder(_kind.read_contents))  # type: ignore[attr-defined]  # both have it
+    add_holder(_kind, Holder(_kind.read_contents))
 
 
 def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:

@@ -1,4 +1,4 @@
-"""What `mmap.mmap` returns for a file of the running node."""
+"""Maps a file of the running node into memory, in the place of `mmap.mmap`."""
 
 from __future__ import annotations
 

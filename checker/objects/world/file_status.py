@@ -1,4 +1,4 @@
-"""What `os.stat` says of a node's file or folder, and its permissions."""
+"""The result of `os.stat` for a node's file or folder, and its permissions."""
 
 from __future__ import annotations
 

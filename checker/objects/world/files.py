@@ -32,7 +32,7 @@ class _StandIn:
     """A file object that `isinstance` and pickle take for one of the class `REAL`."""
 
     REAL: type
-    __class__ = property(lambda self: self.REAL)  # type: ignore[assignment]  # unittest.mock does the same
+    __class__ = property(lambda self: self.REAL)  # unittest.mock does the same
 
     def __reduce_ex__(self, _protocol: object) -> NoReturn:
         raise TypeError(f"cannot pickle {self.REAL.__name__!r} instances")
@@ -116,7 +116,7 @@ class RawFile(_StandIn, _python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` 
         return f"<file {self.name!r}>"
 
 
-class Reader(_StandIn, _python_io.BufferedReader):  # type: ignore[misc]  # `_pyio` has no types
+class BinaryReader(_StandIn, _python_io.BufferedReader):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.BufferedReader` does."""
 
     REAL = io.BufferedReader
@@ -136,7 +136,7 @@ class Reader(_StandIn, _python_io.BufferedReader):  # type: ignore[misc]  # `_py
         return super().peek(size)
 
 
-class Writer(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  # `_pyio` has no types
+class BinaryWriter(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.BufferedWriter` does, in fewer calls than its base class."""
 
     REAL = io.BufferedWriter
@@ -184,7 +184,7 @@ class Writer(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  # `_py
             self.close()
 
 
-class Updater(_StandIn, _python_io.BufferedRandom):  # type: ignore[misc]  # `_pyio` has no types
+class BinaryUpdater(_StandIn, _python_io.BufferedRandom):  # type: ignore[misc]  # `_pyio` has no types
     """Does what `io.BufferedRandom` does."""
 
     REAL = io.BufferedRandom
@@ -207,9 +207,9 @@ class TextFile(_StandIn, _python_io.TextIOWrapper):  # type: ignore[misc]  # `_p
 
 
 class TextWriter(TextFile):
-    """Does what `io.TextIOWrapper` does for a `Writer`, in UTF-8 and without a change of line ends."""
+    """Does what `io.TextIOWrapper` does for a `BinaryWriter`, in UTF-8 and without a change of line ends."""
 
-    def __init__(self, buffer: Writer) -> None:
+    def __init__(self, buffer: BinaryWriter) -> None:
         self._buffer = buffer
 
     def write(self, text: str) -> int:
@@ -267,7 +267,7 @@ def open_file(
     binary = buffered(raw, buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE)
     if is_binary:
         return binary
-    if buffered is Writer and encoding in _UTF8 and errors is None and newline is None and buffering != 1:
+    if buffered is BinaryWriter and encoding in _UTF8 and errors is None and newline is None and buffering != 1:
         text: TextFile = TextWriter(binary)
     else:
         encoding = "utf-8" if encoding in (None, "locale") else encoding
@@ -284,8 +284,8 @@ def _parse_mode(mode: str) -> tuple[int, str, Any]:
         raise ValueError(f"invalid mode: {mode!r}")
     kind = kinds[0]
     if "+" in mode:
-        return _FLAGS[kind] | os.O_RDWR, f"{kind.replace('w', 'r')}b+", Updater
-    return (os.O_RDONLY, "rb", Reader) if kind == "r" else (_FLAGS[kind] | os.O_WRONLY, f"{kind}b", Writer)
+        return _FLAGS[kind] | os.O_RDWR, f"{kind.replace('w', 'r')}b+", BinaryUpdater
+    return (os.O_RDONLY, "rb", BinaryReader) if kind == "r" else (_FLAGS[kind] | os.O_WRONLY, f"{kind}b", BinaryWriter)
 
 
 def _open_raw(file: Any, flags: int, mode: str, closefd: bool, opener: Any) -> RawFile:

@@ -32,7 +32,7 @@ _START_GAP: Final = (
 class FolderEntry:
     """Does what `os.DirEntry` does. It knows its kind, and keeps its first status."""
 
-    __class__ = property(lambda _self: os.DirEntry)  # type: ignore[assignment]  # for `isinstance`
+    __class__ = property(lambda _self: os.DirEntry)  # for `isinstance`
 
     def __init__(self, name: Any, path: Any, absolute: str) -> None:
         self.name, self.path, self._absolute = name, path, absolute

@@ -9,6 +9,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from checker.model.debugging import DEBUGGING
+
 
 class _Nowhere(io.TextIOBase):
     """Accepts any text."""
@@ -32,7 +34,7 @@ class StepOutput:
 
     def begin_step(self) -> None:
         """Take the streams away, if output is discarded."""
-        if self._is_discarded:
+        if self._is_discarded or DEBUGGING.is_on:
             if not self._depth:
                 self._outside = sys.stdout, sys.stderr
             sys.stdout = sys.stderr = self._nowhere
@@ -41,8 +43,13 @@ class StepOutput:
     def end_step(self) -> None:
         """Bring the streams back after the outermost step."""
         self._depth -= 1
-        if self._is_discarded and not self._depth:
+        if (self._is_discarded or DEBUGGING.is_on) and not self._depth:
             sys.stdout, sys.stderr = self._outside
+
+    @property
+    def real_streams(self) -> tuple[Any, Any]:
+        """Return standard output and standard error as they were before the step."""
+        return self._outside
 
     @contextmanager
     def discarded(self) -> Iterator[None]:

@@ -14,7 +14,7 @@ from checker.objects.ground.redirects import RUNNING, original, redirect
 class LoopTimer:
     """Does what `threading.Timer` does, in the event loop of the node. So it fires when the search lets it."""
 
-    __class__ = property(lambda _self: threading.Timer)  # type: ignore[assignment]  # for `isinstance`
+    __class__ = property(lambda _self: threading.Timer)  # for `isinstance`
     daemon, name, ident, native_id = False, "Timer", None, None
 
     def __init__(self, interval: float, function: Callable[..., Any], args: Any = None, kwargs: Any = None) -> None:

@@ -98,8 +98,10 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
   return html`<section class="moment" aria-label="the selected step">
     <h2>${verb && `${verb} `}${kind} ${rest}</h2>
     <p class="told">${number > 0 && tellStep(run, number, actors)}</p>
-    ${broken.map(([, property, reason]) => html`
-      <p class="reason">✗ breaks <b>${property}</b>${reason !== run.headline && `: ${reason}`}</p>`)}
+    ${broken.map(([, property, reason, ...details]) => html`
+      <p class="reason">✗ breaks <b>${property}</b>${reason !== run.headline && `: ${reason}`}</p>
+      ${details.length > 0 && html`<pre class="lines" aria-label="details">${details.join("\n")}</pre>`}`)}
+    ${step.printed && html`<pre class="lines" aria-label="printed">${step.printed.map(run.text).join("\n")}</pre>`}
     ${step.parts && html`<${Parts} run=${run} parts=${step.parts} />`}
     ${step.departure && html`<${Departure} run=${run} departure=${step.departure} />`}
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}

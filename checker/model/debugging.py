@@ -1,0 +1,90 @@
+"""Takes each step of a run once more for the user, who then sees its output and can stop in it.
+
+A step that appears once in a trace runs many times: a scheduler tries it, an adapter tries timers, and a node repeats
+its history. So all of these run in silence, and ignore `breakpoint()`. While `DEBUGGING.session` is open, a system
+notes each `HandlerCall` of the user's code. The recorder then repeats those that make up the step which it records.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any, Final, NamedTuple
+
+from checker.errors import CheckerError
+from checker.model.system import ActorId, Deliver, Event, State, Step, System
+
+
+class HandlerCall(NamedTuple):
+    """One event for the user's code. `step` is None if that raised.
+
+    repeat(stops) runs it again, and returns the lines that it prints and logs. If *stops*, a debugger opens before its
+    first line.
+    """
+
+    state: State
+    event: Event
+    step: Step | None
+    repeat: Callable[[bool], list[str]]
+
+
+class Debugging:
+    """The wishes of the user for the run that is under way. There is one such object for the process."""
+
+    IS_ENVIRONMENT = True  # a snapshot leaves it as it is
+
+    def __init__(self) -> None:
+        self.is_on = self.stops_at_exceptions = False
+        self.calls: list[HandlerCall] | None = None  # systems add to it
+
+    @contextmanager
+    def session(self, *, stops_at_exceptions: bool = False) -> Iterator[None]:
+        """Show the output of each recorded step, and let breakpoints stop it, until the context ends."""
+        self.is_on, self.stops_at_exceptions = True, stops_at_exceptions
+        try:
+            yield
+        finally:
+            self.is_on = self.stops_at_exceptions = False
+
+    def calls_of(
+        self, system: System, actor: ActorId, before: State, event: Event, result: Step | str
+    ) -> list[HandlerCall]:
+        """Return the calls that lead from the state *before* to the *result*, which is a text if the code raised."""
+        calls = self.calls = []
+        try:
+            system.step(actor, before, event)
+        except Exception:  # the last call has it
+            calls = calls if isinstance(result, str) else []
+        finally:
+            self.calls = None
+        return _path_to(result, calls)
+
+
+def _path_to(result: Step | str, calls: list[HandlerCall]) -> list[HandlerCall]:
+    """Return those of *calls* that end in *result*. The others were only tried."""
+    path: list[HandlerCall] = []
+    for call in reversed(calls):
+        if not path:
+            is_part = call.step is None if isinstance(result, str) else _ends_in(call.step, result)
+        else:
+            is_part = call.step is not None and call.step.state is path[0].state and _has_effect(call, call.step)
+        if is_part:
+            path.insert(0, call)
+    return path
+
+
+def _ends_in(step: Step | None, result: Step) -> bool:
+    """Check whether *step* is the last part of *result*. An adapter keeps the user's state as the attribute `state`."""
+    if step is None or step.choice not in result.choice or any(send not in result.sends for send in step.sends):
+        return False
+    state: Any = result.state
+    with suppress(AttributeError, CheckerError):
+        return step.state is state or (type(step.state) is not type(state) and step.state is state.state)
+    return False
+
+
+def _has_effect(call: HandlerCall, step: Step) -> bool:
+    return step.state is not call.state or (isinstance(call.event, Deliver) and not step.choice) or bool(step.sends)
+
+
+DEBUGGING: Final = Debugging()

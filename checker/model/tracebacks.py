@@ -1,0 +1,146 @@
+"""Tells how an exception came about: the calls in the user's code, and the values in a failed `assert`."""
+
+from __future__ import annotations
+
+import ast
+import linecache
+import sys
+import traceback
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path
+from types import CodeType, FrameType, ModuleType
+from typing import Any, Final
+
+from checker.model.description import describe, shorten
+
+OUR_FOLDERS: Final = tuple(
+    f"{Path(__file__).resolve().parents[2] / name}/" for name in ("checker", "raftframe", "scenarios")
+)
+MOST_FRAMES: Final = 30  # a recursion has a thousand
+MOST_CAUSES: Final = 3
+MOST_VALUES: Final = 8
+_VALUE_WIDTH: Final = 100
+_PURE_FUNCTIONS: Final = ("abs", "len", "max", "min", "sum")  # an `assert` may call others only once
+
+
+class Detailed(str):
+    """A reason of one line. Its `details` are further lines, such as a traceback."""
+
+    details: tuple[str, ...] = ()
+
+
+def with_details(reason: str, details: Iterable[str], kind: type[Detailed] = Detailed) -> Any:  # Any: a *kind*
+    """Return *reason* as a text of the class *kind* that has *details*."""
+    detailed = kind(reason)
+    detailed.details = tuple(details)
+    return detailed
+
+
+def details_of(reason: object) -> tuple[str, ...]:
+    """Return the further lines of a reason."""
+    return reason.details if isinstance(reason, Detailed) else ()
+
+
+def explain(error: BaseException) -> tuple[str, ...]:
+    """Return the calls that led to *error* and to its causes, and the values of an `assert`.
+
+    A single call is left out, since the reason has its place. So are the frames of raftframe and of Python itself.
+    """
+    chain = [error]
+    while len(chain) <= MOST_CAUSES and (cause := _cause_of(chain[0])) is not None and _frames_of(cause):
+        chain.insert(0, cause)
+    frames, lines = _frames_of(error), list[str]()
+    if len(frames) > 1 or len(chain) > 1:
+        for one in chain:
+            lines += ["traceback, with the most recent call last:" if one is chain[0] else "which led to:"]
+            lines += _lines_of(_frames_of(one))
+            with suppress(Exception):  # the text of a foreign exception
+                lines += [f"  {text}" for text in traceback.format_exception_only(one)[0].splitlines()[:1]]
+    if type(error) is AssertionError and frames:
+        lines += _values_in_assert(frames)
+    return tuple(lines)
+
+
+def _cause_of(error: BaseException) -> BaseException | None:
+    return error.__cause__ or (None if error.__suppress_context__ else error.__context__)
+
+
+def _frames_of(error: BaseException) -> list[tuple[FrameType, int]]:
+    return [
+        (frame, line)
+        for frame, line in traceback.walk_tb(error.__traceback__)
+        if not frame.f_code.co_filename.startswith((*OUR_FOLDERS, "<"))
+        and str(frame.f_globals.get("__name__")).partition(".")[0] not in sys.stdlib_module_names
+    ]
+
+
+def _lines_of(frames: list[tuple[FrameType, int]]) -> list[str]:
+    lines = []
+    for frame, line in frames:
+        file = frame.f_code.co_filename
+        source = linecache.getline(file, line).strip()
+        lines.append(f"  {Path(file).name}:{line} in {frame.f_code.co_name}{f': {source}' if source else ''}")
+    half = MOST_FRAMES // 2
+    return lines if len(lines) <= MOST_FRAMES else [*lines[:half], f"  {len(lines) - 2 * half} more", *lines[-half:]]
+
+
+def _values_in_assert(frames: list[tuple[FrameType, int]]) -> Iterator[str]:
+    """Yield a line such as `where node.term = 3 (s1)` for each value that the failed `assert` reads."""
+    frame, line = frames[-1]
+    space, states = {**frame.f_globals, **frame.f_locals}, _states_in(frames[0][0])
+    for source, code, variable in _parts_of_assert("".join(linecache.getlines(frame.f_code.co_filename)), line):
+        with suppress(Exception):  # the `assert` has not evaluated this part either
+            value = eval(code, space)
+            if not isinstance(value, ModuleType) and not callable(value):
+                owners = [str(name) for name, state in states.items() if state is space.get(variable, space)]
+                owner = f" ({' or '.join(owners)})" if owners else ""
+                yield f"where {source} = {shorten(describe(value).text, _VALUE_WIDTH)}{owner}"
+
+
+def _states_in(frame: FrameType) -> Mapping[Any, Any]:
+    """Return the first argument of a call if that is a mapping, as for a property."""
+    code = frame.f_code
+    first = frame.f_locals.get(code.co_varnames[0]) if code.co_argcount else None
+    return first if issubclass(type(first), Mapping) and first is not None else {}
+
+
+@lru_cache(maxsize=64)  # a search can meet the same `assert` in thousands of states
+def _parts_of_assert(module: str, line: int) -> tuple[tuple[str, CodeType, str], ...]:
+    """Return the source, the code and the first variable of each value in the `assert` at a *line* of a *module*."""
+    try:
+        statements = [one for one in ast.walk(ast.parse(module)) if isinstance(one, ast.Assert)]
+    except (SyntaxError, ValueError):  # the file has changed
+        return ()
+    tests = [one.test for one in statements if one.lineno <= line <= (one.end_lineno or one.lineno)]
+    parts = {ast.unparse(part): part for test in tests[:1] for part in _readable_parts(test)}
+    return tuple(
+        (source, compile(source, "<assert>", "eval"), _first_variable(part))
+        for source, part in list(parts.items())[:MOST_VALUES]
+    )
+
+
+def _readable_parts(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield the largest parts of an expression that read a value, and can be evaluated again without an effect."""
+    is_value = isinstance(node, ast.Name | ast.Attribute | ast.Subscript | ast.Call)
+    if is_value and all(map(_has_no_effect, ast.walk(node))):
+        yield node
+    elif isinstance(node, ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp):
+        yield from _readable_parts(node.generators[0].iter)  # its variables are gone
+    elif isinstance(node, ast.Call):
+        owner = [node.func.value] if isinstance(node.func, ast.Attribute) else []
+        yield from (part for child in (*owner, *node.args, *node.keywords) for part in _readable_parts(child))
+    elif not isinstance(node, ast.Lambda):
+        yield from (part for child in ast.iter_child_nodes(node) for part in _readable_parts(child))
+
+
+def _has_no_effect(node: ast.AST) -> bool:
+    if isinstance(node, ast.Call):
+        return isinstance(node.func, ast.Name) and node.func.id in _PURE_FUNCTIONS
+    return not isinstance(node, ast.NamedExpr | ast.Await | ast.Yield | ast.YieldFrom)
+
+
+def _first_variable(node: ast.AST) -> str:
+    names = (one.id for one in ast.walk(node) if isinstance(one, ast.Name) and one.id not in _PURE_FUNCTIONS)
+    return next(names, "")

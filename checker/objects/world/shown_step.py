@@ -1,0 +1,117 @@
+"""A step that runs for the user: it keeps what the node prints and logs, and stops at breakpoints.
+
+Every other step ignores a breakpoint, since it may be one of thousands.
+"""
+
+from __future__ import annotations
+
+import builtins
+import io
+import logging
+import sys
+from types import FrameType, TracebackType
+from typing import Any, Final
+
+from checker.model.debugging import DEBUGGING
+from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.redirects import RUNNING, outside, redirect
+from checker.objects.world.output import OUTPUT
+
+BREAKPOINT_GAP: Final = "the code has a breakpoint, which was ignored: `raftframe replay` and `pytest -s` stop there"
+MOST_LINES: Final = 200  # of one step
+_FORMAT: Final = logging.Formatter("%(levelname)s %(name)s: %(message)s")
+_SHOWN: Final[list[ShownStep]] = []
+
+
+class _Text(io.StringIO):
+    IS_ENVIRONMENT = True  # a handler of `logging` may keep it; a snapshot leaves it as it is
+
+
+class ShownStep:
+    """A context for the handler of one event. If it *stops*, the debugger opens before the first line."""
+
+    def __init__(self, *, stops: bool) -> None:
+        self._stops, self._text, self._seen = stops, _Text(), 0
+        self._debugger: Any = None
+
+    @property
+    def lines(self) -> list[str]:
+        """Return what the node has printed and logged."""
+        lines = self._text.getvalue().splitlines()
+        return lines if len(lines) <= MOST_LINES else [*lines[:MOST_LINES], f"and {len(lines) - MOST_LINES} more lines"]
+
+    def __enter__(self) -> None:
+        logger: Any = logging.Logger
+        self._before = sys.stdout, sys.stderr, logger.isEnabledFor, logger.callHandlers, sys.gettrace()
+        sys.stdout = sys.stderr = self._text
+        logger.isEnabledFor, logger.callHandlers = _is_enabled_for, lambda one, record: self._log(one, record)
+        _SHOWN.append(self)
+        if self._stops:
+            self.stop_in(sys._getframe(1))
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: TracebackType | None) -> None:
+        logger: Any = logging.Logger
+        try:
+            if self._debugger is not None:
+                sys.settrace(self._before[4])
+            has_quit = self._debugger is not None and self._debugger.quitting and error is not None
+            if has_quit:
+                raise KeyboardInterrupt
+            if isinstance(error, Exception) and DEBUGGING.stops_at_exceptions:
+                DEBUGGING.stops_at_exceptions = False  # the same bug tends to raise again in later steps
+                self._open_debugger().inspect(error)
+        finally:
+            _SHOWN.pop()
+            sys.stdout, sys.stderr, logger.isEnabledFor, logger.callHandlers = self._before[:4]
+
+    def stop_in(self, frame: FrameType) -> None:
+        """Open the debugger at the next line of the service."""
+        self._open_debugger().stop_in(frame)
+
+    def _open_debugger(self) -> Any:
+        if self._debugger is None:
+            with outside():
+                from checker.objects.world.debugger import StepDebugger  # pdb is slow to import
+
+            self._debugger = StepDebugger(OUTPUT.real_streams, self._print_new_lines)
+        return self._debugger
+
+    def _print_new_lines(self) -> None:
+        """Show at the debugger's prompt what the step has printed so far."""
+        text = self._text.getvalue()
+        self._debugger.stdout.write(text[self._seen :])
+        self._seen = len(text)
+
+    def _log(self, logger: logging.Logger, record: logging.LogRecord) -> None:
+        if record.levelno >= logger.getEffectiveLevel() or is_user_file(record.pathname):
+            self._text.write(f"{_FORMAT.format(record)}\n")
+
+
+def _is_enabled_for(logger: logging.Logger, level: int) -> bool:
+    """Check whether *logger* makes a record. One for which nobody has chosen a level makes all."""
+    chosen: logging.Logger | None = logger
+    while chosen is not None and not chosen.level:
+        chosen = chosen.parent
+    is_default = chosen is None or (chosen is logging.root and chosen.level == logging.WARNING)
+    return not logger.disabled and (is_default or level >= logger.getEffectiveLevel())
+
+
+def _stop(*_given: Any, **_named: Any) -> None:
+    """Take the place of `breakpoint` and `pdb.set_trace`."""
+    if _SHOWN:
+        frame = sys._getframe(1)
+        while frame.f_back is not None and str(frame.f_globals.get("__name__")).startswith(("checker.", "pdb")):
+            frame = frame.f_back
+        _SHOWN[-1].stop_in(frame)
+    elif not DEBUGGING.is_on:
+        RUNNING.node.gaps.add(BREAKPOINT_GAP)
+
+
+def install() -> None:
+    """Redirect `breakpoint`."""
+    redirect(builtins.breakpoint, _stop)
+
+
+def install_debugger(module: Any) -> None:
+    """Redirect `pdb.set_trace`, or the method of pytest that has replaced it."""
+    redirect(getattr(module.set_trace, "__func__", module.set_trace), _stop)

@@ -1,0 +1,232 @@
+"""`replay` shows what a node prints, stops in its code, and explains its exceptions."""
+
+from __future__ import annotations
+
+import io
+import itertools
+import json
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from checker.objects.world.guard import GUARD
+
+NODES = """
+import asyncio
+import logging
+from pathlib import Path
+
+from checker import ObjectSystem
+
+log = logging.getLogger("counter")
+
+
+class Counter:
+    def __init__(self):
+        self.count = 0
+
+    def add(self):
+        self.count += 1
+        Path("count").write_text(f"on disk: {self.count}")
+        print("count is", self.count)
+        log.debug("added")
+        logging.warning("through the root")
+
+    async def wait(self):
+        print("before")
+        await asyncio.sleep(1)
+        print("after")
+
+    def stop(self):
+        breakpoint()
+        self.count += 10
+
+    def fail(self):
+        return self.share(self.count - 1)
+
+    def share(self, parts):
+        return 6 // parts
+
+
+def small(nodes):
+    limit = 1 + 1
+    for node in nodes.values():
+        assert node.count < limit or node.count >= 10
+
+
+events = {name: getattr(Counter, name) for name in ("add", "wait", "stop", "fail")}
+system = ObjectSystem(["ann", "bob"], lambda name, node: Counter(), events=events)
+"""
+NUMBERS = itertools.count()
+
+
+@pytest.fixture
+def replay(call, monkeypatch):
+    """Return a function that replays the lines of a scenario while the user types commands."""
+
+    def run(lines, *flags, typed=(), command="replay"):
+        module = f"counters{next(NUMBERS)}.py"
+        Path(module).write_text(NODES)
+        Path("a.scenario").write_text(f"scenario: a\nsystem: {module}:system\ninvariant: {module}:small\n{lines}\n")
+        monkeypatch.setattr("sys.stdin", typed if isinstance(typed, io.StringIO) else io.StringIO("\n".join(typed)))
+        code, output, errors = call(command, "a.scenario", *flags)
+        return code, (output + errors).replace(module, "nodes.py")
+
+    return run
+
+
+def printed(output):
+    return [step.get("printed", []) for step in json.loads(output)["trace"]["steps"]]
+
+
+def test_each_step_has_its_own_lines_once(replay):
+    _, output = replay("add ann\nwait ann\nadd bob\ntimer ann", "--json")
+    added = ["count is 1", "DEBUG counter: added", "WARNING root: through the root"]
+
+    assert printed(output) == [added, ["before"], added, ["after"]]
+
+
+def test_the_lines_stand_below_their_step(replay):
+    lines = replay("add ann")[1].splitlines()
+
+    assert [line.strip() for line in lines if "count is" in line] == ["│ count is 1"]
+    assert "add ann" in lines[[line.strip() for line in lines].index("│ count is 1") - 1]
+
+
+@pytest.mark.slow
+def test_an_adapted_raft_shows_the_step_that_was_taken_and_none_that_was_tried(call):
+    call("init", "--for", "raft")
+    vote = "        if self.vote in (None, sender) and"
+    Path("my_raft.py").write_text(Path("my_raft.py").read_text().replace(vote, f"        print(sender)\n{vote}"))
+    command = [sys.executable, "-c", "import raftframe_entry; raftframe_entry.main()"]
+
+    done = subprocess.run([*command, "replay", "tests/vote.scenario", "--json"], capture_output=True, check=True)
+
+    assert printed(done.stdout) == [[], ["s1"], [], [], [], ["s2"]]
+
+
+def test_a_breakpoint_stops_once_and_evaluates_on_the_node(replay):
+    code, output = replay("add ann\nstop ann\nadd ann", typed=["p open('count').read()", "where", "continue"])
+
+    assert (code, output.count("(Pdb)")) == (0, 3)
+    assert "'on disk: 1'" in output
+    assert "checker/" not in output
+    assert not Path("count").exists()
+
+
+@pytest.mark.slow
+def test_the_time_at_the_prompt_is_no_hang(replay, monkeypatch):
+    class SlowUser(io.StringIO):
+        def readline(self):
+            time.sleep(1.2)
+            return "continue\n"
+
+    monkeypatch.setattr(GUARD, "limit_s", 0.5)
+
+    assert replay("stop ann", typed=SlowUser())[1].splitlines()[-1] == "pass: a.scenario"
+
+
+def test_quitting_the_debugger_interrupts_the_run(replay):
+    assert "interrupted" in replay("stop ann\nadd ann", typed=["quit"])[1]
+
+
+def test_a_run_ignores_a_breakpoint(replay):
+    code, output = replay("stop ann", command="run")
+
+    assert (code, "(Pdb)" in output) == (0, False)
+
+
+def test_pdb_opens_at_an_exception(replay):
+    code, output = replay(
+        "add ann\nfail ann", "--pdb", typed=["p parts, 'here'", "up", "p self.count, 'up'", "continue"]
+    )
+
+    assert code == 1
+    assert "(0, 'here')" in output
+    assert "(1, 'up')" in output
+
+
+@pytest.mark.parametrize(
+    ("lines", "flags"), [("add bob\nadd ann\nadd ann", ()), ("add ann\nwait ann\nwait bob", ("--to", "5"))]
+)
+def test_pdb_stops_before_the_failing_step_or_at_a_line(lines, flags, replay):
+    assert "('before', 1)" in replay(lines, "--pdb", *flags, typed=["p 'before', self.count", "continue"])[1]
+
+
+def test_pdb_says_why_it_has_not_stopped(replay):
+    assert "--pdb has not stopped: no step has failed" in replay("add ann", "--pdb")[1]
+
+
+def test_an_exception_has_the_traceback_of_the_user_alone(replay):
+    details = json.loads(replay("add ann\nfail ann", "--json")[1])["trace"]["violation"]["details"]
+
+    assert details[:-1] == [
+        "traceback, with the most recent call last:",
+        "  nodes.py:32 in fail: return self.share(self.count - 1)",
+        "  nodes.py:35 in share: return 6 // parts",
+    ]
+    assert details[-1].startswith("  ZeroDivisionError: ")
+
+
+def test_a_failed_assert_shows_its_values_and_the_node(replay):
+    output = replay("add bob\nadd bob", command="run")[1]
+
+    assert "where node.count = 2 (bob)" in output
+    assert "where limit = 2\n" in output
+
+
+def test_a_search_keeps_the_details_in_its_trace_and_page(replay, call):
+    replay("add ann")
+    (module,) = Path().glob("counters*.py")
+    searched = ["--system", f"{module}:system", "--bound", "add=1", "--bound", "fail=1"]
+
+    outputs = [call("check", *searched, "--trace", "t.json", "--html", "t.html")[1], call("show", "t.json")[1]]
+
+    assert all("in fail: return self.share" in text for text in (*outputs, Path("t.html").read_text()))
+    assert "│ count is 1" in call("replay", "t.json")[1]
+
+
+@pytest.mark.slow
+def test_pytest_prints_the_lines_and_opens_the_debugger(replay):
+    replay("add ann\nfail ann")
+    command = [sys.executable, "-m", "pytest", "-q", "--pdb", "-p", "no:cacheprovider", "a.scenario"]
+
+    done = subprocess.run(command, input="p parts, 'here'\nc\nc\n", capture_output=True, text=True, check=False)
+
+    assert "(0, 'here')" in done.stdout
+    assert done.stdout.count("ann, step 1: count is 1") == 1
+
+
+@pytest.mark.slow
+def test_coverage_measures_the_handlers_and_adds_no_warning(replay):
+    coverage = pytest.importorskip("coverage")
+    replay("add ann")
+    (module,) = Path().glob("counters*.py")
+    Path("main.py").write_text("import raftframe_entry; raftframe_entry.main()")
+    command = [
+        sys.executable,
+        "-m",
+        "coverage",
+        "run",
+        "--source=.",
+        "main.py",
+        "check",
+        "--system",
+        f"{module}:system",
+    ]
+
+    done = subprocess.run([*command, "--bound", "add=1"], capture_output=True, text=True, check=True)
+    measured = coverage.CoverageData()
+    measured.read()
+
+    assert {17, 32} & set(measured.lines(str(module.resolve()))) == {17}  # in `add`, and not in `fail`
+    assert "does not see the real disk" not in done.stdout
+
+
+def test_only_a_trace_with_such_lines_has_the_second_version(replay):
+    versions = [json.loads(replay(line, "--json")[1])["trace"]["version"] for line in ("restart ann", "add ann")]
+
+    assert versions == [1, 2]

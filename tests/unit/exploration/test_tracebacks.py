@@ -1,0 +1,45 @@
+"""An exception is explained by the calls and the values of the user's code."""
+
+from __future__ import annotations
+
+import runpy
+
+import pytest
+
+from checker.model.tracebacks import MOST_FRAMES, explain
+
+
+def explained(tmp_path, source):
+    (tmp_path / "own.py").write_text(source)
+    with pytest.raises(Exception) as raised:  # each case has another one
+        runpy.run_path(str(tmp_path / "own.py"))
+    error = raised.value
+    return explain(error.with_traceback(error.__traceback__.tb_next))
+
+
+@pytest.mark.parametrize(
+    ("test", "values"),
+    [
+        ("len(log) > limit", ["len(log) = 2", "limit = 5"]),
+        ("log[-1] == log[0] + limit", ["log[-1] = 2", "log[0] = 1", "limit = 5"]),
+        ("log.pop() == limit", ["log = [1]", "limit = 5"]),  # it is not called again
+        ("not log and log[9]", ["log = [1, 2]"]),
+        ("all(one > limit for one in log)", ["log = [1, 2]"]),
+        ("(\n    limit\n    < 0\n), 'why'", ["limit = 5"]),
+    ],
+)
+def test_an_assert_shows_what_it_has_read(test, values, tmp_path):
+    assert explained(tmp_path, f"log, limit = [1, 2], 5\nassert {test}") == tuple(f"where {one}" for one in values)
+
+
+def test_a_cause_comes_first_and_frames_of_python_are_left_out(tmp_path):
+    lines = explained(tmp_path, "import json\ntry:\n    json.loads('')\nexcept ValueError:\n    {}['key']")
+
+    assert [line.split(":")[0] for line in lines] == [
+        *("traceback, with the most recent call last", "  own.py", "  json.decoder.JSONDecodeError"),
+        *("which led to", "  own.py", "  KeyError"),
+    ]
+
+
+def test_an_endless_recursion_is_cut(tmp_path):
+    assert len(explained(tmp_path, "def again():\n    again()\nagain()")) == MOST_FRAMES + 3
