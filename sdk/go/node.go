@@ -58,6 +58,12 @@ type Detailed interface {
 	Details() any
 }
 
+// Closer is a node that has something to release.
+type Closer interface {
+	// Close is called when the node is dropped, or has failed.
+	Close()
+}
+
 // Start says which node to make.
 type Start struct {
 	Node     string          `json:"node"`

@@ -18,8 +18,8 @@ func (p Program) Main() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(1)
 	}
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
+	if percent := debug.SetGCPercent(400); percent != 100 {
+		debug.SetGCPercent(percent) // somebody has chosen it
 	}
 	answers := os.Stdout
 	os.Stdout = os.Stderr
@@ -124,7 +124,7 @@ func (s *server) replay(line []byte, answers io.Writer) error {
 			break // it has failed
 		}
 	}
-	delete(s.nodes, next.ID)
+	s.drop(next.ID)
 	_, err := answers.Write(append(printed, '\n'))
 	return err
 }
@@ -133,15 +133,16 @@ func (s *server) replay(line []byte, answers io.Writer) error {
 func (s *server) answer(before []byte, request *request) (printed []byte) {
 	defer func() {
 		if problem := recover(); problem != nil {
-			delete(s.nodes, request.ID)
+			s.drop(request.ID)
 			printed = appendJSON(before, map[string]string{"error": fmt.Sprint("panic: ", problem), "stack": stack()})
 		}
 	}()
 	if request.Drop {
-		delete(s.nodes, request.ID)
+		s.drop(request.ID)
 		return append(before, "{}"...)
 	}
 	if request.Event.Name == "start" {
+		s.drop(request.ID)
 		s.nodes[request.ID] = &liveNode{Node: s.New(request.Event.Start)}
 	}
 	node := s.nodes[request.ID]
@@ -164,6 +165,15 @@ func (s *server) answer(before []byte, request *request) (printed []byte) {
 		printed = append(printed, `"disconnects":true,`...)
 	}
 	return closed(printed, '}')
+}
+
+func (s *server) drop(id int64) {
+	if node := s.nodes[id]; node != nil {
+		delete(s.nodes, id)
+		if closer, ok := node.Node.(Closer); ok {
+			closer.Close()
+		}
+	}
 }
 
 func (n *liveNode) appendState(printed []byte, complete bool) []byte {

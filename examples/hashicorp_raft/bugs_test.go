@@ -1,0 +1,130 @@
+package main
+
+// These tests use neither raftframe nor the overlay. Each passes while the library has the bug that it names.
+// The library runs s1, and the test plays s2.
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+var (
+	voters = raft.Configuration{Servers: []raft.Server{{ID: "s1", Address: "s1"}, {ID: "s2", Address: "s2"}}}
+	fromS2 = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("s2"), Addr: []byte("s2")}
+)
+
+type pair struct {
+	s1      *raft.Raft
+	machine *Machine
+	s2      *raft.InmemTransport
+}
+
+func withPair(t *testing.T, test func(*testing.T, pair)) {
+	synctest.Test(t, func(t *testing.T) {
+		_, own := raft.NewInmemTransport("s1")
+		_, peer := raft.NewInmemTransport("s2")
+		own.Connect("s2", peer)
+		peer.Connect("s1", own)
+		config, store, snapshots, machine := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore(), NewMachine()
+		config.LocalID, config.Logger, config.PreVoteDisabled = "s1", hclog.NewNullLogger(), true
+		must(0, raft.BootstrapCluster(config, store, store, snapshots, own, voters))
+		server := must(raft.NewRaft(config, machine, store, store, snapshots, own))
+		defer func() { server.Shutdown(); time.Sleep(time.Minute) }()
+		test(t, pair{server, machine, peer})
+	})
+}
+
+// sendEntry lets s2, the leader of term, send the command with the number of its index. It returns whether s1 takes it.
+func (p pair) sendEntry(term, index, previousTerm, commit uint64) bool {
+	entries := []*raft.Log{{Index: index, Term: term, Data: Command(int(index))}}
+	request := raft.AppendEntriesRequest{
+		RPCHeader: fromS2, Term: term, PrevLogEntry: index - 1, PrevLogTerm: previousTerm, Entries: entries, LeaderCommitIndex: commit,
+	}
+	var response raft.AppendEntriesResponse
+	must(0, p.s2.AppendEntries("s1", "s1", &request, &response))
+	synctest.Wait()
+	return response.Success
+}
+
+// sendSnapshot lets s2 send a snapshot that ends with an entry of its term at index 2.
+func (p pair) sendSnapshot(term uint64) bool {
+	request := raft.InstallSnapshotRequest{
+		RPCHeader: fromS2, SnapshotVersion: 1, Term: term, LastLogIndex: 2, LastLogTerm: term, Size: 3,
+		Configuration: raft.EncodeConfiguration(voters), ConfigurationIndex: 1,
+	}
+	var response raft.InstallSnapshotResponse
+	must(0, p.s2.InstallSnapshot("s1", "s1", &request, &response, bytes.NewReader([]byte("[2]"))))
+	return response.Success
+}
+
+func TestLateSnapshotUndoesAnAppliedEntry(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.sendSnapshot(2)
+		p.sendEntry(2, 3, 2, 3)
+		before := slices.Clone(p.machine.numbers)
+
+		p.sendSnapshot(2)
+
+		if !slices.Equal(before, []int{2, 3}) || !slices.Equal(p.machine.numbers, []int{2}) {
+			t.Errorf("s1 had %v, and has %v", before, p.machine.numbers)
+		}
+	})
+}
+
+// A leader without the earlier entries answers each refusal with the same snapshot.
+func TestFollowerWithStaleEntriesRefusesTheEntryBehindItsSnapshot(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.sendEntry(2, 2, 1, 0)
+		p.sendEntry(2, 3, 2, 0)
+
+		for range 3 {
+			if !p.sendSnapshot(3) || p.sendEntry(3, 3, 3, 2) {
+				t.Fatal("s1 refuses the snapshot, or takes the entry")
+			}
+		}
+	})
+}
+
+// While the response is on its way, s2 may elect another leader, which commits.
+func TestVerifyLeaderCountsAResponseToAnEarlierHeartbeat(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		for {
+			call := <-p.s2.Consumer()
+			if request, isVote := call.Command.(*raft.RequestVoteRequest); isVote {
+				call.Respond(&raft.RequestVoteResponse{Term: request.Term, Granted: true}, nil)
+				continue
+			}
+			request := call.Command.(*raft.AppendEntriesRequest)
+			response := &raft.AppendEntriesResponse{Term: request.Term, Success: true}
+			if isHeartbeat := request.PrevLogEntry == 0 && request.Entries == nil; !isHeartbeat {
+				call.Respond(response, nil)
+				continue
+			}
+			read := p.s1.VerifyLeader()
+			synctest.Wait()
+
+			call.Respond(response, nil)
+
+			if err := read.Error(); err != nil {
+				t.Error(err)
+			}
+			return
+		}
+	})
+}
+
+func TestCompactingAnEmptyInmemStoreOverflows(t *testing.T) {
+	store := raft.NewInmemStore()
+
+	store.DeleteRange(0, 2)
+
+	if last, _ := store.LastIndex(); last != 1<<64-1 {
+		t.Errorf("the last index is %d", last)
+	}
+}

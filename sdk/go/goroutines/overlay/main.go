@@ -1,0 +1,113 @@
+// Command overlay writes the file for `go build -overlay` that package goroutines needs, and prints its path:
+//
+//	go build -overlay "$(go run raftframe/goroutines/overlay FOLDER)" .
+//
+// It changes copies of a few files of Go's library, in FOLDER. The installation of Go stays as it is.
+package main
+
+import (
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// The changes depend on the inside of the runtime, so each release of Go has to be tested.
+const knownRelease = "go1.26"
+
+//go:embed bubbles.go.txt
+var bubbles string
+
+// change replaces a text that its file has once. In the replacement, @ stands for that text.
+type change struct{ file, text, replacement string }
+
+var changes = []change{
+	// A bubble has random numbers of its own: for math/rand, for select, and for timers that are due together.
+	{"runtime/synctest.go", "type synctestBubble struct {", "@\n\tseed, userRandom, orderRandom uint64"},
+	{"math/rand/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
+	{"math/rand/v2/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
+	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "orderRand() % uint32(norder+1)"},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = orderRand()"},
+	// The order of a map depends only on the seed. A stream would not do: caches make their maps only once a process.
+	{"runtime/rand.go", "func rand() uint64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.seed | 1\n\t}"},
+	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i + 1)))"},
+	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+	// No goroutine is preempted because real time has passed.
+	{"runtime/proc.go", "func retake(now int64) uint32 {", "@\n\tif runsBubbles {\n\t\treturn 0\n\t}"},
+	// A goroutine may hold a mutex during a call. Those that wait for it are blocked, and starve by the bubble's clock.
+	{"runtime/runtime2.go", "return isIdleInSynctest[w]", "@ || w.isMutexWait()"},
+	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.now\n\t}"},
+}
+
+func main() {
+	path, err := run(os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "overlay:", err)
+		os.Exit(1)
+	}
+	fmt.Println(path)
+}
+
+func run(arguments []string) (string, error) {
+	if len(arguments) != 1 {
+		return "", fmt.Errorf("give one folder for the changed files")
+	}
+	folder, err := filepath.Abs(arguments[0])
+	if err != nil {
+		return "", err
+	}
+	printed, err := exec.Command("go", "env", "GOVERSION", "GOROOT").Output()
+	if err != nil {
+		return "", fmt.Errorf("go env: %w", err)
+	}
+	version, root, _ := strings.Cut(strings.TrimSpace(string(printed)), "\n")
+	return write(version, filepath.Join(root, "src"), folder)
+}
+
+// write puts the changed files of the library in source into folder, and returns the path of their list.
+func write(version, source, folder string) (string, error) {
+	if !strings.HasPrefix(version+".", knownRelease+".") {
+		return "", fmt.Errorf("goroutines need %s, not %s: install it beside yours", knownRelease, version)
+	}
+	texts := map[string]string{"runtime/bubbles.go": bubbles}
+	for _, change := range changes {
+		if _, isRead := texts[change.file]; !isRead {
+			data, err := os.ReadFile(filepath.Join(source, change.file))
+			if err != nil {
+				return "", err
+			}
+			texts[change.file] = string(data)
+		}
+		if count := strings.Count(texts[change.file], change.text); count != 1 {
+			return "", fmt.Errorf("%s of %s has %q %d times, not once", change.file, version, change.text, count)
+		}
+		replacement := strings.ReplaceAll(change.replacement, "@", change.text)
+		texts[change.file] = strings.Replace(texts[change.file], change.text, replacement, 1)
+	}
+	copies := map[string]string{}
+	for file, text := range texts {
+		path := filepath.Join(folder, strings.ReplaceAll(file, "/", "_")+".txt") // no build takes it for a package
+		copies[filepath.Join(source, file)] = path
+		if err := writeAtOnce(path, []byte(text)); err != nil {
+			return "", err
+		}
+	}
+	list, _ := json.Marshal(map[string]any{"Replace": copies}) // strings have no error
+	path := filepath.Join(folder, "overlay.json")
+	return path, writeAtOnce(path, list)
+}
+
+// writeAtOnce writes a file that another build may be reading.
+func writeAtOnce(path string, data []byte) error {
+	temporary := fmt.Sprint(path, ".", os.Getpid())
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	if err := os.WriteFile(temporary, data, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(temporary, path)
+}
