@@ -11,7 +11,7 @@ from checker import PipeSystem
 from checker.errors import UsageError
 from checker.model.system import Local
 from examples.hashicorp_raft import adapter
-from tests.unit.adapter.test_portable_suite import failures_of, fetch_or_skip, passed, run  # noqa: F401  # a fixture
+from tests.unit.adapter.test_portable_suite import failures_of, fetch_or_skip, run  # noqa: F401  # a fixture
 from tests.unit.pipes.walks import compare_runs
 
 pytestmark = pytest.mark.slow
@@ -79,5 +79,5 @@ def test_the_suite_fails_only_for_the_bugs_that_go_test_shows(run):  # noqa: F81
         "snapshots/late_snapshot",
         "snapshots/snapshot_replaces_a_conflict",
     ]
-    assert passed(results) >= 160
+    assert sum(result.verdict == "pass" for result in results.values()) >= 160
     subprocess.run(["go", "test", "."], cwd=FOLDER, check=True)
