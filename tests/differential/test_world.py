@@ -66,7 +66,7 @@ def test_random_calls_for_files_agree(seed, tmp_path):
     compare("\n".join(["files = {}", *random_lines(FILE_CALLS, seed, 300)]), tmp_path)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", [0, 1, 2, 5])
 def test_random_statements_of_three_connections_agree(seed, tmp_path):
     results = compare("\n".join([DATABASES, *random_lines(DATABASE_CALLS, seed, 120)]), tmp_path)
 

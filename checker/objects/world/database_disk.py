@@ -272,8 +272,10 @@ class DatabaseHandle(Handle):
             self._shared_slots &= ~slots
             self._exclusive_slots &= ~slots
             return OK
-        for other in self._others():
-            if slots & (other._exclusive_slots | (0 if flags & _IS_SHARED else other._shared_slots)):
+        for one in (self, *self._others()):  # its own shared lock stops it too
+            if slots & (
+                (0 if one is self else one._exclusive_slots) | (0 if flags & _IS_SHARED else one._shared_slots)
+            ):
                 return BUSY
         if flags & _IS_SHARED:
             self._shared_slots |= slots

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import asyncio
 import contextlib
+import gc
 import importlib
 import inspect
 import os
@@ -64,12 +65,16 @@ def new_space():
 
 def real_results(statements, folder):
     results, space, mask = [], new_space(), os.umask(0o022)
+    collects = gc.isenabled()
+    gc.disable()  # as in a step: it would close a connection that was dropped, at any moment
     try:
         with contextlib.chdir(folder), warnings.catch_warnings(action="ignore"):
             asyncio.run(run_statements(statements, space, results))
             space.clear()
     finally:
         os.umask(mask)
+        if collects:
+            gc.enable()
     return results
 
 
