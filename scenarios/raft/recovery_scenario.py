@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
+from typing import Any, cast
 
 from checker.model.state_space import Action, LocalEvent
+from checker.raft.unbounded.recovery import CHANGE, COMMIT, JOINT, LEADERLESS, LOGS, READ, READS
+from checker.search.phases.findings import FAULTS_END
 from checker.search.report import Counterexample
 from scenarios.language.layout import split_lines
 from scenarios.language.loader import load
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import headers_of, replayable_events_of
+from scenarios.runner.counterexample import headers_of, replay, replayable_events_of
 from scenarios.runner.dialect import Dialect, Handlers
 from scenarios.runner.endless_file import EndlessFile
 from scenarios.runner.execution import execute_instance
@@ -30,48 +34,94 @@ def recovery_scenario(
     """Return a scenario in which the cluster of *failure* does not recover. Raise ValueError if none is found.
 
     After the faults, the scenario lets the cluster run by its own timers. These may pick another leader than the search
-    did. If the cluster then recovers, the next attempt keeps more of the search's events.
+    did. If the cluster then recovers, the next attempt keeps more of the search's events. The last one repeats the
+    search's own loop.
     """
     assert failure.trace.violation is not None, "a counterexample has one"
-    before, calm_from = tuple(given), int(failure.trace.about["faults end after step"])
+    before, calm_from = tuple(given), int(failure.trace.about[FAULTS_END])
     calm = failure.schedule[calm_from:]
     ending = [action for action in calm if isinstance(action, LocalEvent) and action.kind in ("crash", "restart")]
-    checks = tuple(_recovery_checks(setup, failure))
-    for actions in ((*failure.schedule[:calm_from], *ending), failure.schedule):
-        events = replayable_events_of(setup, actions, given=before)
+    whole = replayable_events_of(setup, failure.schedule, given=before)
+    checks = tuple(_recovery_checks(setup, failure, calm, whole))
+    file = partial(
+        EndlessFile, setup=setup, violation=failure.trace.violation, headers={**headers, **headers_of(setup, place)}
+    )
+    for events in (replayable_events_of(setup, (*failure.schedule[:calm_from], *ending), given=before), whole):
         for losses in ((), ("try drop any",)):
-            example = EndlessFile(
-                setup=setup,
-                events=events,
-                violation=failure.trace.violation,
-                headers={**headers, **headers_of(setup, place)},
-                loop=len(events),
-                checks=(*_releases(events), *losses, *checks),
-            )
+            example = file(events=events, loop=len(events), checks=(*_ends_of_faults(setup, events), *losses, *checks))
             if _fails(example, place, handlers):
                 return example
+    # Mended code would leave the loop before any change, and nothing would ask for one.
+    if failure.trace.about["demand"] != CHANGE and (condition := _condition(setup, failure, whole)) is not None:
+        loop = len(replayable_events_of(setup, failure.schedule[: failure.trace.loop], given=before))
+        example = file(events=whole, loop=loop, checks=(f"eventually always {condition}",))
+        if _fails(example, place, handlers):
+            return example
     raise ValueError("with the timers of a scenario, the cluster recovers")
 
 
-def _releases(events: Sequence[ReplayableEvent]) -> list[str]:
-    held = dict.fromkeys(event.server for event in events if event.verb == "disk")
-    return [f"try disk {server} release" for server in held]
+def _ends_of_faults(setup: Dialect, events: Sequence[ReplayableEvent]) -> Iterator[str]:
+    """Yield the lines that release held disks, and start the spare servers that have been running in the search."""
+    for server in dict.fromkeys(event.server for event in events if event.verb == "disk"):
+        yield f"try disk {server} release"
+    parts, acting = getattr(setup, "parts", None), {event.server for event in events}
+    spares = parts.joining if parts is not None and parts.are_spares_running else ()
+    yield from (f"start {server}" for server in spares if server not in acting)
 
 
-def _recovery_checks(setup: Dialect, failure: Counterexample) -> Iterator[str]:
-    """Yield the lines that demand what the search has demanded."""
+def _recovery_checks(
+    setup: Dialect, failure: Counterexample, calm: Sequence[Action], events: Sequence[ReplayableEvent]
+) -> Iterator[str]:
+    """Yield the lines that demand what the search has demanded, in its order. *calm* are its last actions."""
+    demand, system = failure.trace.about["demand"], cast(Any, failure.space.system)
     yield "eventually always one leader within 5s"
-    yield f"client c9 {_first_command(failure.space.system)} as afterwards"
+    if demand in (COMMIT, JOINT):  # a command could hide these
+        yield f"eventually {_condition(setup, failure, events)} within 10s"
+        return
+    yield f"client c9 {_words(setup, system, next(iter(getattr(system, 'requests', ())), 'command'))} as afterwards"
     yield "eventually afterwards is ok within 10s"
     for client in _retrying_clients(failure.schedule):
         yield f"client {client} again {client}#1 => ok"
-    members = failure.trace.about.get("members", "")
-    yield f"eventually logs match {members} within 10s".replace("  ", " ")
+    yield f"eventually {_logs_match(failure)} within 10s"
+    meanings = system.reader.events
+    asked = [(one, meanings[one.kind]) for one in calm if isinstance(one, LocalEvent) and one.kind in meanings]
+    if demand == READ:
+        reads = [action for action, meaning in asked if meaning.name == "read"][:READS]
+        for number, read in enumerate(reads, start=1):
+            yield f"client c{9 + number} {_words(setup, system, read.kind)} via {read.actor} as read{number}"
+        yield from (f"eventually read{number} is ok within 10s" for number in range(1, len(reads) + 1))
+    elif demand == CHANGE:
+        changes = (f"{one.name} {' '.join(one.servers)}" for _, one in asked if one.name in ("add", "remove"))
+        for change in dict.fromkeys(changes):
+            yield from (f"try reconfigure {change}", "advance 1s")
+        yield f"eventually {_condition(setup, failure, events)} within 10s"
 
 
-def _first_command(system: object) -> str:
-    requests = getattr(system, "requests", None)
-    return str(next(iter(requests.values())).text) if requests else "x"
+def _condition(setup: Dialect, failure: Counterexample, events: Sequence[ReplayableEvent]) -> str | None:
+    """Return the condition on servers that stands for the demand of *failure*, or None if a client has to ask."""
+    demand = failure.trace.about["demand"]
+    if demand in (JOINT, CHANGE):
+        leader = failure.trace.about["waiting"]
+        voters = setup.field(leader, replay(setup, events, properties=()).cluster.servers[leader], "config")
+        halves = cast(Any, voters if demand == JOINT else [voters])
+        return f"leader.config != [{' | '.join(' '.join(half) for half in halves)}]"
+    return {
+        LEADERLESS: "one leader",
+        COMMIT: "leader.commit == leader.last or leader.last_term != leader.term",
+        LOGS: _logs_match(failure),
+    }.get(demand)
+
+
+def _logs_match(failure: Counterexample) -> str:
+    return f"logs match {failure.trace.about.get('members', '')}".strip()
+
+
+def _words(setup: Dialect, system: object, kind: str) -> str:
+    """Return the words with which a line sends the request *kind*."""
+    request = getattr(system, "requests", {}).get(kind)
+    if request is None:
+        return "x" if kind == "command" else kind
+    return cast(str, cast(Any, setup).parts.in_a_line(request.text))
 
 
 def _retrying_clients(actions: Iterable[Action]) -> Iterable[str]:

@@ -145,12 +145,9 @@ class BuiltInReplayer(RaftReplayer):
         return request_event(client, again or written_command(str(request.operation)), name, request.serial)
 
     def _client_and_words(self, kind: str) -> tuple[str, str]:
-        """Return the client of the request *kind*, and its command as a line writes it.
-
-        The requests of a scenario have such words already. Those of the command line have the command itself.
-        """
+        """Return the client of the request *kind*, and its command as a line writes it."""
         client, _, text = kind.partition("client ")[2].partition(" ")  # as checker.raft.system.Request names it
-        return client, written_command(text) if text in self.cluster.parts.commands else text
+        return client, self.cluster.parts.in_a_line(text)
 
 
 def _is_about_connections(action: Action) -> bool:

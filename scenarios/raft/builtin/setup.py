@@ -34,6 +34,7 @@ from scenarios.language.terms import Node, Selector
 from scenarios.language.tree import Statement, walk_all
 from scenarios.raft.checks import first_word
 from scenarios.raft.clock import ScenarioTiming
+from scenarios.raft.reader import written_command
 from scenarios.raft.tree import Client, Reconfigure, Start, VaryRequest
 from scenarios.runner.dialect import Overrides
 from scenarios.runner.errors import SetupError
@@ -85,6 +86,13 @@ class RaftParts:
             own_states=self.own_states,
             lost_disks=lost_disks,
         )
+
+    def in_a_line(self, text: str) -> str:
+        """Return the *text* of a search's request as a line writes it.
+
+        The requests of a scenario have such words already. Those of the command line have the command itself.
+        """
+        return written_command(text) if text in self.commands else text
 
     def problem_in(self, mode: str) -> str | None:
         """Return the first part of the setup that *mode* does not support, or None.

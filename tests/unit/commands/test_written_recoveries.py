@@ -1,0 +1,54 @@
+"""A cluster that does not recover is written as a scenario, which fails for each demand and passes on mended rules."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+RULES = """
+from raftframe import Command, StandardStateMap
+
+class NeverCommitsTheNoOp:
+    def may_commit(self, state, index):
+        return isinstance(state.log.at(index).command, Command) and super().may_commit(state, index)
+
+class StaysJoint:
+    def leaves_joint_automatically(self, state):
+        return False
+
+class AnswersNoRead:
+    def may_answer(self, state, read):
+        return False
+
+class RefusesChanges:
+    def last_change_is_committed(self, state):
+        return False
+
+class Rules(StandardStateMap):
+    def __init__(self, app, options=None):
+        super().__init__(app, options, mixin=MIXIN)
+"""
+
+
+@pytest.mark.parametrize(
+    ("mixin", "options", "demand"),
+    [
+        ("NeverCommitsTheNoOp", [], "commit"),
+        pytest.param("StaysJoint", ["--option", "membership=on"], "joint", marks=pytest.mark.slow),
+        pytest.param("AnswersNoRead", ["--option", "linearizable_reads=on"], "read", marks=pytest.mark.slow),
+        pytest.param("RefusesChanges", ["--option", "membership=on"], "change", marks=pytest.mark.slow),
+    ],
+)
+def test_the_scenario_fails_until_the_rules_are_mended(call, mixin, options, demand):
+    Path(f"stuck_{demand}.py").write_text(RULES.replace("MIXIN", mixin), encoding="utf-8")
+    files = "--write", "stuck.scenario", "--trace", "stuck.json"
+
+    _code, _out, errors = call("check", "--state-map", f"stuck_{demand}.py:Rules", "--workers", "1", *options, *files)
+
+    assert json.loads(Path("stuck.json").read_text(encoding="utf-8"))["about"]["demand"] == demand
+    assert Path("stuck.scenario").exists(), errors
+    assert call("run", "stuck.scenario")[0] == 1
+    code, out, _errors = call("run", "stuck.scenario", "--mutant", "none")
+    assert code == 0, out
