@@ -6,7 +6,7 @@ from random import Random
 from typing import Any
 
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.unbounded.recovery import Calm, FaultEnding
+from checker.raft.unbounded.recovery import DEMANDS, Calm, FaultEnding
 from checker.raft.unbounded.reigns import Reigns
 from checker.search.phases.guide import Stuck
 from checker.search.phases.phase import Style
@@ -20,10 +20,11 @@ class RaftGuide(RaftHints):
         """Draw the habits of a run of reigns."""
         return Reigns(self, run)
 
-    def draw_ending(self, random: Random) -> FaultEnding:
-        """Return an ending. In half of them, one server is gone for good."""
-        gone = random.randrange(len(self.reader.names)) if random.random() < 0.5 else None
-        return FaultEnding(loses_messages=random.random() < 0.7, gone=gone, seed=random.getrandbits(32))
+    def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
+        """Return an ending. In half of the last ones, one server is gone for good. Earlier ones demand less."""
+        gone = random.randrange(len(self.reader.names)) if is_last and random.random() < 0.5 else None
+        demands = DEMANDS if is_last else random.choice((1, 2))
+        return FaultEnding(random.random() < 0.7, gone, random.getrandbits(32), demands)
 
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand a leader, commits, answers and equal logs."""

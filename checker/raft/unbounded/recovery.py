@@ -25,8 +25,9 @@ from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.phase import MOST_MESSAGES
 from checker.search.phases.run import LOCAL, Move, SampledRun
 
+DEMANDS: Final = 4
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
-MOST_IDLE_MOVES: Final = 100  # for each server and turn; messages that never cease make rounds long
+MOST_IDLE_MOVES: Final = 200  # for each turn; messages that never cease make rounds long
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
 LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
     "leader",
@@ -41,12 +42,13 @@ LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
 
 class FaultEnding(NamedTuple):
     """The way in which the faults end. `gone` is the place of a server that never comes back, if the others can do
-    without it. `seed` decides all further choices.
+    without it. `seed` decides all further choices. Only the first so many `demands` are made.
     """
 
     loses_messages: bool
     gone: int | None
     seed: int
+    demands: int = DEMANDS
 
 
 class Lack(NamedTuple):
@@ -80,6 +82,7 @@ class Calm:
         self._servers = [server for server in range(len(run.states)) if server not in self._gone]
         self._heard: set[int] = set()
         self._turn = 0
+        self._unrest: tuple[int, int] | None = None  # the first moves of messages that have not ceased since
         self._served = -1  # the term in which a command was answered
         self._requests: dict[object, _Request] = {}
         self._last_move = len(run.moves) + MOST_MOVES
@@ -97,17 +100,15 @@ class Calm:
     def problem(self) -> Stuck | None:
         """Return how the cluster is stuck, or None if it recovers. Raise Inconclusive if it never comes to rest."""
         run = self._run
+        habits = run.random, run.choice_rate, run.checks.is_patient
         run.random, run.choice_rate, run.checks.is_patient = Random(self._ending.seed), 0.0, True
         try:
             self._end_faults()
-            self._achieve(self._quiet_lack)
-            for demand in self._guide.demands:
-                self._achieve(partial(self._ask_leader, demand, demand))
-            self._achieve(self._agreement_lack)
-            self._read()
-            self._change_members()
+            for demand in (self._commit, self._serve, self._read, self._change_members)[: self._ending.demands]:
+                demand()
         except _IsStuck as stuck:
             return self._stuck(stuck.lack, stuck.rounds)
+        run.random, run.choice_rate, run.checks.is_patient = habits
         return None
 
     def _end_faults(self) -> None:
@@ -117,7 +118,7 @@ class Calm:
         for server in (*self._gone, *(self._leaders() if has_lost_a_disk else ())):
             run.happen(server, "crash")
         if self._ending.loses_messages:
-            run.lose_all()
+            run.lose_flight()
         for server in self._servers:
             if not self._view(server).is_up and not run.happen(server, "restart"):
                 raise Inconclusive
@@ -156,7 +157,7 @@ class Calm:
             if is_quiet:
                 self._fire_timers(idle_rounds=len(rounds) - 1)
             rounds = [*rounds, len(run.moves)] if progress == (progress := self._progress()) else [len(run.moves)]
-            is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * count * self._turns
+            is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
             if len(rounds) > self._turns * count + 2 or is_busy:
                 raise _IsStuck(lack, rounds)
             if len(run.moves) > self._last_move:
@@ -171,15 +172,17 @@ class Calm:
 
     def _settle(self, backlog: int = 0) -> bool:
         """Let everything happen that needs no timer. Return False if it goes on long after a *backlog* of messages."""
-        run, waiting = self._run, self._run.sent
+        run, waiting, first = self._run, self._run.sent, len(self._run.moves)
         for _ in range(MOST_MESSAGES * len(run.states) + 4 * backlog):
             if not waiting and not self._work():
+                self._unrest = None
                 return True
             parcel = waiting.pop(0) if waiting else None
             if parcel is not None and parcel.target not in self._gone and run.deliver_in_turn(parcel):
                 sender = self._view(parcel.source)
                 if sender.role == LEADER and sender.term == self._view(parcel.target).term:
                     self._heard |= {parcel.target} if self._guide.is_serving(parcel.source, sender) else set()
+        self._unrest = self._unrest or (first, len(run.moves))
         return False
 
     def _work(self) -> bool:
@@ -209,6 +212,14 @@ class Calm:
         self._settle()
 
     # Demands
+
+    def _commit(self) -> None:
+        self._achieve(self._quiet_lack)
+
+    def _serve(self) -> None:
+        for demand in self._guide.demands:
+            self._achieve(partial(self._ask_leader, demand, demand))
+        self._achieve(self._agreement_lack)
 
     def _quiet_lack(self, leader: int) -> Lack | None:
         """A leader without an entry of its own term may wait for a command (Raft §5.4.2)."""
@@ -330,10 +341,13 @@ class Calm:
         )
 
     def _loop(self, rounds: Sequence[int]) -> tuple[int, int]:
-        """Return the first stretch of moves that only repeats from then on, as far as kinds and servers tell."""
-        first, moves = rounds[0], self._run.moves
-        signs = [self._sign(move) for move in moves[first : rounds[-1]]]
-        best = max(0, rounds[-2] - first), len(signs)
+        """Return the first stretch of moves that only repeats from then on, as far as kinds and servers tell.
+
+        If messages never cease, each heartbeat adds to them. The loop is then that of the first such messages.
+        """
+        first, last = self._unrest or (rounds[0], rounds[-1])
+        signs = [self._sign(move) for move in self._run.moves[first:last]]
+        best = (0, len(signs)) if self._unrest else (rounds[-2] - first, len(signs))
         for period in range(1, len(signs) // 2 + 1):
             start = len(signs) - period
             while start > 0 and signs[start - 1] == signs[start - 1 + period]:

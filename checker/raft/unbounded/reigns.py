@@ -12,13 +12,14 @@ from typing import Final
 
 from checker.model.system import EventKind
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView
+from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView, has_majority
 from checker.search.phases.phase import MOST_MESSAGES, TRIES, Links, Style
 from checker.search.phases.run import SampledRun
 
-REIGN_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10))
-"""In phases. Logs diverge in short reigns, and snapshots and changes of members need long ones."""
+REIGN_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10), (8, 16, 32))
+"""In phases. Logs diverge in short reigns, and a follower falls far behind only in long ones."""
 ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
+CHANGES: Final = ("add", "remove", "demote", "change_voters")
 AT_ANY_SERVER: Final = frozenset({"timeout", "expire", "crash", "restart", None})  # None: an event of this Raft alone
 AT_FOLLOWERS_TOO: Final = frozenset({"read", "compact"})
 
@@ -28,7 +29,12 @@ class Reigns(Style):
 
     blind_rate: that a phase knows nothing of reigns. Those find what nobody has thought of.
     disturb_rate: that something happens in the middle of an election.
+    rival_rate: that a second server stands in the same term.
+    burst_rate: that a leader gets a further event before the messages of the last one have arrived.
     visit_rate: that a phase goes to a deposed leader, which most runs would otherwise leave alone.
+
+    A run may have a *chore*: an event that some servers are likely to have before each phase, as those do that compact
+    their log after every few entries. Drawn singly, it seldom meets the one server at which it matters.
     """
 
     guide: RaftHints
@@ -39,6 +45,12 @@ class Reigns(Style):
         self.blind_rate = choice((0.0, 0.15, 0.4, 1.0))
         self.disturb_rate = choice((0.0, 0.2, 0.6))
         self.visit_rate = choice((0.1, 0.3, 0.6))
+        self.rival_rate = choice((0.0, 0.1, 0.5))
+        self.burst_rate = choice((0.0, 0.3, 0.6))
+        chores = [kind for meaning in ("compact", "compact", "read", "crash") for kind in guide.kinds_of(meaning)[:1]]
+        self._chore = run.rules.kinds[choice(chores)] if chores and self.random.random() < 0.12 * len(chores) else None
+        self._chore_rate = choice((0.15, 0.5)) * (0.3 if self._chore and self._chore.name == "crash" else 1.0)
+        self._chore_at = [one for one in self.actors if self.random.random() < 0.5]
         self._lengths = choice(REIGN_LENGTHS)
         self._term, self._left = -1, 0  # the newest reign, and the phases that it has left
         self._voters: list[int] = []  # that have elected the leader
@@ -54,6 +66,9 @@ class Reigns(Style):
 
     def phase(self) -> None:
         """Continue the run by an event at its newest leader or at a deposed one, or by the next election."""
+        for server in self._chore_at if self._chore else ():
+            if self._chore is not None and self.random.random() < self._chore_rate:
+                self.begin_at(server, self._chore)
         random, leaders = self.random, self.leaders()
         if leaders and self.view(leaders[-1]).term != self._term:
             self._term, self._left = self.view(leaders[-1]).term, random.choice(self._lengths)
@@ -69,6 +84,36 @@ class Reigns(Style):
             self._rule(leaders[-1])
         else:
             self._elect(leaders[-1:])
+
+    def seems_stuck(self) -> bool:
+        """Check whether a leader has entries on a majority that it has not committed, and no answer is on its way."""
+        for leader in self.leaders()[-1:]:
+            view = self.view(leader)
+            if view.commit < view.log.last_index and view.log.last_term == view.term:
+                end, names = (view.log.last_index, view.term), self.guide.reader.names
+                holders = [names[one] for one in self.actors if self.view(one).log.has(*end)]
+                awaited = {*holders}.intersection(self.guide.reader.voters(view).members)
+                is_waiting = any(
+                    parcel.target == leader and names[parcel.source] in awaited for parcel in self.run.flight
+                )
+                return not is_waiting and has_majority(holders, self.guide.reader.voters(view))
+        return False
+
+    def draw_kind(self) -> EventKind | None:
+        """Draw each change of members as often as any other, although a joint one has many more kinds.
+
+        Most changes that would change nothing are drawn again.
+        """
+        kind = super().draw_kind()
+        if kind is None or self.guide.meaning(kind.name) not in CHANGES:
+            return kind
+        meaning = self.random.choice([one for one in CHANGES if self.guide.kinds_of(one)])
+        kinds = self.guide.kinds_of(meaning)
+        for leader in self.leaders()[-1:] if meaning != "change_voters" and self.random.random() < 0.8 else ():
+            voters = self.guide.electorates(self.view(leader))[0]
+            fitting = (one for one in self.actors if (one in voters) != (meaning == "add"))
+            kinds = [name for one in fitting for name in self.guide.kinds_of(meaning, one)] or kinds
+        return self.run.rules.kinds[self.random.choice(kinds)]
 
     # Blind phases
 
@@ -96,6 +141,8 @@ class Reigns(Style):
         if random.random() < self.old_rate:
             self.old_messages(random.choice((leader, random.choice(self.actors))))
         self._event_at(leader, is_alone=False)
+        while random.random() < self.burst_rate and self._event_at(leader, is_alone=False):
+            self.flow({*self.closed, *self.ailing}, random.choice((0, 0, 1, 2)))
         if random.random() < self.old_rate / 2:
             self.old_messages(leader)
         self.spread()
@@ -181,22 +228,52 @@ class Reigns(Style):
         for server in voters:
             if self.view(server).role == DOWN:
                 run.happen(server, "restart")
-        has_begun = bool(leaders) and random.random() < 0.4 and self._hand_over(leaders[0], candidate)
+        self._depose(candidate)
+        has_begun = bool(leaders) and random.random() < 0.3 and self._hand_over(leaders[0], candidate)
         is_disturbed = random.random() < self.disturb_rate
         for _ in range(ATTEMPTS):
             self._voters = self._reached = voters
             self.closed = self._apart(voters)
             if not has_begun and not self._stand(candidate, voters):
                 return
+            if random.random() < self.rival_rate:
+                self._contest(candidate, [one for one in self.actors if one not in voters])
             if self._wins(candidate, voters, leaders if is_disturbed else None):
-                if random.random() < self.old_rate:
-                    self.old_messages(candidate)
-                if random.random() < 0.45:
-                    self._reach(candidate)
-                self.spread()
+                self._take_office(candidate)
                 return
             has_begun = False
             voters = [spares[0] if spares and one in leaders else one for one in voters]  # a leader may ignore it
+
+    def _depose(self, server: int) -> None:
+        """End the reign of *server*, if it has one: by a message of a later term, or else by a restart.
+
+        A server that leads a second time meets the answers to its first reign, and brings back entries that were lost.
+        """
+        run, view = self.run, self.guide.view
+        term = self.view(server).term
+        later = [one for one in run.flight if one.target == server and view(one.sender).term > term]
+        if self.view(server).role == LEADER and later and self.random.random() < 0.5:
+            run.deliver(later[0])
+            self.work(server)
+        if self.view(server).role == LEADER and run.happen(server, "crash"):
+            run.happen(server, "restart")
+
+    def _contest(self, candidate: int, others: Sequence[int]) -> None:
+        """Let one of *others* stand in the term of *candidate*. Its requests stay in flight."""
+        for rival in self.shuffled(others)[:1]:
+            for _ in range(min(ATTEMPTS, max(1, self.view(candidate).term - self.view(rival).term))):
+                self._stand(rival, ())
+
+    def _take_office(self, leader: int) -> None:
+        """Let the new *leader* meet old messages or a first event before anybody knows of it. Then it sends."""
+        random = self.random
+        if random.random() < 0.6:
+            self._reach(leader)
+        if random.random() < self.old_rate:
+            self.old_messages(leader)
+        if random.random() < self.burst_rate:
+            self._event_at(leader, is_alone=True)
+        self.spread()
 
     def _draw_election(self, leaders: list[int]) -> tuple[int | None, list[int], list[int]]:
         """Return a candidate, its voters, and the other voters of its configuration.
@@ -215,7 +292,7 @@ class Reigns(Style):
         halves = electorates if random.random() < 0.7 else [order]  # a bug may be content with one majority of all
         needed = {one for half in halves for one in [at for at in order if at in half][: len(half) // 2 + 1]}
         voters = order if random.random() < 0.15 else [one for one in order if one in needed]
-        able = [one for one in self.shuffled(voters) if one not in leaders]
+        able = [one for one in self.shuffled(voters) if one not in leaders or random.random() < 0.2]
         if dissenter in able or not able:
             return dissenter if able else None, voters, []
         candidate = able[0] if random.random() < 0.15 else max(able, key=lambda one: freshness(views[one]))
@@ -255,7 +332,7 @@ class Reigns(Style):
 
     def _hand_over(self, leader: int, successor: int) -> bool:
         """Let *leader* transfer its leadership, until *successor* stands. Return False if it does not."""
-        if not self.run.happen(leader, f"transfer to {self.run.rules.actors[successor]}"):
+        if leader == successor or not self.run.happen(leader, f"transfer to {self.run.rules.actors[successor]}"):
             return False
         self.work(leader)
         self.flow(self._apart((leader, successor)), MOST_MESSAGES, lambda: self.view(successor).role != FOLLOWER)

@@ -105,6 +105,11 @@ class Checks:
         """The state of each monitor."""
         return self._histories
 
+    @property
+    def has_given_up(self) -> bool:
+        """True if a monitor has had too many open calls, and sees no further step."""
+        return any(history is _CROWDED for history in self._histories)
+
     def fork(self, states: Sequence[State]) -> Checks:
         """Return a copy for a run whose actors keep their states."""
         other = Checks.__new__(Checks)

@@ -89,8 +89,8 @@ class Guide(Hints):
         has_budgets = all(space.bounds.of(budget) >= NO_BOUND for budget in self.needed_to_recover())
         return self.tests_recovery and is_free and has_budgets
 
-    def draw_ending(self, random: Random) -> Any:
-        """Return a way to end the faults, for `recovery_problem`."""
+    def draw_ending(self, random: Random, *, is_last: bool) -> Any:
+        """Return a way to end the faults, for `recovery_problem`. Unless it *is_last*, they will begin again."""
 
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """End the faults of *run*, and continue it. Return how it is stuck then, or None. Raise Inconclusive.

@@ -20,7 +20,9 @@ from checker.search.phases.run import Parcel, SampledRun
 T = TypeVar("T")
 Links: TypeAlias = Collection[tuple[int, int]]
 
-RUN_LENGTHS: Final = (8, 16, 32, 32, 64)  # in phases; short runs try many beginnings, and long ones pile up history
+STORMS: Final = ((8,), (16,), (32,), (64,), (4, 4, 4, 4), (8, 8, 8), (16, 16))
+"""The phases of a run between two tests of recovery. Long storms pile up history. A stuck system is often freed by the
+next fault, so only short ones show it."""
 MOST_MESSAGES: Final = 25  # for each actor in one phase; it ends exchanges that never cease
 MOST_OLD: Final = 12  # old messages in one phase; more would be mostly ignored, and crowd out new events
 TRIES: Final = 12  # of events, until one is possible
@@ -61,6 +63,7 @@ class Style:
         self.crash_rate = choice((0.0, 0.0, 0.0, 0.03, 0.15)) if guide.background else 0.0
         run.choice_rate = choice((0.05, 0.3, 1.0))  # a node that pauses or loses writes in every step gets nowhere
         self.closed: Links = ()
+        self.ailing: Links = ()
         self.slow = self._draw_slow()
 
     def _draw_weights(self) -> list[float]:
@@ -81,10 +84,15 @@ class Style:
 
     # Phases
 
-    def take_phases(self, count: int | None = None) -> None:
-        """Continue the run by *count* phases, or by a random number of them."""
+    def draw_storms(self) -> Sequence[int]:
+        """Return the number of phases before each test of recovery."""
+        return self.random.choice(STORMS)
+
+    def take_phases(self, count: int) -> None:
+        """Continue the run by *count* phases, or until a test of recovery is due."""
         idle, moves = 0, self.run.moves
-        for _ in range(count or self.random.choice(RUN_LENGTHS)):
+        self.ailing = self._draw_ailing()
+        for _ in range(count):
             before = len(moves)
             if self.random.random() >= self.linger_rate:
                 self.run.sent.clear()
@@ -92,8 +100,21 @@ class Style:
                 self.slow = self._draw_slow()
             self.phase()
             idle = 0 if len(moves) > before else idle + 1
-            if idle == MOST_IDLE and not self._anything():
+            if (idle >= MOST_IDLE and not self._anything()) or self.seems_stuck():
                 return
+
+    def seems_stuck(self) -> bool:
+        """Check whether the faults should end now, because the next event might hide that the system is stuck."""
+        return False
+
+    def _draw_ailing(self) -> Links:
+        """Return the links that are slow for a whole storm: none, or those from one actor, or those to it.
+
+        The others then have a wrong idea of that actor for a long time. Links that change with each phase heal it.
+        """
+        one, others = self.random.choice(self.actors), self.actors
+        outward, inward = ({(one, other) for other in others}, {(other, one) for other in others})
+        return self.random.choice(((), (), (), outward, outward, inward)) if len(others) > 2 else ()
 
     def phase(self) -> None:
         """Continue the run by one phase."""
@@ -200,6 +221,7 @@ class Style:
         run, random = self.run, self.random
         again = run.arrived if run.may_spend(DUPLICATES) and random.random() < 0.6 else ()
         pool = [one for one in (*again, *run.flight) if one.target == target and (fits is None or fits(one))]
+        pool = [one for one in pool if (one.source, target) not in self.ailing]
         if not pool:
             return
         if random.random() < 0.5:
@@ -216,7 +238,9 @@ class Style:
         """Deliver all that follows from the last events, or only a few messages."""
         count = len(self.actors)
         is_complete = self.random.random() < self.complete_rate
-        self.flow(self.closed, MOST_MESSAGES * count if is_complete else self.random.randrange(3 * count))
+        self.flow(
+            {*self.closed, *self.ailing}, MOST_MESSAGES * count if is_complete else self.random.randrange(3 * count)
+        )
 
     def flow(self, closed: Links, most: int, until: Callable[[], bool] | None = None, *, is_sure: bool = False) -> None:
         """Deliver at most so many of the latest messages, except on *closed* links. None is delayed if *is_sure*."""

@@ -237,6 +237,10 @@ class SampledRun:
     def lose_all(self) -> None:
         """Make sure that no message that was sent so far arrives, as far as messages can be lost."""
         self.arrived.clear()
+        self.lose_flight()
+
+    def lose_flight(self) -> None:
+        """Lose the messages in flight, as far as messages can be lost."""
         if self.rules.is_ordered:
             while self.flight and self.may_spend(DROPS):
                 self._lose(next(iter(self.flight)))

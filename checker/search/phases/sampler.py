@@ -25,7 +25,7 @@ from checker.search.phases.run import ARRIVAL, Found, Move, MoveCounts, RunEnds,
 from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect, check_rules
 from checker.search.phases.variants import Mode, Question, Variant, Variants, Variation
 
-RECOVERY_SHARE: Final = 0.25  # of the moves; a test that never comes to rest would otherwise take all the time
+RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
 WARNINGS_EVERY: Final = 8  # runs; their rules read every message, which would halve the speed
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
 FIRST_AUDIT, AUDIT_FACTOR, AUDITED_MOVES = 2, 4, 100
@@ -185,8 +185,11 @@ class Sampler:
         variant.users += 1
         try:
             run.begin()
-            variant.guide.style(run).take_phases()
-            self._test_recovery(variant, run, mode)
+            style = variant.guide.style(run)
+            storms = style.draw_storms() if self._tests_recovery else [sum(style.draw_storms())]
+            for left, phases in zip(reversed(range(len(storms))), storms, strict=True):
+                style.take_phases(phases)
+                self._test_recovery(variant, run, mode, is_last=not left)
         except Found as found:
             moves = tuple(found.run.moves)
             self._suspects.append(
@@ -238,16 +241,17 @@ class Sampler:
         if rules := [rule for rule in guide.warnings if rule.name not in left_out]:
             check_rules(run, rules, on_broken)
 
-    def _test_recovery(self, variant: Variant, run: SampledRun, mode: Mode) -> None:
+    def _test_recovery(self, variant: Variant, run: SampledRun, mode: Mode, *, is_last: bool) -> None:
+        """End the faults for a while, or for good. Raise RunEnds if the run should not go on after that."""
         is_due = self._recovery_moves <= RECOVERY_SHARE * self._counts.moves
         if not self._tests_recovery or RECOVERS in self._muted or not is_due or run.checks.is_pruned:
             return
-        moves, ending = tuple(run.moves), variant.guide.draw_ending(run.random)
+        moves, ending = tuple(run.moves), variant.guide.draw_ending(run.random, is_last=is_last)
         try:
             stuck = variant.guide.recovery_problem(run, ending)
         except Inconclusive:
             self._own.inconclusive += 1
-            return
+            raise RunEnds from None
         finally:
             self._recovery_moves += len(run.moves) - len(moves)
         if stuck is None:
@@ -256,6 +260,8 @@ class Sampler:
             self._warned |= {stuck.demand} if stuck.is_excused else set()
             suspect = Suspect(variant=variant, name=RECOVERS, reason=stuck.reason, moves=moves, mode=mode)
             self._suspects.append(evolve(suspect, ending=ending, stuck=stuck))
+        if stuck is not None or run.checks.has_given_up:
+            raise RunEnds
 
     def _audit(self, variant: Variant, moves: tuple[Move, ...]) -> None:
         counts = MoveCounts()
