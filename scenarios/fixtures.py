@@ -8,8 +8,9 @@ fails gets a page with the run of each cluster, as a scenario does.
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable, Generator, Iterator, Sequence
-from functools import cache
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 import pytest
@@ -71,6 +72,26 @@ def _problems_in(result: InstanceResult) -> list[str]:
     return []
 
 
+def _problems_on_threads(cluster: WatchedCluster, checks_history: bool) -> list[str]:
+    """Return the violated properties, and why the answers to `submit` are not linearizable."""
+    from checker.errors import EmptyPassWarning
+    from scenarios.raft.clients import problem_in
+    from scenarios.runner.errors import Undecided
+
+    problems = [f"{one.property}: {one.reason}" for one in cluster.violations]
+    if problems or not checks_history:
+        return problems
+    history = cluster.history()
+    try:
+        if history is None:
+            raise Undecided("linearizable is not checked: the calls of `submit` are not all that the servers got")
+        problem = problem_in(history, cluster.states.app)
+    except Undecided as error:
+        warnings.warn(f"raftframe: this pass says little: {error}", EmptyPassWarning, stacklevel=1)
+        return []
+    return [] if problem is None else [f"linearizable: {problem}"]
+
+
 def _attach_traces(error: BaseException, runs: Sequence[_WatchedRun]) -> BaseException:
     """Put the traces where `checker.views.pages` looks for them."""
     vars(error).update({f"raftframe_trace_{number}": run.trace() for number, run in enumerate(runs)})
@@ -124,7 +145,7 @@ def pausing_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Wa
     def make(servers: int | Sequence[str] = 3, states: StandardStateMap | None = None, **others: Any) -> WatchedCluster:
         cluster = WatchedCluster(servers, states or StandardStateMap(RecordingApp()), **others)
         clusters.append(cluster)
-        runs.append(_WatchedRun(lambda: [f"{one.property}: {one.reason}" for one in cluster.violations], cluster.trace))
+        runs.append(_WatchedRun(partial(_problems_on_threads, cluster, "properties" not in others), cluster.trace))
         return cluster
 
     yield make

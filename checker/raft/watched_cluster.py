@@ -8,11 +8,14 @@ it is called after the messages have left.
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
+from concurrent.futures import Future
+from itertools import count
 from typing import Any, cast
 
 from attrs import evolve, frozen
 
+from checker.linearizability.calls import ClientCall
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
@@ -22,14 +25,14 @@ from checker.traces.property_monitor import PropertyMonitor
 from checker.traces.recorder import MessagesInFlight, Recorder
 from checker.traces.recording import describe_message
 from checker.traces.trace import StepKind, Trace, Violation
-from raftframe import DurableState, ServerState, StandardStateMap
+from raftframe import Command, DurableState, ServerState, StandardStateMap
 from raftframe.api.storage import StorageError
 from raftframe.batches import CompletedStep
 from raftframe.clusters.pausing import PausingCluster
-from raftframe.effects import Reply, SendMessage
+from raftframe.effects import Done, Outcome, Redirected, Refused, Reply, SendMessage
 from raftframe.event_log import EventLog
-from raftframe.events import MessageReceived
-from raftframe.ids import ServerId
+from raftframe.events import ClientRequest, ClientRequests, MessageReceived
+from raftframe.ids import ClientId, ServerId
 from raftframe.storage.memory import MemoryLogStore
 
 
@@ -61,6 +64,37 @@ class WatchedCluster(PausingCluster):
         self._first_view = dict(self._view)
         self._observed: list[_ObservedStep] = []
         self._violations: dict[str, Violation] = {}
+        self._moments, self._submitted = count(1), set[tuple[ClientId, int]]()
+        self._calls: dict[Future[Outcome], tuple[Command, int]] = {}
+        self._returns: dict[Future[Outcome], int] = {}
+        self._has_other_inputs = False  # than those of `submit`, so that its calls do not explain the answers
+
+    def submit(self, name: ServerId, operation: Hashable, *, client: ClientId, serial: int) -> Future[Outcome]:
+        called = next(self._moments)
+        self._submitted.add((client, serial))
+        future = super().submit(name, operation, client=client, serial=serial)
+        self._calls.setdefault(future, (Command(client, serial, operation), called))
+        future.add_done_callback(lambda done: self._returns.setdefault(done, next(self._moments)))
+        return future
+
+    def history(self) -> list[ClientCall] | None:
+        """Return the calls of `submit` that may have had an effect.
+
+        Return None if anything else may have changed the application: another client, a stored log, or `set_state`.
+        """
+        calls: dict[object, ClientCall] = {}
+        first: dict[tuple[ClientId, int], int] = {}
+        for future, (command, called) in list(self._calls.items()):
+            outcome, key = future.result() if future.done() else None, cast(object, future)
+            if self.states.options.sessions:  # the attempts of a command are one call, as long as they agree
+                called = first.setdefault((command.client, command.serial), called)
+                key = (command.client, command.serial, outcome) if isinstance(outcome, Done) else future
+            if isinstance(outcome, Done):
+                returned = self._returns.get(future) or next(self._moments)
+                calls.setdefault(key, ClientCall(command.client, command.operation, called, returned, outcome.answer))
+            elif not isinstance(outcome, Refused | Redirected):
+                calls[key] = ClientCall(command.client, command.operation, called, None, None)
+        return None if self._has_other_inputs else list(calls.values())
 
     @property
     def violations(self) -> tuple[Violation, ...]:
@@ -125,11 +159,14 @@ class _Reporter:
     log: EventLog | None
 
     def start(self, state: ServerState) -> None:
+        if state.log.last_index and not any(one.actor == self.name for one in self.cluster._observed):
+            self.cluster._has_other_inputs = True
         self.cluster._record(StepKind.RESTART, "start", self.name, Local("restart"), Step(self._server(state)))
         if self.log is not None:
             self.log.start(state)
 
     def replace(self, state: ServerState) -> None:
+        self.cluster._has_other_inputs = True
         self.cluster._replace(self.name, "set_state", self._server(state))
         if self.log is not None:
             self.log.replace(state)
@@ -138,6 +175,8 @@ class _Reporter:
         disk = self.cluster._disk_of(self.name, steps[-1].step.state.durable)
         for taken in steps:
             event, effects = taken.event, taken.step.effects
+            if any((one.client, one.serial) not in self.cluster._submitted for one in _commands_in(event)):
+                self.cluster._has_other_inputs = True
             sends = tuple(Send(one.message.target, one.message) for one in effects if isinstance(one, SendMessage))
             replies = tuple(one for one in effects if isinstance(one, Reply))
             step = Step(RaftServer(taken.step.state, disk), sends, taken.step.marks, replies)
@@ -156,6 +195,12 @@ class _Reporter:
 
     def _server(self, state: ServerState) -> RaftServer:
         return RaftServer(state, self.cluster._disk_of(self.name, state.durable))
+
+
+def _commands_in(event: object) -> Sequence[Command]:
+    if isinstance(event, ClientRequests):
+        return event.commands
+    return (event.command,) if isinstance(event, ClientRequest) else ()
 
 
 def _record(recorder: Recorder, observed: Iterable[_ObservedStep]) -> None:

@@ -7,7 +7,7 @@ outcome is *unknown*, and the client does not retry by itself. Clients follow re
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import count
 
 from attrs import define, evolve, field, frozen
@@ -247,23 +247,10 @@ class Clients:
         A repeated command that *is_applied_once* must get its first answer again. Raise
         Undecided after MOST_TRIES, because n different operations without an answer can have 2^n outcomes.
         """
-        tries = count(1)
         for contradiction in self.contradictions:
             if is_applied_once(contradiction.command):
                 return str(contradiction)
-
-        def apply(state: object, operation: object) -> tuple[object, object]:
-            if next(tries) > MOST_TRIES:
-                raise Undecided(f"linearizable: no order of the operations was found in {MOST_TRIES:,} tries")
-            try:
-                applied = app.apply(copy_of(state), operation)
-            except ApplicationError:
-                raise
-            except (Exception, SystemExit):  # a server would have crashed: in this order, no client got an answer
-                return state, _NoAnswer
-            return applied.state, applied.answer
-
-        return problem_with(self.history(), app.initial_state(), apply)
+        return problem_in(self.history(), app)
 
     def step_of_contradiction(self, app: AppAPI, is_applied_once: Callable[[Command], bool]) -> int:
         """Return the step with the first answer that makes the history not linearizable. There must be a `problem`."""
@@ -288,3 +275,21 @@ class Clients:
     def _tick(self) -> int:
         self.moment += 1
         return self.moment
+
+
+def problem_in(history: Sequence[ClientCall], app: AppAPI) -> str | None:
+    """Return why *history* is not linearizable for *app*, or None if it is. Raise Undecided after MOST_TRIES."""
+    tries = count(1)
+
+    def apply(state: object, operation: object) -> tuple[object, object]:
+        if next(tries) > MOST_TRIES:
+            raise Undecided(f"linearizable: no order of the operations was found in {MOST_TRIES:,} tries")
+        try:
+            applied = app.apply(copy_of(state), operation)
+        except ApplicationError:
+            raise
+        except (Exception, SystemExit):  # a server would have crashed: in this order, no client got an answer
+            return state, _NoAnswer
+        return applied.state, applied.answer
+
+    return problem_with(history, app.initial_state(), apply)

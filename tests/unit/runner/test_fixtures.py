@@ -11,8 +11,9 @@ import pytest
 TESTS = """
 import threading
 
+from bank_app.app import BankingApp, parse_operation
 from checker.raft.mutants import find_mutant
-from raftframe import RecordingApp, StandardStateMap
+from raftframe import Options, RecordingApp, StandardStateMap
 from raftframe.effects import Timer
 from raftframe.timers import ManualClock
 from scenarios import pausing_cluster, simulated_cluster
@@ -59,6 +60,27 @@ def test_threads_violation(pausing_cluster):
     cluster.submit("s1", "x", client="c1", serial=1).result(20)
 
 
+def read_from_a_deposed_leader(make, rules):
+    cluster = make(3, rules(BankingApp(), Options(linearizable_reads=True)), clock=ManualClock())
+    cluster.start_all()
+    elect(cluster, "s1")
+    cluster.submit("s1", parse_operation("credit 1"), client="c1", serial=1).result(20)
+    cluster.settle(timeout_s=20)
+    cluster.network.partition(["s1"], ["s2", "s3"])
+    elect(cluster, "s2")
+    cluster.submit("s2", parse_operation("credit 2"), client="c1", serial=2).result(20)
+    cluster.submit("s1", parse_operation("query"), client="c2", serial=1)
+    cluster.settle(timeout_s=20)
+
+
+def test_threads_read(pausing_cluster):
+    read_from_a_deposed_leader(pausing_cluster, StandardStateMap)
+
+
+def test_threads_stale_read(pausing_cluster):
+    read_from_a_deposed_leader(pausing_cluster, find_mutant("reads_without_a_quorum").states)
+
+
 def test_threads_exception(pausing_cluster):
     class Failing(RecordingApp):
         def apply(self, state, operation):
@@ -89,7 +111,7 @@ def problems_of(project, name):
     return [(child.tag, child.text) for child in case]
 
 
-@pytest.mark.parametrize("name", ["simulated", "threads", "no_thread_is_left"])
+@pytest.mark.parametrize("name", ["simulated", "threads", "threads_read", "no_thread_is_left"])
 def test_a_correct_cluster_passes_and_is_stopped(project, name):
     assert problems_of(project, name) == []
 
@@ -100,6 +122,7 @@ def test_a_correct_cluster_passes_and_is_stopped(project, name):
         ("simulated_violation", "one_vote_per_term"),
         ("simulated_assertion", "assert False"),
         ("threads_violation", "commit_on_majority"),
+        ("threads_stale_read", "linearizable: no order explains"),
         ("threads_exception", "no_handler_error: s1 raised KeyError"),
     ],
 )
