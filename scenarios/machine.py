@@ -23,7 +23,6 @@ from hypothesis.errors import Flaky
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
 from checker.errors import UsageError
-from scenarios.language.diagnostics import render
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.raft.reader import written_command
 from scenarios.runner.cluster.controlled import Cluster
@@ -189,7 +188,7 @@ class ClusterMachine(RuleBasedStateMachine):
         """Write the scenario of *failed*, and return the error that shows it."""
         type(self)._failed = None
         path, result = self._script.write_counterexample(failed.lines, failed.check)
-        reports = [render(failure.diagnostic) for failure in result.failures]
+        reports = result.failure_texts()
         error = AssertionError("\n".join([*reports, f"\nwritten to {path}:\n", path.read_text(encoding="utf-8")]))
         vars(error)["trace"] = result.trace  # for the page of a failed test
         return error

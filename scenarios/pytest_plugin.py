@@ -144,8 +144,8 @@ def conclude(result: InstanceResult) -> None:
         from checker.traces.lines import first_departure
 
         departure = () if result.trace is None else first_departure(result.trace)
-        text = "\n".join([*map(str, result.failures), *departure])
-        raise ScenarioFailure(text, result.failures[0].line, result.trace)
+        text = "\n".join([*result.failure_texts(), *departure])
+        raise ScenarioFailure(text, (result.cause or result.failures[0]).line, result.trace)
 
 
 def _shown(path: Path, base: Path) -> Path:

@@ -9,7 +9,7 @@ from typing import Any, ClassVar, cast
 from attrs import evolve, frozen
 
 from checker.model.properties import Property
-from checker.model.system import Message, State, System
+from checker.model.system import Bounds, Message, State, System
 from checker.objects.steps.driver import START
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.habits import HABITS
@@ -18,9 +18,10 @@ from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
+from scenarios.adapted.portable import short_name
 from scenarios.adapted.replay import AdaptedReplayer
 from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has
-from scenarios.language import terms
+from scenarios.language import terms, tree
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft.conditions import RaftConditions
@@ -121,6 +122,26 @@ class AdaptedRaft(RaftDialect):
         cluster = AdaptedCluster(self, title=title, properties=properties)
         cluster.check_states()
         return cluster
+
+    def finish(self, run: Any) -> None:
+        """Warn of each line that expects a property which cannot fail on this Raft."""
+        statements = [
+            one for one in tree.walk_all(run.instance.statements) if isinstance(one, tree.Expect | tree.Always)
+        ]
+        named = [
+            (one, part.name) for one in statements for part in terms.walk(one) if isinstance(part, terms.InvariantHolds)
+        ]
+        features = self.system.features_to_report(Bounds(), self.standard_properties) if named else ()
+        reasons = {one.disables: one.flag for one in features}
+        for statement, name in named:
+            if name in reasons:
+                run.warn(f"{name} {reasons[name]}", statement)
+
+    def own_state(self, state: State) -> Plain:
+        return server_of(state).state
+
+    def name_in_commands(self, instance_id: str) -> str:
+        return short_name(instance_id)
 
     def plan_class(self) -> type[Any]:
         plan: type[Any] = import_module("scenarios.adapted.search").AdaptedPlan

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from checker.errors import UsageError
+from scenarios.language.project import split_instance_id
 
 if TYPE_CHECKING:
     from scenarios.runner.results import FileResult
@@ -44,9 +45,17 @@ def short_name(instance_id: str) -> str:
 
     Return the name of any other instance as it is.
     """
-    path = Path(instance_id).resolve()
-    is_found = path.is_relative_to(FOLDER) and path.is_file() and not Path(NAME).exists()
-    return (NAME / path.relative_to(FOLDER)).with_suffix("").as_posix() if is_found else instance_id
+    if not is_in_suite(instance_id) or Path(NAME).exists():
+        return instance_id
+    file, binding = split_instance_id(instance_id)
+    name = (NAME / Path(file).resolve().relative_to(FOLDER)).with_suffix("").as_posix()
+    return name if binding is None else f"{name}[{binding}]"
+
+
+def is_in_suite(instance_id: str) -> bool:
+    """Check whether the instance belongs to a file of the suite."""
+    path = Path(split_instance_id(instance_id)[0]).resolve()
+    return path.is_relative_to(FOLDER) and path.is_file()
 
 
 def _check_adapter(reference: str) -> None:
@@ -67,7 +76,7 @@ def _check_adapter(reference: str) -> None:
 def table_of(results: Iterable[FileResult]) -> list[str]:
     """Return the lines of a table of those *results* that belong to the suite, with the reason for each skip.
 
-    The failures follow, counted by the first check that has failed in each.
+    The failures follow, counted by their cause.
     """
     counts: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
     reasons: dict[str, Counter[str]] = {topic: Counter() for topic in TOPICS}
@@ -77,7 +86,7 @@ def table_of(results: Iterable[FileResult]) -> list[str]:
         for instance in result.instances if folder.parent == FOLDER and folder.name in counts else ():
             counts[folder.name][str(instance.verdict) if instance.ok else "fail"] += 1
             reasons[folder.name].update([instance.reason] if instance.verdict == "skip" else [])
-            causes.update(failure.check for failure in instance.failures[: not instance.ok])
+            causes.update([instance.cause.check] if instance.cause and not instance.ok else [])
     rows = {topic: count for topic, count in counts.items() if count}
     if sum(count.total() for count in rows.values()) < 2:
         return []

@@ -55,7 +55,7 @@ class KnownFailures:
         if known is None or not {*checks} <= {*known.checks}:
             if not self._records:
                 return result
-            cause = min(result.failures, key=lambda one: one.step)
+            cause = result.cause or result.failures[0]
             known = self._failures[name] = KnownFailure(checks, cause.violation.reason)
         return evolve(result, verdict=Verdict.KNOWN_BUG, reason=known.why)
 

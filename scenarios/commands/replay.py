@@ -65,8 +65,8 @@ def command(
     else:
         if result.trace is not None:
             print_text(result.trace)
-        for failure in result.failures:
-            click.echo(str(failure))
+        for text in result.failure_texts():
+            click.echo(text)
         click.echo(f"{result.verdict}: {result.id}{f' ({result.reason})' if result.reason else ''}")
     if debugs and result.trace is not None and not is_interrupted:
         _debug(result.trace, to_line)

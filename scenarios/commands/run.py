@@ -29,6 +29,7 @@ from scenarios.commands.loading import (
 
 if TYPE_CHECKING:
     from scenarios.commands.known_failures import KnownFailures
+    from scenarios.commands.suite import SuitePrinter
     from scenarios.language.loaded import Instance
     from scenarios.runner import FileResult, InstanceResult
 
@@ -65,6 +66,13 @@ HEADINGS = {"--mode": "What runs", "--write": "Output"}
     help="Folder for the pictures of failed runs (default reports).",
 )
 @click.option(
+    "--html",
+    "index_file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Write an index page: the failures by their cause, with links to their pictures.",
+)
+@click.option(
     "--event-logs",
     type=click.Path(path_type=Path),
     metavar="FOLDER",
@@ -83,7 +91,9 @@ HEADINGS = {"--mode": "What runs", "--write": "Output"}
     help="Write the failures of this run into this file, for --known-failures.",
 )
 @click.option("--update", is_flag=True, help="Replace the recorded output below `show` lines.")
-@click.option("-v", "--verbose", is_flag=True, help="Also list the scenarios that pass.")
+@click.option(
+    "-v", "--verbose", is_flag=True, help="Also list the scenarios that pass, and every failure of the suite."
+)
 @format_option
 def command(
     paths: tuple[str, ...],
@@ -96,6 +106,7 @@ def command(
     check_determinism: bool,
     write_folder: Path | None,
     reports: Path,
+    index_file: Path | None,
     event_logs: Path | None,
     verbose: bool,
     form: OutputFormat,
@@ -114,6 +125,8 @@ def command(
     raftframe run scenarios/library -m 'crash and not slow'
     raftframe run vote.scenario --mutant forgets_vote_on_restart
     """
+    from scenarios.commands.suite import SuitePrinter  # slow to import, and help is not
+
     _check_mode(mode, check_determinism, event_logs)
     known = _known_failures(known_failures, record_failures, to_line)
     selections = load_all(paths, mode=mode, system=system)
@@ -130,29 +143,46 @@ def command(
     choice = _RunOptions(tags, seed, state_map, to_line, update, check_determinism, named, event_logs, form.is_text)
     choice.refuse_unused_tags(selections)
     begun = time.perf_counter()
-    results: list[FileResult] = []
-    instances = {instance.id: instance for each in selections for instance in each.file.instances}
-    files = _Files(choice, reports if form.is_text else None, write_folder)
-    is_interrupted = False
-    try:
-        for result in choice.run(selections) if known is None else map(known.judge, choice.run(selections)):
-            results.append(result)
-            for ran in result.instances:
-                written = files.write(ran, instances[ran.id])
-                if form.is_text and (verbose or not ran.ok or ran.warnings):
-                    _print_result(ran)
-                for line in written:
-                    click.echo(f"  = {line}", err=not form.is_text)
-    except KeyboardInterrupt:
-        is_interrupted = True
+    files = _Files(choice, reports if form.is_text or index_file else None, write_folder)
+    printer = SuitePrinter(total=len(selections), is_text=form.is_text, is_verbose=verbose)
+    results, is_interrupted = _run_all(selections, known, files, printer, system)
+    printer.print_groups()
     _print_remarks(form, known)
     summary = summary_of(results, time.perf_counter() - begun, is_interrupted=is_interrupted)
+    if index_file is not None:
+        printer.write_index(index_file, _summary_line(summary))
     _print_summary(form, summary, results)
     if is_interrupted:
         raise click.Abort
     raise click.exceptions.Exit(
         2 if summary["wrong_files"] else 1 if summary["failed"] else 3 if summary["unknown"] else 0
     )
+
+
+def _run_all(
+    selections: Sequence[FileSelection],
+    known: KnownFailures | None,
+    files: _Files,
+    printer: SuitePrinter,
+    system: str | None,
+) -> tuple[list[FileResult], bool]:
+    """Run the files, and write and print what fails. Return the results, and whether Ctrl-C has ended the run."""
+    instances = {instance.id: instance for each in selections for instance in each.file.instances}
+    results, running = list["FileResult"](), files.choice.run(selections)
+    try:
+        printer.show_progress(0)
+        for result in running if known is None else map(known.judge, running):
+            results.append(result)
+            for ran in result.instances:
+                instance = instances[ran.id]
+                flags = files.choice.flags_for(instance, system)
+                printer.add(ran, files.write(ran, instance), files.page_of(ran), flags)
+            printer.show_progress(len(results))
+    except KeyboardInterrupt:
+        return results, True
+    finally:
+        printer.show_progress(None)
+    return results, False
 
 
 def _check_mode(mode: str, check_determinism: bool, event_logs: Path | None) -> None:
@@ -231,6 +261,17 @@ class _RunOptions:
         """
         stays = (instance.header.state_map or instance.header.system) is not None and instance.path not in self.named
         return None if stays else self.state_map
+
+    def flags_for(self, instance: Instance, system: str | None) -> list[str]:
+        """Return the flags with which another command runs *instance* in the same way."""
+        rules = self.state_map_of(instance)
+        given = {
+            "--system": system if instance.header.is_system_replaced else None,
+            "--mode": None if instance.mode == "sim" else instance.mode,
+            "--seed": self.seed,
+            "--state-map" if ":" in (rules or "") else "--mutant": rules,
+        }
+        return [word for flag, value in given.items() if value is not None for word in (flag, str(value))]
 
     def refuse_unused_tags(self, selections: Iterable[FileSelection]) -> None:
         """Raise UsageError if no instance has the tags, because a typo must not look like a success."""
@@ -330,27 +371,6 @@ def _summary_line(summary: dict[str, Any]) -> str:
     return f"{total}: {counts or 'nothing to run'} in {summary['seconds']:.1f} s{wrong}{rest}"
 
 
-def _print_result(instance: InstanceResult) -> None:
-    """Print how *instance* ended, and everything that failed."""
-    from checker.traces.lines import first_departure
-    from scenarios.adapted.portable import short_name
-    from scenarios.language.diagnostics import render
-
-    name, reason = short_name(instance.id), f"  ({instance.reason})" if instance.reason else ""
-    click.echo(f"{instance.verdict.upper():9} {name}{reason}")
-    for line in instance.shown:
-        click.echo(f"  | {line}")
-    for search in instance.explorations:
-        for note in () if search.has_failed else search.notes:
-            click.echo(f"  search in line {search.line}: {note}")
-    for warning in instance.warnings:
-        click.echo(render(warning))
-    for failure in () if instance.ok else instance.failures:
-        click.echo(str(failure).replace(f"raftframe run {instance.id} ", f"raftframe run {name} "))
-    for line in () if instance.ok or instance.trace is None else first_departure(instance.trace):
-        click.echo(line)
-
-
 @frozen
 class _Files:
     """Writes the files of failed instances: pictures below `reports`, counterexamples below `examples`."""
@@ -359,18 +379,24 @@ class _Files:
     reports: Path | None
     examples: Path | None
 
+    def page_of(self, result: InstanceResult) -> Path | None:
+        """Return the place for the picture of *result*, or None if it gets none."""
+        from scenarios.adapted.portable import short_name
+        from scenarios.runner.results import report_name
+
+        is_drawn = not result.ok and result.trace is not None
+        return self.reports / f"{report_name(short_name(result.id))}.html" if self.reports and is_drawn else None
+
     def write(self, result: InstanceResult, instance: Instance) -> list[str]:
         """Write the files of *result*. Return a line for each file: its name, or the reason why it was not written.
 
         An error does not stop the run of the other scenarios.
         """
         from checker.views.pages import write_page
-        from scenarios.adapted.portable import short_name
-        from scenarios.runner.results import report_name
 
-        lines = []
-        if self.reports is not None and not result.ok and result.trace is not None:
-            lines.append(write_page(self.reports / f"{report_name(short_name(result.id))}.html", result.trace))
+        lines, page = [], self.page_of(result)
+        if page is not None and result.trace is not None:
+            lines.append(write_page(page, result.trace))
         if self.examples is not None:
             lines += _write_counterexample(result, self.choice, instance, self.examples)
         return lines

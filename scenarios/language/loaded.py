@@ -64,7 +64,7 @@ class Header:
 
     @property
     def has_open_searches(self) -> bool:
-        """Whether every event may happen in an `explore` without `vary`. With the line `format: 1`, none may."""
+        """True if every event may happen in an `explore` without `vary`. With the line `format: 1`, none may."""
         return self.format > 1 or "format" not in self.texts
 
     def option(self, name: str, default: str | None = None) -> str | None:

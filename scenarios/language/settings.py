@@ -126,7 +126,7 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
 
     Every way to run something decides them here. *path* is the scenario, or for a command any file of the current
     folder. The table adds nothing to a header about another application or system, or to a generated one, which is
-    complete. A bare name such as `system: raft` stands for the project's system, if that *is_fit* for it.
+    complete. A bare name behind `system:` stands for the project's system, if that *is_fit* for it.
     """
     folder = path.resolve().parent
     is_shipped = folder.is_relative_to(_PACKAGE)  # such a file belongs to the project that runs it

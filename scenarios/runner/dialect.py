@@ -96,6 +96,10 @@ class Dialect(Setup):
         """
         return None
 
+    def name_in_commands(self, instance_id: str) -> str:
+        """Return the name by which a command finds the instance *instance_id*."""
+        return instance_id
+
     def finish(self, run: Any) -> None:  # Any: the `Run`, which has this dialect
         """Add the dialect's last checks to *run*, after its last statement."""
 

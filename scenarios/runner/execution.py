@@ -18,12 +18,13 @@ from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance, KnownBug
 from scenarios.language.tree import walk_all
+from scenarios.runner.cluster.controlled import Reaction
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
 from scenarios.runner.dialect import Dialect, Handlers, Overrides
 from scenarios.runner.errors import SetupError, explanation_of
 from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
-from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict
+from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict, cause_of
 from scenarios.runner.run import AnyRun, Run
 from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, diagnostic_of, dialect_of, title_of
 from scenarios.runner.typos import typos_in
@@ -71,7 +72,7 @@ def begin_run(
         "--state-map" if ":" in (rules or "") else "--mutant": rules,
     }
     options = tuple(word for flag, value in given.items() if value is not None for word in (flag, str(value)))
-    reporter = Reporter(sources, cluster, instance.binding, instance.id, options)
+    reporter = Reporter(sources, cluster, instance.binding, dialect.name_in_commands(instance.id), options)
     return Run(instance, dialect, cluster, reporter, {**handlers, **dialect.handlers}, to_line=to_line)
 
 
@@ -126,6 +127,8 @@ def _result_of(
     run: AnyRun, folders: Folders, verdict: Verdict, reason: str, failures: tuple[Failure, ...]
 ) -> InstanceResult:
     cluster = run.cluster
+    cause = cause_of(failures)
+    blamed = None if cause is None or cause.explored else cluster.violating_steps.get(cause.check)
     about = {"scenario": run.instance.id, "mode": cluster.mode, "seed": str(run.setup.seed)}
     return InstanceResult(
         id=run.instance.id,
@@ -143,7 +146,15 @@ def _result_of(
         explorations=tuple(run.explorations),
         shown=tuple(line for recording in run.recordings for line in recording.lines),
         transcript=tuple(run.transcript),
+        find_origins=partial(_origins, run.setup, blamed, folders) if blamed else tuple,
     )
+
+
+def _origins(setup: Dialect, blamed: Reaction, folders: Folders) -> tuple[str, ...]:
+    from scenarios.runner.origins import origins_of  # slow to import: the runner of objects
+
+    with importing_from(folders):
+        return tuple(origins_of(setup, *blamed))
 
 
 def _make_trace(
@@ -155,11 +166,8 @@ def _make_trace(
 
 
 def _trace_of_first_violation(run: Trace, failures: Collection[Failure]) -> Trace:
-    """Return the trace of the first violation: *run*, or the trace that a search found.
-
-    Violated properties come before failed expectations, because they usually explain them.
-    """
-    first = min(failures, key=lambda failure: (failure.check in EXPECTATIONS, failure.step), default=None)
+    """Return the trace of the cause of *failures*: *run*, or the trace that a search found."""
+    first = cause_of(failures)
     if first is None:
         return run
     trace, shared = run, len(run.steps)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import StrEnum
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import quote_plus
 
-from attrs import asdict, field, frozen
+from attrs import asdict, evolve, field, frozen
 
 from checker.model.state_space import Action
 from checker.model.tracebacks import details_of, with_details
@@ -93,6 +93,11 @@ class Failure:
         return {"check": self.check, "line": self.line, "step": self.step, "text": str(self)}
 
 
+def cause_of(failures: Iterable[Failure]) -> Failure | None:
+    """Return the earliest violated property, or else the earliest failure. A property usually explains the others."""
+    return min(failures, key=lambda failure: (failure.check in EXPECTATIONS, failure.step), default=None)
+
+
 @frozen
 class Exploration:
     """The result of one `explore` or `reach`."""
@@ -134,6 +139,26 @@ class InstanceResult:
     explorations: tuple[Exploration, ...] = ()
     shown: tuple[str, ...] = ()
     transcript: tuple[str, ...] = field(default=(), repr=False)  # the executed lines, with the meaning of their words
+    find_origins: Callable[[], tuple[str, ...]] = field(default=tuple, repr=False, eq=False)
+
+    @property
+    def cause(self) -> Failure | None:
+        """The failure that explains the others, if there is any."""
+        return cause_of(self.failures)
+
+    @cached_property
+    def origins(self) -> tuple[str, ...]:
+        """The lines of the user's Python code that set a field or sent a message in the step of the `cause`."""
+        return self.find_origins()
+
+    def failure_texts(self) -> list[str]:
+        """Return the text of each failure, with the cause and its `origins` first."""
+        texts = []
+        for failure in sorted(self.failures, key=lambda one: (one.check != "known-bug", one is not self.cause)):
+            notes = [f"step {failure.step} in your code:", *(f"  {line}" for line in self.origins)]
+            more = notes if failure is self.cause and self.origins else []
+            texts.append(render(evolve(failure.diagnostic, notes=(*more, *failure.diagnostic.notes))))
+        return texts
 
     @cached_property
     def trace(self) -> Trace | None:
@@ -157,6 +182,8 @@ class InstanceResult:
             "verdict": self.verdict.value,
             "reason": self.reason,
             "failures": [failure.as_json() for failure in self.failures],
+            "cause": None if self.cause is None else self.cause.check,
+            "origins": list(self.origins),
             "warnings": [render(warning) for warning in self.warnings],
             "marks": {name: list(marks) for name, marks in self.marks.items()},
             "seconds": round(self.seconds, 3),

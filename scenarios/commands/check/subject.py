@@ -34,10 +34,10 @@ STEADY: Final = {"noop": "off", "announce_commit": "off"}  # for `--eventually`;
 
 @frozen(kw_only=True)
 class Subject:
-    """What a search is about. `write(failure, file, command)` returns a scenario, or raises ValueError.
+    """The system and the properties of a search.
 
-    `start` has the arguments of `check` for a search that does not begin with the initial state. `references` has the
-    reference of each property that a flag has named.
+    `write(failure, file, command)` returns a scenario, or raises ValueError. `start` has the arguments of `check` for a
+    search that begins at the end of a scenario. `references` has the reference of each property that a flag has named.
     """
 
     system: System
@@ -206,12 +206,13 @@ def _with_clients(options: CheckOptions, plain: Any) -> Any:  # Any: a RaftSyste
     from checker.raft.system import RaftSystem, Request
     from checker.raft.unbounded.cluster import open_cluster
     from scenarios.commands.systems import commands_of
-    from scenarios.raft.builtin.search import default_read
     from scenarios.raft.builtin.setup import find_application
 
     app, servers, named = options.app or "bank", len(plain.actors), pairs(options.bounds, "--bound", "timeouts=2")
     operations = dict(zip(commands_of(app, options.operations), plain.operations, strict=True))
     if Search.SAMPLED in options.searches or named.keys() & OPEN_BUDGETS:
+        from scenarios.raft.builtin.search import default_read  # slow to import: the whole runner
+
         operations |= default_read(plain.states, find_application(app)[1], operations)
         lost_disks = options.lost_disks or "wipes" in named
         return open_cluster(plain.states, servers=servers, operations=operations, lost_disks=lost_disks)

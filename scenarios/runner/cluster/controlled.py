@@ -51,6 +51,8 @@ from scenarios.runner.errors import ActionError, NothingToActOn
 MOST_TURNS: Final = 200_000  # of the scheduler, for one line
 
 Link: TypeAlias = tuple[str, str]
+Reaction: TypeAlias = tuple[str, State, Event, Step]
+"""A server, its state before a step, the event, and the step."""
 Scheduled: TypeAlias = tuple[int, Callable[[], object]]
 """The time of an event, and a function that lets it happen."""
 
@@ -121,6 +123,7 @@ class Cluster:
         self.ignored: dict[str, int] = {}  # properties that are not reported: line of their `ignore`
         self.ignored_found: set[str] = set()  # those of them that were violated
         self.violations: list[ObservedViolation] = []
+        self.violating_steps: dict[str, Reaction] = {}  # by property
         self.recorder = self.recorder_class(setup, title, self.servers)
         self.observers: list[Callable[[], None]] = []
         self._outcomes: dict[str, tuple[State, dict[ExactMessage, Outcomes]]] = {}
@@ -573,7 +576,10 @@ class Cluster:
     def _apply_step(self, name: str, event: Event, step: Step) -> None:
         """Give *name* the state after *step*, and check the properties."""
         before, self.servers[name] = self.servers[name], step.state
+        known = len(self.violations)
         self._record_violations(self.watch.after(self.setup.actors[name], before, event, step, self._by_actor()))
+        for violation in self.violations[known:]:
+            self.violating_steps[violation.property] = name, before, event, step
 
     def _by_actor(self) -> dict[ActorId, State]:
         return {self.setup.actors[name]: state for name, state in self.servers.items()}

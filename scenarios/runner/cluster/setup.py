@@ -76,6 +76,10 @@ class Setup:
         text = described[field]
         return int(text) if re.fullmatch(r"-?\d+", text) else text
 
+    def own_state(self, state: State) -> Plain:
+        """Return the state of the user's own system in *state*. An adapter adds to it."""
+        return state
+
     def is_down(self, name: str, state: State) -> bool:
         """Check whether *name* has crashed: the system has crashes, and *state* allows no further one."""
         if "crash" not in self.kinds:

@@ -116,6 +116,12 @@ def test_a_role_that_no_server_of_raft_has_gets_a_warning(word):
     )
 
 
+def test_a_line_that_expects_a_property_which_cannot_fail_gets_a_warning():
+    result = passes("elect s1\nexpect election_safety and monotonic_term", header="system: raft\nservers: 1\n")
+
+    assert warnings_of(result).startswith("election_safety cannot fail without") and len(result.warnings) == 1
+
+
 def test_a_never_that_only_a_search_checks_counts_as_checked(run):
     result = run("never a.sent == 2\nexplore\n  vary start")
 

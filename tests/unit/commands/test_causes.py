@@ -1,0 +1,78 @@
+"""A failure leads with its cause, and a suite has one entry for each cause."""
+
+import json
+import re
+import sys
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+
+UP_TO_DATE = "return (log_term, index) >= (self.term_at(len(self.log)), len(self.log))"
+LOSERS = [f"portable/elections/{name}" for name in ("longer_log_of_an_older_term_loses", "missing_entry_loses")]
+
+
+@pytest.fixture
+def source(call):
+    """The lines of a Raft that votes for every log."""
+    call("init", "--for", "raft")
+    text = Path("my_raft.py").read_text()
+    assert UP_TO_DATE in text
+    Path("my_raft.py").write_text(text.replace(UP_TO_DATE, "return True"))
+    return Path("my_raft.py").read_text().splitlines()
+
+
+@pytest.mark.parametrize("command", ["run", "replay"])
+def test_a_file_leads_with_the_earliest_broken_rule(call, source, command):
+    headlines = re.findall(r"FAILED (\S+ \S+)", call(command, LOSERS[1])[1])
+
+    assert headlines == ["invariant election_restriction", "elect s3", "invariant leader_completeness"]
+
+
+@pytest.mark.skipif(sys.gettrace() is not None, reason="coverage.py or a debugger has the trace function")
+def test_the_cause_names_the_lines_that_set_its_fields_and_sent_its_message(call, source):
+    result = json.loads(call("replay", LOSERS[1], "--json")[1])
+
+    named = [
+        re.sub(r"my_raft.py:(\d+)", lambda line: source[int(line[1]) - 1].strip(), one) for one in result["origins"]
+    ]
+    assert result["cause"] == "election_restriction"
+    assert named == [
+        'self.role, self.term, self.vote = "follower", term, None sets term',
+        "self.vote, self.ticks = sender, 0 sets vote, ticks",
+        'self.send(peer, {"type": kind, "term": self.term, **fields}) sends a message, '
+        'called by self.tell(sender, "vote_reply", grant=True)',
+    ]
+
+
+def test_the_suite_has_one_entry_for_one_bug_with_its_shortest_file(call, source):
+    code, output, _ = call("run", *LOSERS)
+
+    (replay,) = re.findall(r"replay it: raftframe (.*)", output)
+    assert code == 1 and "failed first: election_restriction (2)" in output
+    assert output.count("FAILED") == 1 and all(f"FAIL      {name}  (election_restriction)" in output for name in LOSERS)
+    assert replay == f"replay {LOSERS[1]}" and call(*replay.split())[0] == 1
+
+
+def test_verbose_prints_every_failure_of_the_suite(call, source):
+    assert call("run", "-v", *LOSERS)[1].count("FAILED invariant election_restriction") == 2
+
+
+@pytest.mark.parametrize("form", ["text", "json"])
+def test_the_index_page_links_to_the_page_of_each_failure(call, source, form):
+    Path("<b>#1.scenario").write_text("scenario: a\n\nexpect s1 is leader\n")
+
+    call("run", *LOSERS, "<b>#1.scenario", "tests/vote.scenario", "--html", "out/index.html", "--format", form)
+
+    page = Path("out/index.html").read_text()
+    links = [Path("out", unquote(link)) for link in re.findall(r'href="([^"]+)"', page)]
+    assert len(links) == 3 and all(link.is_file() for link in links)
+    assert "election_restriction (2)" in page and "1 passed" in page and "<b>" not in page
+
+
+def test_a_terminal_shows_how_many_files_are_done(call, source, monkeypatch):
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+
+    errors = call("run", *LOSERS)[2]
+
+    assert "1 of 2 files, 1 failed" in errors and errors.endswith("\r\x1b[K")
