@@ -22,7 +22,7 @@ from checker.errors import UsageError
 from scenarios.commands.common import NETWORK, chosen_rules, pairs
 
 
-class Search(enum.Flag):
+class SearchKind(enum.Flag):
     """The kinds of searches. Of those that all given flags take, the command chooses the first."""
 
     SAMPLED = enum.auto()  # without bounds
@@ -43,9 +43,9 @@ class Source(enum.Flag):
     SCENARIO = enum.auto()
 
 
-ANY_SEARCH: Final = ~Search(0)
-BOUNDED: Final = ~Search.SAMPLED
-NO_RECOVERY: Final = ~Search.RECOVERY
+ANY_SEARCH: Final = ~SearchKind(0)
+BOUNDED: Final = ~SearchKind.SAMPLED
+NO_RECOVERY: Final = ~SearchKind.RECOVERY
 NO_SCENARIO: Final = ~Source.SCENARIO
 
 HEADINGS: Final = (
@@ -70,7 +70,7 @@ class Flag:
     heading: str
     help: str
     type: click.ParamType[Any] | None = None
-    searches: Search = ANY_SEARCH
+    searches: SearchKind = ANY_SEARCH
     sources: Source = ~Source(0)
     only_if: Callable[[Any], bool] = lambda _value: True  # else each search takes this value
     needs: str | None = None  # the field of another flag
@@ -106,16 +106,17 @@ class CheckOptions:
         None, "--system FILE.py:NAME", RUNS, "Check your own system instead of Raft.",
         sources=NO_SCENARIO, is_common=True)
     seed: int | None = _flag(
-        None, "--seed N", METHOD, "Without --bound: seed of the runs (default 0).", type=_SEED, searches=Search.SAMPLED)
+        None, "--seed N", METHOD, "Without --bound: seed of the runs (default 0).", type=_SEED,
+        searches=SearchKind.SAMPLED)
     runs: int | None = _flag(
         None, "--runs N", METHOD, "Without --bound: take N sampled runs with each worker, however long that takes.",
-        type=_COUNT, searches=Search.SAMPLED)
+        type=_COUNT, searches=SearchKind.SAMPLED)
     without: tuple[str, ...] = _flag(
         (), "--without NAME", SIZE, "Without --bound: no events of this bound, such as drops.",
-        searches=Search.SAMPLED, is_common=True)
+        searches=SearchKind.SAMPLED, is_common=True)
     lost_disks: bool = _flag(
         False, "--lost-disks", SIZE, "Without --bound: let a follower of a calm cluster lose its disk.",
-        searches=Search.SAMPLED, sources=Source.BUILT_IN)
+        searches=SearchKind.SAMPLED, sources=Source.BUILT_IN)
     bounds: tuple[str, ...] = _flag(
         (), "--bound NAME=N", SIZE,
         "Search completely, with at most N events of one kind in a run (default 0): timeouts, heartbeats, commands, "
@@ -145,7 +146,7 @@ class CheckOptions:
     ignore: tuple[str, ...] = _flag((), "--ignore NAME", HOLDS, "Leave out a default property.", searches=NO_RECOVERY)
     walks: int | None = _flag(
         None, "--walks N", METHOD, "Take N random walks instead of a complete search.",
-        type=_COUNT, searches=Search.WALKS)
+        type=_COUNT, searches=SearchKind.WALKS)
     walk_length: int | None = _flag(
         None, "--walk-length N", METHOD, "Largest number of events in a walk (default 100).",
         type=_COUNT, needs="walks")
@@ -169,7 +170,7 @@ class CheckOptions:
         False, "--keep-going", HOLDS, "Find a shortest run for each violated property, not only the first.")
     reduce: str | None = _flag(
         None, "--reduce NAMES", METHOD, "Use these reductions: all (default), none, or a list.",
-        searches=Search.REDUCED | Search.RECOVERY, only_if=lambda names: names not in ("all", "none"))
+        searches=SearchKind.REDUCED | SearchKind.RECOVERY, only_if=lambda names: names not in ("all", "none"))
     mutant: str | None = _flag(
         None, "--mutant NAME", RUNS, "Plant this bug in Raft, or none (`help mutants`).", sources=~Source.SYSTEM)
     own_rules: str | None = _flag(
@@ -177,31 +178,33 @@ class CheckOptions:
         sources=~Source.SYSTEM)
     deepen: bool = _flag(
         False, "--deepen", SIZE, "Repeat the search with larger bounds until --limit time=N.",
-        searches=Search.REDUCED | Search.RAY | Search.SPILL | Search.EXACT, sources=NO_SCENARIO, repeats=False)
+        searches=SearchKind.REDUCED | SearchKind.RAY | SearchKind.SPILL | SearchKind.EXACT, sources=NO_SCENARIO,
+        repeats=False)
     reuse_steps: bool = _flag(
         False, "--reuse-steps", METHOD, "Keep the results of steps on disk, for the next run (raftframe help ci).",
         searches=BOUNDED, sources=NO_SCENARIO, repeats=False)
     exact: bool = _flag(
         False, "--exact", METHOD, "Compare whole states instead of 64-bit fingerprints.",
-        searches=Search.EXACT | Search.RECOVERY, repeats=False)
+        searches=SearchKind.EXACT | SearchKind.RECOVERY, repeats=False)
     workers: int | None = _flag(
         None, "--workers N", LARGE, "Number of threads or processes (default 1; without --bound, one for each core).",
         type=_COUNT)
     engine: str = _flag(
         "local", "--engine KIND", LARGE, "Use local threads (default), or ray for several machines.",
-        type=click.Choice(["local", "ray"]), searches=Search.SAMPLED | Search.RAY)
+        type=click.Choice(["local", "ray"]), searches=SearchKind.SAMPLED | SearchKind.RAY)
     ray_address: str | None = _flag(
         None, "--ray-address HOST:PORT", LARGE, "Ray cluster to join (default: RAY_ADDRESS, or this machine).",
         needs="engine")
     checkpoint_folder: Path | None = _flag(
-        None, "--checkpoint FOLDER", LARGE, "Save the search regularly.", type=_FOLDER, searches=Search.CHECKPOINT)
+        None, "--checkpoint FOLDER", LARGE, "Save the search regularly.", type=_FOLDER, searches=SearchKind.CHECKPOINT)
     checkpoint_every_s: float | None = _flag(
         None, "--checkpoint-every SECONDS", LARGE, "Time between checkpoints (default 300).",
         type=click.FloatRange(0), needs="checkpoint_folder")
     resume: bool = _flag(
         False, "--resume", LARGE, "Continue from the checkpoint. Repeat all other options.", needs="checkpoint_folder")
     spill_folder: Path | None = _flag(
-        None, "--spill FOLDER", LARGE, "Keep states on disk if memory is full.", type=_FOLDER, searches=Search.SPILL)
+        None, "--spill FOLDER", LARGE, "Keep states on disk if memory is full.", type=_FOLDER,
+        searches=SearchKind.SPILL)
     spill_above_mib: int | None = _flag(
         None, "--spill-above MIB", LARGE, "Memory to fill first (default: half of all).",
         type=_COUNT, needs="spill_folder")
@@ -213,7 +216,7 @@ class CheckOptions:
     trace_file: Path | None = _flag(None, "--trace FILE", OUTPUT, "Write the counterexample as JSON.", type=_FILE)
     graph_file: Path | None = _flag(
         None, "--graph FILE", OUTPUT, "Write all states: .html, .svg, .graphml, .dot, .json.",
-        type=_FILE, searches=Search.EXACT)
+        type=_FILE, searches=SearchKind.EXACT)
     coverage: bool = _flag(False, "--coverage", OUTPUT, "Count events and marks. The default is then --reduce none.")
     verbose: bool = _flag(False, "--verbose", OUTPUT, "Also print how the engine has searched: reductions and samples.")
     # fmt: on
@@ -229,10 +232,10 @@ class CheckOptions:
         return Source.SCENARIO if self.start_file else Source.SYSTEM if self.reference else Source.BUILT_IN
 
     @property
-    def searches(self) -> Search:
+    def searches(self) -> SearchKind:
         """The searches that take all given flags. Raise UsageError if there is none."""
         is_recovery = self.eventually and self.source is Source.BUILT_IN
-        possible = every = Search.RECOVERY if is_recovery else NO_RECOVERY
+        possible = every = SearchKind.RECOVERY if is_recovery else NO_RECOVERY
         narrowing = [(self._spelled(row, value), row.searches) for row, value in self._given() if row.only_if(value)]
         for flag, searches in narrowing:
             possible &= searches
@@ -240,11 +243,11 @@ class CheckOptions:
                 raise UsageError(f"{flag} has no effect on --eventually {self.eventually[0]}: leave one of them out")
             if not possible:
                 other, others = next((one for one in narrowing if not one[1] & searches & every), narrowing[0])
-                if Search.SAMPLED in (searches, others):
-                    first, second = (flag, other) if searches is Search.SAMPLED else (other, flag)
+                if SearchKind.SAMPLED in (searches, others):
+                    first, second = (flag, other) if searches is SearchKind.SAMPLED else (other, flag)
                     raise UsageError(f"{first} is for a search without bounds, and {second} is not: leave one out")
                 raise UsageError(f"{other} and {flag} are for different searches: leave one of them out")
-            if self.start_file and not self.bounds and Search.SAMPLED not in possible:
+            if self.start_file and not self.bounds and SearchKind.SAMPLED not in possible:
                 raise UsageError(f"{flag} does not go with {self.start_file} without --bound: add one")
         return possible
 
@@ -290,7 +293,7 @@ class CheckOptions:
             operations=operations,
             ruled_out=header.without,
         )
-        if chosen.searches is not Search.RECOVERY:
+        if chosen.searches is not SearchKind.RECOVERY:
             return evolve(chosen, invariants=header.invariants, network=self.network or settings.network)
         if settings.invariants:
             click.echo(f"warning: --eventually does not check {', '.join(settings.invariants)}", err=True)

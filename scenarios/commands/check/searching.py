@@ -28,7 +28,7 @@ from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.search.phases import CLOCK_BUDGETS, RECOVERS
 from checker.search.strategy import Strategy
-from scenarios.commands.check.flags import CheckOptions, Search, Source
+from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.common import pairs
 from scenarios.language.vocabulary import NETWORK_BUDGETS
@@ -53,7 +53,7 @@ def search(
     """Search until *stop* returns True. Return the options with which one worker repeats the search, and its report."""
     kind = _kind_of(options, subject)
     bounds, sizes, limits = bounds_and_limits(options, subject)
-    if kind is Search.RECOVERY:
+    if kind is SearchKind.RECOVERY:
         return options, _search_recovery(options, subject, bounds, sizes, limits, stop)
     strategy = _strategy(options, kind)
     arguments: dict[str, Any] = {
@@ -76,7 +76,7 @@ def search(
         from checker.raft.system import no_larger_than
 
         arguments["state_constraint"] = no_larger_than(**sizes)
-    if kind is not Search.SAMPLED and not subject.start:
+    if kind is not SearchKind.SAMPLED and not subject.start:
         expect_events(subject.system, bounds, lambda budget: f"--bound {budget}=2")
     if options.deepen:
         return _deepen(options, arguments)
@@ -94,14 +94,14 @@ def _goal(options: CheckOptions, subject: Subject) -> Predicate | None:
     return seeing_through([goal])[0] if isinstance(subject.system, WithCrashed) else goal
 
 
-def _kind_of(options: CheckOptions, subject: Subject) -> Search:
+def _kind_of(options: CheckOptions, subject: Subject) -> SearchKind:
     """Return the first search that takes the flags. A system without budgets bounds itself, and is searched whole."""
     has_budgets = any(kind.budget not in (None, *CLOCK_BUDGETS) for kind in subject.system.local_kinds)
     possible = list(options.searches)
     return (
         possible[0]
         if has_budgets or subject.start
-        else next((one for one in possible if one is not Search.SAMPLED), possible[0])
+        else next((one for one in possible if one is not SearchKind.SAMPLED), possible[0])
     )
 
 
@@ -128,7 +128,7 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
     for name in options.without:
         if name not in spent:
             raise UsageError(f"--without {name}: no event has this budget; {did_you_mean(name, spent)}")
-    ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is Search.SAMPLED else ()
+    ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is SearchKind.SAMPLED else ()
     for name in ruled_out:
         if name not in (*spent, *NETWORK_BUDGETS.values()):
             raise UsageError(
@@ -156,28 +156,28 @@ def _numbers(
     return numbers
 
 
-def _strategy(options: CheckOptions, kind: Search) -> Strategy:
+def _strategy(options: CheckOptions, kind: SearchKind) -> Strategy:
     workers = options.workers or 1
     match kind:
-        case Search.SAMPLED:
+        case SearchKind.SAMPLED:
             ray = options.ray_address or options.engine == "ray"
             count = workers if ray or options.runs else options.workers  # the result of --runs depends on no machine
             recovery = RECOVERS not in options.ignore
             return Unbounded(seed=options.seed or 0, runs=options.runs, recovery=recovery, workers=count, ray=ray)
-        case Search.RAY:
+        case SearchKind.RAY:
             return Distributed(workers, options.ray_address)
-        case Search.WALKS:
+        case SearchKind.WALKS:
             given = _given(count=options.walks, length=options.walk_length, seed=options.walk_seed)
             return RandomWalks(swarm=options.swarm, workers=workers, **given)
-        case Search.CHECKPOINT:
+        case SearchKind.CHECKPOINT:
             given = _given(folder=options.checkpoint_folder, every_s=options.checkpoint_every_s)
             return Full(Checkpoint(resume=options.resume, **given), workers)
-        case Search.SPILL:
+        case SearchKind.SPILL:
             from checker.spilling import Spill
 
             memory_bytes = options.spill_above_mib and options.spill_above_mib << 20
             return Full(Spill(**_given(folder=options.spill_folder, memory_bytes=memory_bytes)), workers)
-        case Search.EXACT:
+        case SearchKind.EXACT:
             return Full(ExactStates(graph=options.graph_file is not None), workers)
     if options.reduce in (None, "all", "none"):
         return Reduced(() if options.reduce == "none" else None, workers)

@@ -22,7 +22,7 @@ from checker.model.temporal import TemporalProperty
 from checker.search.facts import Missed
 from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample
-from scenarios.commands.check.flags import CheckOptions, Search, Source
+from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.common import pairs
 from scenarios.language.loaded import Header
 from scenarios.runner.importing import importing_from
@@ -62,7 +62,7 @@ def subject_of(options: CheckOptions) -> Iterator[Subject]:
 
 
 def _without_ignored(options: CheckOptions, defaults: Sequence[Property]) -> list[Property]:
-    names = [*(one.name for one in defaults), *([RECOVERS] if Search.SAMPLED in options.searches else [])]
+    names = [*(one.name for one in defaults), *([RECOVERS] if SearchKind.SAMPLED in options.searches else [])]
     for name in options.ignore:
         if name not in names:
             raise UsageError(f"--ignore {name}: no default invariant has this name; {did_you_mean(name, names)}")
@@ -172,7 +172,7 @@ def _built_in(options: CheckOptions) -> Subject:
     from scenarios.commands.systems import raft_system
     from scenarios.raft.builtin.setup import own_property
 
-    is_recovery, app = options.searches is Search.RECOVERY, options.app or "bank"
+    is_recovery, app = options.searches is SearchKind.RECOVERY, options.app or "bank"
     chosen = STEADY if is_recovery and "equal_logs" not in options.eventually else {}
     chosen = chosen | pairs(options.options, "--option", "noop=off")
     plain = raft_system(
@@ -184,7 +184,7 @@ def _built_in(options: CheckOptions) -> Subject:
     )
     system = plain if is_recovery else _with_clients(options, plain)
     own = {reference: own_property(given, reference) for reference, given in _invariants(options).items()}
-    if Search.SAMPLED in options.searches:
+    if SearchKind.SAMPLED in options.searches:
         properties = [*_without_ignored(options, promised_properties(system)), *own.values()]
     else:  # where every operation is an entry, the other properties imply that the history is linearizable
         may_differ = system.states.options.linearizable_reads or any(one.serial for one in system.requests.values())
@@ -210,7 +210,7 @@ def _with_clients(options: CheckOptions, plain: Any) -> Any:  # Any: a RaftSyste
 
     app, servers, named = options.app or "bank", len(plain.actors), pairs(options.bounds, "--bound", "timeouts=2")
     operations = dict(zip(commands_of(app, options.operations), plain.operations, strict=True))
-    if Search.SAMPLED in options.searches or named.keys() & OPEN_BUDGETS:
+    if SearchKind.SAMPLED in options.searches or named.keys() & OPEN_BUDGETS:
         from scenarios.raft.builtin.search import default_read  # slow to import: the whole runner
 
         operations |= default_read(plain.states, find_application(app)[1], operations)
