@@ -26,6 +26,10 @@ class RaftGuide(RaftHints):
         demands = DEMANDS if is_last else random.choice((1, 2))
         return FaultEnding(random.random() < 0.7, gone, random.getrandbits(32), demands)
 
+    def plainest(self, ending: Any) -> Any:
+        """Lose the old messages."""
+        return ending._replace(loses_messages=True)
+
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand a leader, commits, answers and equal logs."""
         return Calm(self, run, ending, turns=2 if is_hasty else self.turns).problem()

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import cycle
 from random import Random
 from typing import Final, NamedTuple
 
@@ -199,6 +200,9 @@ class Calm:
         before it does not learn its term, and would always ask for votes that are given already.
         """
         run, guide, leaders = self._run, self._guide, self._leaders()
+        for removed in [one for one in self._servers if self._view(one).role == LEADER and one not in leaders]:
+            if "restart" in run.rules.kinds and run.happen(removed, "crash"):  # its operator ends its reign
+                run.happen(removed, "restart")
         silent = [one for one in self._members(self._leader()) if one not in self._heard and one not in leaders]
         for leader in leaders:
             guide.let_time_pass(run, leader, idle_rounds)
@@ -302,7 +306,7 @@ class Calm:
         self._achieve(lacking)
 
     def _change_members(self) -> None:
-        """Add a server, or remove a follower. A Raft may refuse one change for its own reasons, so all are tried."""
+        """Add a voter or a learner, or remove a follower. A Raft may refuse some changes, so all are tried."""
         guide, run, first = self._guide, self._run, self._leader()
         if first is None or self._gone or not run.may_spend("changes"):
             return
@@ -310,12 +314,14 @@ class Calm:
         voters = guide.electorates(self._view(first))[0]
         kinds = [kind for one in self._servers if one not in voters for kind in guide.kinds_of("add", one)]
         kinds += [kind for one in voters if one != first for kind in guide.kinds_of("remove", one)]
+        strangers = [one for one in self._servers if one not in guide.members(self._view(first))]
+        kinds += [kind for one in strangers for kind in guide.kinds_of("demote", one)]
         run.random.shuffle(kinds)
-        tries = iter(kinds * 2)
+        tries = cycle(kinds)
 
         def lacking(leader: int) -> Lack | None:
             if guide.reader.voters(self._view(leader)) == before and self._quiet_lack(leader) is None:
-                run.happen(leader, next(tries, ""))
+                run.happen(leader, next(tries))
                 self._settle()
             text = f"{self._name(leader)} leads, and no change of its members {before} succeeds"
             return Lack(CHANGE, text, [leader]) if guide.reader.voters(self._view(leader)) == before else None

@@ -92,6 +92,10 @@ class Guide(Hints):
     def draw_ending(self, random: Random, *, is_last: bool) -> Any:
         """Return a way to end the faults, for `recovery_problem`. Unless it *is_last*, they will begin again."""
 
+    def plainest(self, ending: Any) -> Any:
+        """Return an ending like *ending* that leaves the fewest events of its own in a counterexample."""
+        return ending
+
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """End the faults of *run*, and continue it. Return how it is stuck then, or None. Raise Inconclusive.
 

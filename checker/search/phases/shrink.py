@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain
@@ -88,7 +89,8 @@ class Shrinker:
         self._suspect, self._variants, self._stop = suspect, variants, stop
         self._variant, self._best = suspect.variant, suspect.moves
         self._counts = MoveCounts()
-        self._is_hasty = False
+        self._ending, self._is_hasty = suspect.ending, False
+        self._most_moves = math.inf  # up to the end of the loop of a system that is stuck
 
     def is_false_alarm(self) -> bool:
         """Check whether only the fast twin of the property objects to the run."""
@@ -105,12 +107,13 @@ class Shrinker:
         suspect = self._suspect
         for is_hasty in (True, False) if suspect.stuck else (False,):
             self._variant, self._best, self._is_hasty = suspect.variant, suspect.moves, is_hasty
+            self._ending = suspect.ending
             with suppress(TimeIsUp):
                 self._minimise()
             self._is_hasty = False
             if (failure := self._replay(self._best, Mode.STEPPED)[1]) is not None:
                 return self._finding(failure)
-        self._variant, self._best = suspect.variant, suspect.moves
+        self._variant, self._best, self._ending = suspect.variant, suspect.moves, suspect.ending
         run, failure = self._replay(suspect.moves, Mode.STEPPED)
         if failure is None and self._is_misread():
             raise StaleState
@@ -149,6 +152,21 @@ class Shrinker:
             self._use_plainer_variant()
             self._use_plainer_moves()
             self._remove_moves()
+            self._shorten_recovery()
+
+    def _shorten_recovery(self) -> None:
+        """Make the moves between the faults and the loop a part of the run, so that needless ones can go too."""
+        failure = self._replay(self._best, self._suspect.mode)[1] if self._suspect.stuck else None
+        if failure is None or failure.stuck is None or self._is_over():
+            return
+        before, ending = self._best, self._ending
+        self._ending, self._most_moves = self._variant.guide.plainest(ending), failure.stuck.loop[1]
+        whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != LOSS)
+        if self._attempt(whole, may_grow=True) is None:
+            self._best, self._ending = before, ending
+        else:
+            self._remove_moves()
+        self._most_moves = math.inf
 
     def _remove_moves(self) -> None:
         """Remove chunks, then moves with all that they cause, then pairs, until none of that helps."""
@@ -185,8 +203,10 @@ class Shrinker:
         failure = self._replay(moves, mode)[1]
         if failure is not None and mode is Mode.FAST and self._variant.make_watch and not failure.stuck:
             failure = self._replay(moves, Mode.LIVE)[1]
-        if failure is None:
+        if failure is None or (failure.stuck is not None and failure.stuck.loop[1] > self._most_moves):
             return None
+        if failure.stuck is not None and self._most_moves < math.inf:
+            self._most_moves = failure.stuck.loop[1]
         taken = tuple(move for move in failure.run.moves[: failure.length] if move.verb != LOSS)
         if may_grow or len(taken) <= len(self._best):
             self._best = taken
@@ -218,7 +238,7 @@ class Shrinker:
 
     def _recovery(self, run: SampledRun) -> _Failure | None:
         length, wanted = len(run.moves), self._suspect.stuck
-        stuck = self._variant.guide.recovery_problem(run, self._suspect.ending, is_hasty=self._is_hasty)
+        stuck = self._variant.guide.recovery_problem(run, self._ending, is_hasty=self._is_hasty)
         if stuck is None or wanted is None or (stuck.demand, stuck.is_excused) != (wanted.demand, wanted.is_excused):
             return None
         return _Failure(run, stuck.reason, length, stuck)
