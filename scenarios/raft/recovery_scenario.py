@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, cast
+from typing import Any, Final, cast
 
 from checker.model.state_space import Action, LocalEvent
 from checker.raft.unbounded.recovery import CHANGE, COMMIT, JOINT, LEADERLESS, LOGS, READ, READS
@@ -20,6 +20,10 @@ from scenarios.runner.endless_file import EndlessFile
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
 from scenarios.runner.setting_up import vocabulary_by_import
+
+MOST_QUIET_EVENTS: Final = 300
+"""With more events after the faults, messages never cease. Seconds of such a cluster would take minutes to run."""
+BUSY_STEPS: Final = 1_000  # in place of seconds; correct rules need less than a tenth
 
 
 def recovery_scenario(
@@ -74,27 +78,29 @@ def _recovery_checks(
 ) -> Iterator[str]:
     """Yield the lines that demand what the search has demanded, in its order. *calm* are its last actions."""
     demand, system = failure.trace.about["demand"], cast(Any, failure.space.system)
-    yield "eventually always one leader within 5s"
+    is_busy = len(calm) > MOST_QUIET_EVENTS
+    within = f"within {BUSY_STEPS} steps" if is_busy else "within 10s"
+    yield f"eventually one leader {within}" if is_busy else "eventually always one leader within 5s"
     if demand in (COMMIT, JOINT):  # a command could hide these
-        yield f"eventually {_condition(setup, failure, events)} within 10s"
+        yield f"eventually {_condition(setup, failure, events)} {within}"
         return
     yield f"client c9 {_words(setup, system, next(iter(getattr(system, 'requests', ())), 'command'))} as afterwards"
-    yield "eventually afterwards is ok within 10s"
+    yield f"eventually afterwards is ok {within}"
     for client in _retrying_clients(failure.schedule):
         yield f"client {client} again {client}#1 => ok"
-    yield f"eventually {_logs_match(failure)} within 10s"
+    yield f"eventually {_logs_match(failure)} {within}"
     meanings = system.reader.events
     asked = [(one, meanings[one.kind]) for one in calm if isinstance(one, LocalEvent) and one.kind in meanings]
     if demand == READ:
         reads = [action for action, meaning in asked if meaning.name == "read"][:READS]
         for number, read in enumerate(reads, start=1):
             yield f"client c{9 + number} {_words(setup, system, read.kind)} via {read.actor} as read{number}"
-        yield from (f"eventually read{number} is ok within 10s" for number in range(1, len(reads) + 1))
+        yield from (f"eventually read{number} is ok {within}" for number in range(1, len(reads) + 1))
     elif demand == CHANGE:
         changes = (f"{one.name} {' '.join(one.servers)}" for _, one in asked if one.name in ("add", "remove"))
         for change in dict.fromkeys(changes):
             yield from (f"try reconfigure {change}", "advance 1s")
-        yield f"eventually {_condition(setup, failure, events)} within 10s"
+        yield f"eventually {_condition(setup, failure, events)} {within}"
 
 
 def _condition(setup: Dialect, failure: Counterexample, events: Sequence[ReplayableEvent]) -> str | None:
