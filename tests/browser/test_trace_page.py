@@ -9,6 +9,7 @@ import pytest
 from attrs import evolve
 
 from checker import Bounds, check
+from checker.model.tracebacks import with_details
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
 from examples.mutex import mutexes, one_holder
@@ -247,3 +248,13 @@ def test_without_javascript_the_run_is_there_as_text(browser: Browser, tmp_path:
     assert "departs from standard Raft" in page.locator("#first-look").inner_text()
     assert "deliver RequestVote s1 -> s2 term=1" in page.locator("pre").inner_text()
     context.close()
+
+
+def test_a_step_shows_its_output_and_the_traceback_as_text(show: Show) -> None:
+    found = check(mutexes, properties=[one_holder], bounds=Bounds({"want": 2})).violations[0].trace
+    reason = with_details("it raised", ["traceback:", "  own.py:3 in <lambda>"])
+    steps = (*found.steps[:-1], evolve(found.steps[-1], printed=("<b>one</b>", "two")))
+
+    page = show(evolve(found, steps=steps, violation=Violation("no_handler_error", reason, len(steps))))
+
+    assert page.locator("pre.lines").all_inner_texts() == ["traceback:\n  own.py:3 in <lambda>", "<b>one</b>\ntwo"]
