@@ -41,6 +41,7 @@ from checker.objects.steps.runner import History, ObjectRunner
 from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record, Result, record_of
 from checker.objects.world.disk import read_files
 from checker.objects.world.guard import BlockingCallError
+from checker.objects.world.listings import without_idle_orders
 from checker.objects.world.network.packets import describe_packet
 from checker.objects.world.node import Node
 from checker.objects.world.time_jumps import CLOCK_GAP, MAX_FREE_SLEEPS, PLAIN_TIME_GAP, TIME_JUMP, TIME_JUMPS
@@ -198,7 +199,8 @@ class ObjectSystem:
         step = self._step(record, event)
         if not record.options:
             return step
-        return as_result((*([] if step is None else [step]), *self._further_outcomes(record, event)))
+        steps = (*([] if step is None else [step]), *self._further_outcomes(record, event))
+        return as_result(without_idle_orders(steps))
 
     def _further_outcomes(self, record: Record, event: Event) -> Iterator[Step]:
         """Yield the outcome of *event* for each combination of options that the node can choose, after the first."""

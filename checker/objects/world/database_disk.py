@@ -21,6 +21,7 @@ OK, BUSY = 0, 5
 NONE, SHARED, RESERVED, PENDING, EXCLUSIVE = range(5)  # the locks of https://www.sqlite.org/lockingv3.html
 MAIN_DATABASE, JOURNAL, LOG = 0x100, 0x800, 0x80000  # flags of sqlite3_open_v2
 _UNLOCKS, _IS_SHARED = 1, 4  # flags of xShmLock
+_IGNORES_LOG: Final = 1 << 3  # the slot of a reader that has begun when all of the log was in the database
 _HEADER_BYTES: Final = 100  # of a database
 _INDEX: Final = bytes(1 << 15)  # stands in the file `-shm`; SQLite builds the index anew after a crash
 _NUMBERS: Final = itertools.count()
@@ -40,8 +41,8 @@ class Databases:
         self.number = next(_NUMBERS)  # no other process has it, in any run
 
     def read_contents(self) -> tuple[Any, ...]:
-        """Return the locks, which tell states apart."""
-        return tuple(sorted({(one.path, *one.locks) for one in self.handles if isinstance(one, DatabaseHandle)}))
+        """Return what tells states apart beside the files: the locks, and whether a log begins anew."""
+        return tuple(sorted({(one.path, *one.read_contents()) for one in self.handles}))
 
 
 add_holder(Databases, Holder(Databases.read_contents))
@@ -93,6 +94,10 @@ class Handle:
         handles = () if databases is None else databases.handles
         return [one for one in handles if one.file is self.file and type(one) is type(self) and one is not self]
 
+    def read_contents(self) -> tuple[int, ...]:
+        """Return what later calls depend on, beside the file."""
+        return ()
+
     def size(self) -> int:
         """Return the number of bytes."""
         return len(self.file.data)
@@ -129,6 +134,8 @@ class WorkingCopy:
 
     def __init__(self, file: disk.File, is_log: bool) -> None:
         self.file, self.is_log, self.has_changed = file, is_log, False
+        self.end = 0  # of the last write
+        self.is_checkpointed = False  # the database was written later, so the next commit overwrites the log
         self._stored, self._data = file.data, bytearray(file.data)
 
     @property
@@ -154,6 +161,10 @@ class JournalHandle(Handle):
         self._has_synced = False
         self.join()
 
+    def read_contents(self) -> tuple[int, ...]:
+        """Return whether the next commit overwrites the log."""
+        return (self.copy.is_checkpointed,)
+
     def size(self) -> int:
         """Return the number of bytes."""
         return len(self.copy.data)
@@ -167,6 +178,7 @@ class JournalHandle(Handle):
         contents, self.copy.has_changed = self.copy.data, True
         contents += bytes(max(0, offset - len(contents)))
         contents[offset : offset + len(data)] = data
+        self.copy.end, self.copy.is_checkpointed = offset + len(data), False
         return OK
 
     def truncate(self, size: int) -> int:
@@ -195,10 +207,9 @@ class DatabaseHandle(Handle):
         self._regions: list[Any] | None = None  # of shared memory, while it uses that
         self._shared_slots = self._exclusive_slots = 0  # the locks in shared memory, one bit for each
 
-    @property
-    def locks(self) -> tuple[int, bool, bool]:
-        """Return the lock on the file, and whether a transaction reads and writes the log."""
-        return self._level, bool(self._shared_slots), bool(self._exclusive_slots)
+    def read_contents(self) -> tuple[int, ...]:
+        """Return the lock on the file, and whether a transaction reads the log, ignores it, and writes it."""
+        return self._level, bool(self._shared_slots), self._shared_slots == _IGNORES_LOG, bool(self._exclusive_slots)
 
     @property
     def has_view(self) -> bool:
@@ -226,6 +237,9 @@ class DatabaseHandle(Handle):
             self._counter, data = change_counter(data), with_change_counter(data, 0)
         self.file.write(offset, data)
         self._seen = self.file.data
+        for one in () if self.databases is None else self.databases.handles:
+            if isinstance(one, JournalHandle) and one.path == f"{self.path}-wal":
+                one.copy.is_checkpointed = True
         return OK
 
     def lock(self, level: int) -> int:

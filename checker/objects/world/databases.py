@@ -201,9 +201,9 @@ class DatabaseConnection(sqlite3.Connection):
             images = tuple(map(self._image, [*(["main"] if has_view else []), *sorted(settings.schemas)]))
         counts_frames = "main.wal_autocheckpoint" in settings.pragmas  # the plain form of a log has fewer
         others = handle.databases.handles if counts_frames and handle.databases else ()
-        sizes = [one.size() for one in others if isinstance(one, JournalHandle)]
+        sizes = [one.copy.end for one in others if isinstance(one, JournalHandle)]
         modes = self.in_transaction, self.isolation_level, self.row_factory, self.text_factory
-        return handle.file, getattr(handle, "locks", ()), images, *sorted(settings.pragmas.items()), *modes, *sizes
+        return handle.file, handle.read_contents(), images, *sorted(settings.pragmas.items()), *modes, *sizes
 
     def _image(self, schema: str) -> bytes:
         """Return a database as this connection sees it, with the changes of an open transaction."""

@@ -1,7 +1,7 @@
 """Lists the folders of a node, in an order that the search chooses: a real file system promises none.
 
 A step chooses once. Its first outcome has the names sorted. The others have them in reverse, and in every further order
-of up to three names, or in one further order of more. Code that sorts what it lists gets no further states from that.
+of up to three names, or in one further order of more. An order that changes nothing is no outcome.
 """
 
 from __future__ import annotations
@@ -10,8 +10,11 @@ import errno
 import itertools
 import os
 from collections.abc import Iterator
+from random import Random
 from typing import Any, Final
 
+from checker.model.channels import ExactMessage
+from checker.model.system import Step, Steps
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, outside
 from checker.objects.world import disk
@@ -27,6 +30,11 @@ _START_GAP: Final = (
     "make listed a folder in sorted order when its node began, but a real file system has any order: the budget "
     "restarts tries others"
 )
+_SAMPLED_GAP: Final = (
+    "sampled runs listed folders in sorted order, but a real file system has any order: a search with bounds tries "
+    "others"
+)
+_CHOICES: Final = ("lists folders in reverse", *(f"lists folders in order {number}" for number in range(3, 7)))
 
 
 class FolderEntry:
@@ -131,13 +139,25 @@ def paths_in(folder: str, given: Any) -> list[str]:
     return found
 
 
+def without_idle_orders(steps: Steps) -> Steps:
+    """Return the outcomes of a step, without those that differ from an earlier one only in the order of a listing."""
+    if not any(text in step.choice for step in steps for text in _CHOICES):
+        return steps
+    kept: dict[tuple[Any, ...], Step] = {}
+    for step in steps:
+        others = tuple(text for text in step.choice.split(", ") if text and text not in _CHOICES)
+        messages = tuple(map(ExactMessage, (*step.sends, *step.outputs)))
+        kept.setdefault((step.state, messages, step.marks, others), step)
+    return tuple(kept.values())
+
+
 def _in_chosen_order(names: list[str]) -> list[str]:
     """Return sorted *names* in the order of this outcome of the step."""
     node = RUNNING.node
     if len(names) < 2 or calling_module() == "shutil":  # it copies or removes all of them
         return names
-    if not node.choices.is_open:
-        node.gaps.add(_START_GAP)
+    if not node.choices.is_open or isinstance(node.choices.chooser, Random):  # it cannot learn whether an order is idle
+        node.gaps.add(_SAMPLED_GAP if node.choices.is_open else _START_GAP)
         return names
     orders = [names, names[::-1]]
     if len(names) <= MOST_NAMES_PERMUTED:
@@ -145,8 +165,7 @@ def _in_chosen_order(names: list[str]) -> list[str]:
     else:
         orders.append(names[1::2] + names[::2])
     if node.choices.listing is None:
-        texts = ["lists folders in reverse", *(f"lists folders in order {number}" for number in range(3, 7))]
-        chosen = (number for number in range(1, len(orders)) if node.choices.decide(texts[number - 1]))
+        chosen = (number for number in range(1, len(orders)) if node.choices.decide(_CHOICES[number - 1]))
         node.choices.listing = names, next(chosen, 0)
     first_names, number = node.choices.listing
     if names != first_names or len(names) > MOST_NAMES_PERMUTED:

@@ -219,3 +219,20 @@ def test_connections_that_nobody_closes_make_no_new_states(settings):
     system = ObjectSystem(["a"], lambda _name, _node: [], events={"flip": flip}, unbounded=["flip"])
 
     assert check(system, bounds=Bounds({})).states == 3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("settings", ["PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 2;", ""])
+def test_states_with_the_same_files_differ_in_whether_their_log_begins_anew(settings):
+    def make(_name, _node):
+        return sqlite3.connect("log.db").executescript(
+            f"{WAL} {settings} CREATE TABLE IF NOT EXISTS t (k PRIMARY KEY, v)"
+        )
+
+    def put(cursor, number):
+        cursor.executescript(f"REPLACE INTO t VALUES ({number % 2}, {number})")
+
+    events = {"put": put, "checkpoint": lambda cursor: cursor.executescript("PRAGMA wal_checkpoint") and None}
+    bounds = Bounds({"put": 3, "checkpoint": 1, "power_failures": 1})
+
+    assert check(ObjectSystem(["a"], make, events=events), bounds=bounds).violations == ()

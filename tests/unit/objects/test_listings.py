@@ -6,11 +6,13 @@ import glob
 import itertools
 import os
 import shutil
+from contextlib import closing
 from pathlib import Path
+from random import Random
 
 import pytest
 
-from checker import Bounds, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, check
 
 LISTINGS = {
     "listdir": lambda: os.listdir("log"),  # noqa: PTH208
@@ -47,8 +49,22 @@ def test_more_names_come_in_some_orders_and_the_report_says_so():
     assert "any order" in report.not_explored
 
 
-def test_code_that_sorts_the_names_gets_no_further_state():
-    assert search(lambda: sorted(LISTINGS["listdir"]()), "abc")[0].states == 2
+def test_code_that_sorts_the_names_has_one_outcome():
+    report, _ = search(lambda: sorted(LISTINGS["listdir"]()), "abc")
+
+    assert (report.states, report.transitions) == (2, 1)
+
+
+def test_a_sampled_run_lists_in_sorted_order_and_says_so():
+    events = {"list": lambda found: found.extend(LISTINGS["listdir"]())}
+    system = ObjectSystem(["a"], lambda _name, _node: [], events=events, files={"log/a": "", "log/b": ""})
+
+    with closing(system.live()) as nodes:
+        nodes.begin(0)
+        choices = {nodes.take([(0, "a", Local("list"), Random(seed))])[0].choice for seed in range(8)}
+
+    assert choices == {""}
+    assert "sampled runs listed folders in sorted order" in system.not_explored()
 
 
 def test_removing_a_tree_has_one_outcome():
