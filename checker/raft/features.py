@@ -27,12 +27,14 @@ class RaftEvent:
     feature: the feature that it belongs to; None if every Raft may have it.
     number: the meaning of its number in a user's system, if it needs one.
     words: the beginning of its kinds, if it is about servers. Their names follow: `transfer to s2`.
+    reserves_name: without its feature, a system's event of this name is left out. Otherwise it is the system's own.
     """
 
     budget: str
     feature: str | None = None
     number: str = ""
     words: str = ""
+    reserves_name: bool = True
 
 
 _POSITION: Final = "the position of a server among the actors, from 0"
@@ -47,7 +49,11 @@ EVENTS: Final[Mapping[str, RaftEvent]] = {
     "add": RaftEvent("changes", "membership", _POSITION, "add"),
     "remove": RaftEvent("changes", "membership", _POSITION, "remove"),
     "demote": RaftEvent("changes", "learners", _POSITION, "learner"),
-    "change_voters": RaftEvent("changes", "joint", "a bit for the position of each new voter", "voters"),
+    "change_voters": RaftEvent(
+        "changes", "joint", "a bit for the position of each new voter", "voters", reserves_name=False
+    ),
+    "unreachable": RaftEvent("reports", "reports", _POSITION, "unreachable", reserves_name=False),
+    "snapshot_failed": RaftEvent("reports", "reports", _POSITION, "snapshot_failed", reserves_name=False),
     "crash": RaftEvent("crashes"),
     "restart": RaftEvent("restarts"),
 }
@@ -96,6 +102,7 @@ FEATURES: Final[Mapping[str, RaftFeature]] = {
     ),
     "sessions": RaftFeature("sessions", (Mark.REPEATED_ANSWER, Mark.PASSED_OVER_REPETITION), None),
     "progress": RaftFeature("progress", (Mark.HELD_BACK_ENTRIES, Mark.BEGAN_PROBING), {"timeouts": 1, "commands": 2}),
+    "reports": RaftFeature("progress", (Mark.BEGAN_PROBING,), {"timeouts": 1}, is_portable=True, refines="progress"),
     "pipelining": RaftFeature("pipelining", (Mark.ACCEPTED_COMMAND,), _ONE_COMMAND),
     "reject_hint": RaftFeature("reject_hint", (Mark.BACKED_UP,), {"timeouts": 2, "commands": 1}),
     "membership": RaftFeature("membership", _CHANGE, None, is_portable=True),

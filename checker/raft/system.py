@@ -218,6 +218,8 @@ def _meaning(order: ev.Event) -> EventView | None:
     match order:
         case ev.TransferLeadership(successor) if successor is not None:
             return EventView("transfer", (successor,))
+        case ev.ReportUnreachable(follower):
+            return EventView("unreachable", (follower,))
         case ev.Reconfigure(change=change):
             parts = {"add": change.voters, "remove": change.removed, "demote": change.learners}
             single = [EventView(name, (server,)) for name, servers in parts.items() for server in servers]

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter
 
-FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint")
+FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports")
 
 
 @cache

@@ -12,8 +12,9 @@ from checker.model.properties import Property
 from checker.model.system import Bounds, Message, State, System
 from checker.objects.steps.driver import START
 from checker.raft.adapter import RaftAdapter
-from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.properties import server_of, state_machine_safety
+from checker.raft.features import EVENTS
+from checker.raft.habits import HABITS
 from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
@@ -86,7 +87,7 @@ class AdaptedRaft(RaftDialect):
             default_servers=len(own.actors),
             events=(*events,),
             budgets=own.budgets,
-            built=system.features.union(CONDITIONS),
+            built=system.features.union(CONDITIONS, system.habits),
         )
 
     @property
@@ -110,6 +111,8 @@ class AdaptedRaft(RaftDialect):
                 return f"the adapter declares the habit {habit}"
         if "slow_disks" in needs and not self.system.trial.worked - {"timer", START}:
             return "requires slow_disks, and this system writes nothing in the background"
+        if "confirmed_reads" in needs and self.system.trial.has_lease:
+            return "requires confirmed_reads, and this leader answers a read without asking anybody"
         return None
 
     def is_of_type(self, message: Message, text: str, wanted: str) -> bool:
@@ -159,8 +162,8 @@ class AdaptedRaft(RaftDialect):
         event = self.reader.events.get(kind)
         if event is None or not event.servers:
             return super().event_line(kind, name)
-        if event.name == "transfer":
-            return f"transfer {name} -> {event.servers[0]}"
+        if EVENTS[event.name].budget != "changes":
+            return f"{event.name} {name} -> {event.servers[0]}"
         if event.name == "change_voters":
             others = " ".join(server for server in self.reader.names if server not in event.servers)
             kind = f"add {' '.join(event.servers)}{f' remove {others}' * bool(others)} joint auto"

@@ -8,9 +8,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from checker.errors import UsageError
+from checker.raft.habits import HABITS
 from scenarios.language.project import split_instance_id
 
 if TYPE_CHECKING:
+    from scenarios.language.loaded import Instance
     from scenarios.runner.results import FileResult
 
 NAME: Final = "portable"
@@ -71,6 +73,12 @@ def _check_adapter(reference: str) -> None:
                 f"{reference} is no RaftAdapter, which the portable suite needs; see `raftframe help your_raft`"
             )
         adapter.validate()
+
+
+def declared_habits(instances: Iterable[Instance]) -> list[str]:
+    """Return a line for each habit that the adapters of *instances* declare."""
+    words = {word for instance in instances for word in instance.vocabulary.built}
+    return [f"declared habit {name}: {habit}" for name, habit in HABITS.items() if name in words]
 
 
 def table_of(results: Iterable[FileResult]) -> list[str]:

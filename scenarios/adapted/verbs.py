@@ -285,6 +285,13 @@ def transfer(run: AdaptedRun, statement: raft.Transfer) -> None:
     _order(run, source, f"transfer to {target}")
 
 
+def report(run: AdaptedRun, statement: raft.Unreachable) -> None:
+    """Tell the leader that it cannot reach a peer, or that its snapshot has failed."""
+    source, target = map(run.resolver(statement).server, (statement.source, statement.target))
+    event = "snapshot_failed" if isinstance(statement, adapted.SnapshotFailed) else "unreachable"
+    _order(run, source, f"{event} {target}")
+
+
 def reconfigure(run: AdaptedRun, statement: raft.Reconfigure) -> None:
     """Ask the leader to add, remove or demote one server, or to change several voters in a joint configuration."""
     cluster, resolver = run.cluster, run.resolver(statement)
@@ -354,6 +361,8 @@ HANDLERS: Handlers = {
     raft.Client: client,
     raft.Transfer: transfer,
     raft.Reconfigure: reconfigure,
+    raft.Unreachable: report,
+    adapted.SnapshotFailed: report,
     raft.Disk: disk,
     tree.Restart: restart,
     tree.Settle: settle,

@@ -32,16 +32,18 @@ FEATURES: Final[Mapping[str, str]] = {
     "membership": "servers join and leave a running cluster, one at a time",
     "learners": "members without a vote",
     "joint": "several voters change at once, through a joint configuration",
+    "reports": "the transport tells a leader of an unreachable peer, or of a failed snapshot",
 }
 CONDITIONS: Final[Mapping[str, str]] = {
     "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
+    "confirmed_reads": "a leader asks its followers before it answers a read, and relies on no lease",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
     "single_server": "a single voter can lead and commit",
     "repeated_responses": "a second copy of a response reaches the Raft",
 }
-"""Further words for `requires:`. An adapter's trial shows the first, and its habits deny the others."""
+"""Further words for `requires:`. An adapter's trial shows the first two, and its habits deny the others."""
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
      | selector+ "lacks" NAME+        -> lacks
@@ -83,6 +85,11 @@ class Resend(Statement):
     pattern: Pattern
     is_reversed: bool = False
     choice: str | None = None
+
+
+@frozen
+class SnapshotFailed(raft.Unreachable):
+    """Tell *source* that its snapshot has not reached *target*."""
 
 
 @frozen
@@ -192,6 +199,22 @@ _VERBS: Final = {
         ),
     ),
     "members, snapshots": (
+        Verb(
+            "unreachable n -> m",
+            raft.Unreachable,
+            "unreachable s1 -> s2",
+            "tell n that m could not be reached",
+            rule="link",
+            feature="reports",
+        ),
+        Verb(
+            "snapshot_failed n -> m",
+            SnapshotFailed,
+            "snapshot_failed s1 -> s2",
+            "tell n that its snapshot has not reached m",
+            rule="link",
+            feature="reports",
+        ),
         Verb("transfer n -> m", raft.Transfer, "transfer s1 -> s2", "transfer leadership", feature="transfer"),
         Verb(
             "reconfigure add|remove|learner n ... [joint] [to m]",

@@ -147,7 +147,7 @@ def command(
     printer = SuitePrinter(total=len(selections), is_text=form.is_text, is_verbose=verbose)
     results, is_interrupted = _run_all(selections, known, files, printer, system)
     printer.print_groups()
-    _print_remarks(form, known)
+    _print_remarks(form, (one for each in selections for one in each.file.instances), known)
     summary = summary_of(results, time.perf_counter() - begun, is_interrupted=is_interrupted)
     if index_file is not None:
         printer.write_index(index_file, _summary_line(summary))
@@ -203,9 +203,11 @@ def _known_failures(known: Path | None, record: Path | None, to_line: int | None
     return None if path is None else KnownFailures(path, records=record is not None)
 
 
-def _print_remarks(form: OutputFormat, known: KnownFailures | None) -> None:
-    """Print what has become of the known failures."""
-    for line in () if known is None else known.finish():
+def _print_remarks(form: OutputFormat, instances: Iterable[Instance], known: KnownFailures | None) -> None:
+    """Print the habits that the adapter has declared, and what has become of the known failures."""
+    from scenarios.adapted.portable import declared_habits
+
+    for line in (*declared_habits(instances), *(() if known is None else known.finish())):
         click.echo(line, err=not form.is_text)
 
 

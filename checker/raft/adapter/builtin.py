@@ -92,6 +92,8 @@ class _Cluster:
         server = str(self.actors[event.number])
         if event.kind == "transfer":
             return ev.TransferLeadership(server)
+        if EVENTS[event.kind].feature == "reports":
+            return ev.ReportUnreachable(server)
         changes = {"add": Change((server,)), "remove": Change(removed=(server,)), "demote": Change(learners=(server,))}
         return ev.Reconfigure("operator", 1, changes[event.kind])
 

@@ -18,6 +18,7 @@ _OTHER_NAMES: Final = {  # the first one that the system has is taken
 }
 _NEEDED: Final = ("timeout", "heartbeat", "command")
 POWER_FAILURE: Final = "power_failure"  # it can stand for `restart`
+_RESERVED: Final = (*(name for name, row in EVENTS.items() if row.reserves_name), "timer", POWER_FAILURE)
 FAIL_WRITE: Final = "fail write"  # a system with this event has the feature disk_faults
 
 
@@ -84,13 +85,13 @@ def adapted_kinds(system: System, events: Mapping[str, str], meanings: Mapping[s
             yield EventKind("timer", is_expected=False)
         is_expected = kind != "expire" or kind in events
         yield EventKind(kind, row.budget, bool(row.number and not row.words), is_expected=is_expected)
-    taken = {*events.values(), *meanings, *EVENTS, "timer", POWER_FAILURE}
+    taken = {*events.values(), *meanings, *_RESERVED}
     yield from (kind for kind in system.local_kinds if kind.name not in taken)
 
 
 def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[EventKind]) -> Iterator[Feature]:
     """Yield each event of *system* that no kind of the adapter takes, with the way to get it."""
-    own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in (*EVENTS, "timer")]
+    own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in _RESERVED]
     taken = {*events.values(), find_timer(system, events), *own}
     for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
         feature = EVENTS[name].feature if name in EVENTS and name not in events else None

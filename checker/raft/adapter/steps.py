@@ -122,11 +122,11 @@ class Stepper:
         return self._own(name, state, Local(self.events.get(event.kind, event.kind), event.number))
 
     def is_pointless(self, name: str, view: ServerView, kind: str) -> bool:
-        """Check whether the order *kind* asks the leader *name* for what it has already."""
+        """Check whether the order *kind* tells the leader *name* nothing new."""
         event = self.meanings[kind]
         if event.name == "change_voters":
             return {*event.servers} == {*configuration_of(view, self.names).voters}
-        return event.name == "transfer" and event.servers == (name,)
+        return event.name in ("transfer", "unreachable", "snapshot_failed") and event.servers == (name,)
 
     @cached_property
     def _first_elections(self) -> list[tuple[int, Step, Step]]:

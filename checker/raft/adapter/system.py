@@ -37,7 +37,6 @@ from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
-from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.live import LiveRaft, ReadChange
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
@@ -53,10 +52,12 @@ from checker.raft.adapter.views import (
     ReadFields,
 )
 from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, SIZES, declared_features
+from checker.raft.habits import HABITS
 from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
 from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
 
+_HOOKS: Final = ("states_per_step", "hidden_difference", "read")
 _MOST_COMMAND_CHARACTERS: Final = 40
 _MOST_VARIANTS: Final = 16  # with settings, that are kept; each remembers the states that it has read
 
@@ -81,9 +82,9 @@ class RaftAdapter:
 
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
-    check_quorum, snapshots, reads, transfer, membership, learners and joint. *network* is the worst one that the
-    implementation is made for. *first_index* is the index of the first entry of a log. *habits* are departures from the
-    paper that are on purpose: leads_after_restart, own_commit_quorum, several_votes, no_single_server and calls.
+    check_quorum, snapshots, reads, transfer, membership, learners, joint and reports. *network* is the worst one that
+    the implementation is made for. *first_index* is the index of the first entry of a log. *habits* are departures from
+    the paper that are on purpose: leads_after_restart, own_commit_quorum, several_votes, no_single_server and calls.
 
     Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used. With
     *trial* False, that test refuses nothing.
@@ -143,7 +144,7 @@ class RaftAdapter:
                     raise AdapterError(f"RaftAdapter knows no {what} {one!r}; {did_you_mean(one, known)}")
         for feature in sorted(self._declared):
             needed = FEATURES[feature].refines
-            if needed is not None and needed not in self._declared:
+            if needed in PORTABLE_FEATURES and needed not in self._declared:
                 raise AdapterError(f"features has {feature!r}, which is a part of {needed!r}; write {needed!r} too")
         if not isinstance(self._servers, int) or self._servers < 1:
             raise AdapterError(f"servers is {self._servers!r}; write a number, 1 or more")
@@ -180,6 +181,8 @@ class RaftAdapter:
     @cached_property
     def stepper(self) -> Stepper:
         """The runner of the user's system."""
+        # From Python 3.12 on, `isinstance` with a protocol does not call `__getattr__`.
+        vars(self).update({name: getattr(self, name) for name in _HOOKS if hasattr(self.system, name)})
         events = find_events(self.system, self._events, self._declared)
         plain = self._without_system_settings()
         shares_reader = plain is not self and isinstance(self.system, PipeSystem)  # which has read much already
@@ -255,7 +258,7 @@ class RaftAdapter:
         """Return an adapter with the same arguments, which has not made its system."""
         other = object.__new__(type(self))
         cached = {name for name, value in vars(RaftAdapter).items() if isinstance(value, cached_property)}
-        vars(other).update({name: value for name, value in vars(self).items() if name not in cached})
+        vars(other).update({name: value for name, value in vars(self).items() if name not in (*cached, *_HOOKS)})
         return other
 
     def validate(self) -> None:
@@ -265,7 +268,7 @@ class RaftAdapter:
 
     @property
     def trial(self) -> TrialResult:
-        """What the run without faults has shown."""
+        """The result of the run without faults."""
         original = self._original
         if original._trial is None:
             with OUTPUT.discarded():
@@ -334,8 +337,7 @@ class RaftAdapter:
         yield from declared_features(self.reader)
         yield from events_left_out(self.system, self.stepper.events, self.local_kinds)
         for habit in self.habits:
-            unchecked = "".join(f", without {name}" for name in HABITS[habit].unchecked)
-            yield Feature(f"declared habit {habit}", frozenset(), f"{HABITS[habit].text}{unchecked}")
+            yield Feature(f"declared habit {habit}", frozenset(), str(HABITS[habit]))
         has = {*self.trial.shown, *self.features, *["reply"] * self.stepper.has_replies}
         has |= {"servers"} if len(self.actors) > 1 else set()
         for one in properties:
@@ -354,7 +356,7 @@ class RaftAdapter:
 
     def __getattr__(self, name: str) -> Any:
         """Offer the hooks that decide how often a search repeats steps, if the user's system has them."""
-        if name not in ("states_per_step", "hidden_difference", "read"):
+        if name not in _HOOKS:
             raise AttributeError(f"'RaftAdapter' object has no attribute {name!r}")
         own = getattr(self.system, name)
         if name == "hidden_difference":

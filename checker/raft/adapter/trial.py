@@ -29,12 +29,13 @@ MOST_ROUNDS: Final = 8
 
 @frozen
 class TrialResult:
-    """What a run without faults has shown of a Raft.
+    """The facts that a run without faults has shown of a Raft.
 
     worked: the events without a budget that did something.
     shown: the fields that had a value, such as `vote` and `message.term`.
     types: the types of the messages.
     sticks: a follower ignores candidates until it stands itself.
+    has_lease: the leader has answered a read without asking anybody.
     is_whole: the run has reached its end. *error* is the mistake of the adapter that has ended it, if any.
     """
 
@@ -42,6 +43,7 @@ class TrialResult:
     shown: frozenset[str]
     types: frozenset[str]
     sticks: bool
+    has_lease: bool
     is_whole: bool
     error: AdapterError | None
 
@@ -58,7 +60,9 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
     except _RaftRaised:
         pass
     types = frozenset(view.type for view, _, _ in trial.sent)
-    return TrialResult(frozenset(trial.worked), frozenset(trial.shown), types, trial.sticks, is_whole, error)
+    return TrialResult(
+        frozenset(trial.worked), frozenset(trial.shown), types, trial.sticks, trial.has_lease, is_whole, error
+    )
 
 
 class _RaftRaised(Exception):
@@ -82,6 +86,7 @@ class _Trial:
         self.worked: set[str] = set()
         self.shown: set[str] = set()
         self.cut_off, self.has_elected, self.was_joint, self.sticks = "", False, False, False
+        self.has_lease = False
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
     # --- the run ------------------------------------------------------------------------------------------------------
@@ -330,6 +335,7 @@ class _Trial:
     def check_features(self) -> None:
         if "reads" in self.features:
             self.take("s1", Local("read", 0))
+            self.has_lease = any(answer.kind == "read" for answer in self.answers)
             self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
             reads = [answer for answer in self.answers if answer.kind == "read"]
             self.expect(

@@ -13,8 +13,8 @@ from attrs import evolve
 
 from checker import RaftAdapter
 from checker.raft.adapter.builtin import adapt
-from checker.raft.adapter.habits import HABITS
 from checker.raft.adapter.rules import RULES
+from checker.raft.habits import HABITS
 from checker.raft.mutants import MUTANTS, find_mutant
 from examples import small_raft
 from raftframe import Options
@@ -51,7 +51,7 @@ def skipped_in(results):
 
 def files_that_need_more(features):
     """Return the files that a usual Raft with only *features* skips. Every other file must run on it."""
-    having = {*features.split(), *CONDITIONS.keys() - {"slow_disks"}}
+    having = {*features.split(), *CONDITIONS.keys() - {"slow_disks", "confirmed_reads"}}
     return {
         f"{path.parent.name}/{path.stem}"
         for path in FILES
@@ -94,7 +94,7 @@ def test_the_language_knows_each_rule_of_figure_2():
         (Options(batch=1), ""),
         (Options(noop=False, announce_commit=False), ""),
         (Options(noop=False, batch=1), ""),
-        (Options(async_storage=True, snapshots=True), "slow_disks snapshots"),
+        (Options(async_storage=True, snapshots=True, progress=True), "slow_disks snapshots reports"),
         (
             Options(check_quorum=True, linearizable_reads=True, lease_reads=True, pipelining=True, membership=True),
             "check_quorum reads membership learners joint",
@@ -186,7 +186,7 @@ def test_each_file_that_repeats_only_responses_or_holds_a_disk_requires_that():
 
 
 def test_the_language_knows_the_opposite_of_each_habit():
-    assert {habit.usual for habit in HABITS.values()} == CONDITIONS.keys() - {"slow_disks"}
+    assert {habit.usual for habit in HABITS.values()} == CONDITIONS.keys() - {"slow_disks", "confirmed_reads"}
 
 
 def fetch_or_skip(example, fetch):
@@ -220,7 +220,8 @@ def test_a_library_in_another_language_passes(run, example, fetch, name):
     assert failures_of(results) == {}
     optional = {"prevote": name == "raft", "joint": example == "etcd_raft"}
     features = " ".join(feature for feature, is_there in optional.items() if is_there)
-    common = "persistence reordering snapshots reads transfer membership learners"
+    features += " reports" * (example == "etcd_raft")
+    common = "persistence reordering snapshots reads confirmed_reads transfer membership learners"
     assert skipped_in(results) == files_that_need_more(f"{common} {features}")
 
 

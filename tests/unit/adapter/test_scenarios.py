@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from checker.raft.adapter.builtin import adapt as adapt_built_in
 from examples.small_raft import Server
+from raftframe import Options
 from scenarios.runner import run_file
 from tests.unit.adapter.unusual_rafts import adapt
 
@@ -114,3 +116,25 @@ def test_a_client_finds_a_leader_that_only_a_majority_follows(run):
     (instance,) = run(text, f"{__name__}:stays_candidate").instances
 
     assert instance.verdict == "pass", instance.failures[0]
+
+
+every_order = adapt_built_in(Options(membership=True, transfer=True, progress=True))
+
+
+@pytest.mark.parametrize(
+    ("kind", "line"),
+    [
+        ("transfer to s2", "transfer s1 -> s2"),
+        ("learner s2", "reconfigure learner s2 to s1"),
+        ("voters s1", "reconfigure add s1 remove s2 s3 joint auto to s1"),
+        ("unreachable s2", "unreachable s1 -> s2"),
+        ("snapshot_failed s2", "snapshot_failed s1 -> s2"),
+    ],
+)
+def test_the_line_for_an_order_gives_that_order(run, kind, line):
+    results = [
+        run(f"elect s1\nexchange\n{text}", f"{__name__}:every_order").instances[0]
+        for text in (f'event "{kind}" s1', line)
+    ]
+
+    assert [(one.verdict, str(one.replayable_events[-1])) for one in results] == [("pass", line)] * 2

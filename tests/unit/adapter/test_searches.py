@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import pickle
 from importlib import import_module
 from unittest import mock
@@ -268,7 +269,7 @@ def test_a_report_lists_a_habit_and_the_properties_that_it_turns_off():
     report = search(unusual_rafts.own_commit_quorum.with_servers(2), timeouts=1)
 
     assert "commit_on_majority" not in report.properties
-    assert "without commit_on_majority" in report.not_exercised["declared habit own_commit_quorum"]
+    assert "not checked: commit_on_majority" in report.not_exercised["declared habit own_commit_quorum"]
 
 
 def test_a_heartbeat_does_not_end_the_wait_for_a_follower_that_is_called_in_turn():
@@ -287,3 +288,23 @@ def test_a_timeout_ends_with_the_victory():
     stood = raft.step("s1", raft.initial("s1"), Local("timeout"))
 
     assert raft.step("s1", stood.state, Local("timeout")).state.role == "leader"
+
+
+def test_a_report_is_about_a_peer_only_if_the_feature_is_declared():
+    def cluster(names):
+        events = {"tick": small_raft.Server.tick, "command": small_raft.Server.propose}
+        events |= dict.fromkeys(("unreachable", "snapshot_failed"), lambda _server, _position: None)
+        return ObjectSystem(
+            names, lambda me, node: small_raft.Server(me, names, node.send), small_raft.Server.receive, events=events
+        )
+
+    own, declared = (RaftAdapter(cluster, server=small_raft.server, features=given) for given in ([], ["reports"]))
+
+    assert "unreachable" in {kind.name for kind in own.local_kinds} - {kind.name for kind in declared.local_kinds}
+    assert declared.stepper.orders["unreachable s3"] == Local("unreachable", 2)
+
+
+def test_the_hooks_of_a_system_are_found_as_a_protocol_of_python_3_12_looks_for_them():
+    raft = small_raft.raft.with_servers(2)
+
+    assert raft.actors and inspect.getattr_static(raft, "states_per_step") == raft.system.states_per_step
