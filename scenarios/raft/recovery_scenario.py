@@ -21,9 +21,7 @@ from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
 from scenarios.runner.setting_up import vocabulary_by_import
 
-MOST_QUIET_EVENTS: Final = 300
-"""With more events after the faults, messages never cease. Seconds of such a cluster would take minutes to run."""
-BUSY_STEPS: Final = 1_000  # in place of seconds; correct rules need less than a tenth
+BUSY_STEPS: Final = 1_000  # in one second; correct rules take a fifth of them, and need fewer to recover
 
 
 def recovery_scenario(
@@ -78,7 +76,7 @@ def _recovery_checks(
 ) -> Iterator[str]:
     """Yield the lines that demand what the search has demanded, in its order. *calm* are its last actions."""
     demand, system = failure.trace.about["demand"], cast(Any, failure.space.system)
-    is_busy = len(calm) > MOST_QUIET_EVENTS
+    is_busy = _is_busy(setup, events)
     within = f"within {BUSY_STEPS} steps" if is_busy else "within 10s"
     yield f"eventually one leader {within}" if is_busy else "eventually always one leader within 5s"
     if demand in (COMMIT, JOINT):  # a command could hide these
@@ -101,6 +99,13 @@ def _recovery_checks(
         for change in dict.fromkeys(changes):
             yield from (f"try reconfigure {change}", "advance 1s")
         yield f"eventually {_condition(setup, failure, events)} {within}"
+
+
+def _is_busy(setup: Dialect, events: Sequence[ReplayableEvent]) -> bool:
+    """Check whether messages never cease after *events*. Seconds of such a cluster would take minutes to run."""
+    cluster = replay(setup, events, properties=()).cluster
+    steps = cluster.step_count + BUSY_STEPS
+    return cluster.run_until(lambda: cluster.step_count >= steps, milliseconds=1_000)
 
 
 def _condition(setup: Dialect, failure: Counterexample, events: Sequence[ReplayableEvent]) -> str | None:
