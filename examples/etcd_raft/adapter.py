@@ -33,4 +33,4 @@ def adapt(*flags: str) -> RaftAdapter:
 raft = adapt("-prevote")
 without_prevote = adapt()
 sending_early = adapt("-send-early")
-staying_joint = adapt("-prevote", "-stay-joint")
+unaided = adapt("-prevote", "-unaided")

@@ -18,14 +18,14 @@ type Settings struct {
 	AwaitsSnapshots bool `json:"awaits_snapshots"`
 
 	sendsEarly bool // sends messages while the entries of the same batch are being written
-	staysJoint bool // does without Server.leaveJoint
+	isUnaided  bool // does without Server.leaveJoint and Server.tellTerm
 }
 
 func main() {
 	servers := flag.Uint64("servers", 3, "the number of servers, unless the PipeSystem names its nodes")
 	preVote := flag.Bool("prevote", false, "ask for pre-votes, unless a run draws otherwise")
 	sendsEarly := flag.Bool("send-early", false, "send messages while entries are being written")
-	staysJoint := flag.Bool("stay-joint", false, "do not help the library to leave a joint configuration")
+	isUnaided := flag.Bool("unaided", false, "do not work around the bugs of the library")
 	flag.Parse()
 
 	program := raftframe.Program{
@@ -39,7 +39,7 @@ func main() {
 			"awaits_snapshots":             {false, true},
 		},
 		New: func(start raftframe.Start) raftframe.Node {
-			settings := Settings{sendsEarly: *sendsEarly, staysJoint: *staysJoint}
+			settings := Settings{sendsEarly: *sendsEarly, isUnaided: *isUnaided}
 			start.DecodeSettings(&settings)
 			return NewServer(start.Node, len(start.Nodes), settings)
 		},

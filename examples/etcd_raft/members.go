@@ -54,6 +54,16 @@ func (s *Server) leaveJoint() {
 	}
 }
 
+// tellTerm works around a bug of the library without PreVote and CheckQuorum. It ignores a leader of an earlier term,
+// and relies on its own election to tell that leader the term. But a server that is no voter never stands.
+func (s *Server) tellTerm(stale raftpb.Message, term uint64) {
+	isVoter := slices.Contains(s.members.Voters, s.id) || slices.Contains(s.members.VotersOutgoing, s.id)
+	if stale.Type == raftpb.MsgHeartbeat && !isVoter {
+		response := raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: s.id, To: stale.From, Term: term}
+		s.step.Send(name(stale.From), NewMessage(&response))
+	}
+}
+
 // changeIn returns the change of members in an entry.
 func changeIn(entry raftpb.Entry) raftpb.ConfChangeI {
 	if entry.Type == raftpb.EntryConfChange {

@@ -68,7 +68,7 @@ func (s *Server) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	}
 	s.finishWriting() // of the event before
 	s.workAll()
-	if before.LeadTransferee != raft.None && !s.staysJoint {
+	if before.LeadTransferee != raft.None && !s.isUnaided {
 		s.leaveJoint()
 	}
 	return true
@@ -125,7 +125,11 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 		}
 		s.node.ReportSnapshot(peer, raft.SnapshotFailure)
 	case "message":
-		s.node.Step(Unwrap(event))
+		message := Unwrap(event)
+		s.node.Step(message)
+		if message.Term < status.Term && !s.PreVote && !s.isUnaided {
+			s.tellTerm(message, status.Term)
+		}
 	}
 	return true
 }

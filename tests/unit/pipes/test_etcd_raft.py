@@ -169,7 +169,7 @@ def test_a_joint_change_replaces_several_voters():
     assert (leader["members"], leader["outgoing_voters"]) == (["s1", "s2"], None)
 
 
-@pytest.mark.parametrize(("flags", "outgoing"), [([], None), (["-stay-joint"], ["s1", "s2", "s3", "s4"])])
+@pytest.mark.parametrize(("flags", "outgoing"), [([], None), (["-unaided"], ["s1", "s2", "s3", "s4"])])
 def test_the_library_alone_stays_joint_after_a_transfer_that_failed(flags, outgoing):
     servers = Cluster("-servers=4", *flags)
     servers.cut = {"s2"}
@@ -181,3 +181,17 @@ def test_the_library_alone_stays_joint_after_a_transfer_that_failed(flags, outgo
         servers.run(kind)
 
     assert servers.states["s1"]["outgoing_voters"] == outgoing
+
+
+@pytest.mark.parametrize(("flags", "term"), [([], 2), (["-unaided"], 1)])
+def test_the_library_alone_never_tells_a_leader_the_later_term_of_a_learner(flags, term):
+    servers = Cluster(*flags)
+    servers.cut = {"s2"}
+    servers.run("demote", 2)
+    servers.give(Local("timeout"), "s2")  # it has not heard that s3 is a learner
+    servers.give(dict(servers.flight)["s3"], "s3")
+    servers.flight = []
+
+    servers.run("heartbeat")
+
+    assert (servers.states["s3"]["term"], servers.states["s1"]["term"]) == (2, term)
