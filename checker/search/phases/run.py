@@ -23,6 +23,7 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import StepViolation
 from checker.model.system import Deliver, Disconnected, Event, EventKind, Local, State, Step
+from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import NO_BOUND
 from checker.search.phases.actors import Actors, StepFailed
 from checker.search.phases.checks import Checklist, Checks, StepRefused, Violated
@@ -245,6 +246,7 @@ class SampledRun:
             while self.flight and self.may_spend(DROPS):
                 self._lose(next(iter(self.flight)))
         elif self.rules.allowed[DROPS] >= NO_BOUND:
+            self.counts.events[FAULT_EVENTS[DROPS]] += len(self.flight)
             self.flight.clear()
 
     def _arrive(self, parcel: Parcel) -> None:

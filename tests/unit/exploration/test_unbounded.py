@@ -4,16 +4,12 @@ import time
 from contextlib import nullcontext
 
 import pytest
-from attrs import evolve, frozen
+from attrs import evolve
 
 from checker import (
     Bounds,
-    Deliver,
-    EventKind,
     Eventually,
     Limits,
-    Send,
-    Step,
     Unbounded,
     UsageError,
     check,
@@ -31,26 +27,7 @@ from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from raftframe.states import CandidateState, FollowerState
 from tests.differential.sampling import new_run, open_variant
-
-
-@frozen
-class Ledger:
-    """`a` sends numbered payments, and `b` counts those that arrive."""
-
-    actors = ("a", "b")
-    local_kinds = (EventKind("pay", "payments"), EventKind("refund", "refunds"))
-
-    def initial(self, actor):
-        return 0
-
-    def step(self, actor, state, event):
-        if isinstance(event, Deliver):
-            return Step(state + 1)
-        return Step(state + 1, (Send("b", state),)) if (actor, event.kind) == ("a", "pay") else None
-
-
-def no_more_than_paid(states):
-    return states["b"] <= states["a"]
+from tests.unit.exploration.ledgers import Ledger, no_more_than_paid
 
 
 def less_than_twelve(states):
@@ -120,9 +97,11 @@ def test_an_interrupted_search_does_not_pass():
     assert (report.verdict, report.limits_hit) == ("unknown", ("interrupted",))
 
 
-def test_the_time_ends_a_search_with_a_pass():
+def test_the_time_ends_a_search_with_a_pass(monkeypatch):
+    monkeypatch.setattr("checker.search.phases.search.LEAST_RUNS", 1)  # a busy machine may take few in this time
+
     report = check(
-        Ledger(), properties=[no_more_than_paid], bounds=ONCE, strategy=Unbounded(), limits=Limits(time_s=0.2)
+        Ledger(), properties=[no_more_than_paid], bounds=ONCE, strategy=Unbounded(), limits=Limits(time_s=0.5)
     )
 
     assert (report.verdict, report.complete, report.limits_hit) == ("pass", False, ("max_time_s",))

@@ -1,0 +1,154 @@
+"""The fast paths of sampled runs on an adapted Raft agree with their slow twins."""
+
+import json
+
+import pytest
+
+from checker import RaftAdapter, Unbounded, check, find_mutant
+from checker.model.live import SteppedNodes
+from checker.raft.adapter.builtin import adapt
+from checker.raft.adapter.changes import ChangeReader
+from checker.raft.adapter.views import AdapterError, Reader
+from checker.search.phases.run import LOSS, Found
+from checker.search.phases.variants import Mode
+from examples import small_raft
+from raftframe import Options
+from tests.differential.sampling import new_run, open_variant
+from tests.unit.exploration.ledgers import Ledger, no_more_than_paid
+
+STICKY = RaftAdapter(small_raft.cluster, server=small_raft.server, features=["check_quorum"])
+
+
+def sampled(variant, seed, mode, phases=12):
+    """Return a run, and the name of the property that has ended it, if one has."""
+    run = new_run(variant, seed, mode)
+    try:
+        variant.guide.style(run).take_phases(phases)
+    except Found as found:
+        return run, found.name
+    return run, None
+
+
+@pytest.mark.parametrize("raft", [small_raft.raft, STICKY], ids=["going forward", "looking ahead"])
+def test_live_servers_take_the_steps_of_the_adapter(raft):
+    variant, kinds = open_variant(raft, raft.properties), set()
+    for seed in range(3):
+        live, _ = sampled(variant, seed, Mode.FAST, phases=6)
+        stepped = new_run(variant, seed, Mode.STEPPED)
+
+        assert all(stepped.repeat(move) for move in live.moves if move.verb != LOSS)
+        assert [(one.view, one.is_up, one.support, one.ticks) for one in stepped.states] == [
+            (one.view, one.is_up, one.support, one.ticks) for one in live.states
+        ]
+        assert len(stepped.flight) == len(live.flight)
+        kinds |= set(live.counts.events)
+    assert variant.is_live
+    assert {"timeout", "command"} <= kinds
+    assert "expire" in kinds or raft is not STICKY
+
+
+BUGS = {
+    "votes_for_everybody": "one_vote_per_term",
+    "counts_refusals": "election_safety",
+    "ignores_candidate_log": "leader_completeness",
+    "keeps_conflicting_entries": "state_machine_safety",
+    "skips_consistency_check": "log_matching",
+    "commits_alone": "commit_on_majority",
+    "acknowledges_before_sync": "commit_on_majority",
+    "overwrites_its_own_log": "leader_append_only",
+    "applies_only_the_last": "applied_states_match",
+    "reads_at_any_follower": "linearizable",
+}
+
+
+@pytest.mark.parametrize(("bug", "name"), BUGS.items())
+def test_the_watch_objects_at_the_step_at_which_its_property_does(bug, name):
+    mutant = find_mutant(bug)
+    raft = adapt(mutant.options, mixin=mutant.rules)
+    variant = open_variant(raft, [one for one in raft.properties if one.name == name])
+
+    for seed in range(200):
+        (fast, suspected), (slow, violated) = (sampled(variant, seed, mode) for mode in (Mode.FAST, Mode.LIVE))
+        assert (suspected, len(fast.moves)) == (violated, len(slow.moves))
+        if violated:
+            break
+    assert violated == name
+
+
+def test_the_watch_suspects_nothing_of_a_correct_raft():
+    raft = adapt(Options(snapshots=True, membership=True, linearizable_reads=True, prevote=True))
+    variant = open_variant(raft, raft.properties)
+
+    assert [sampled(variant, seed, Mode.FAST, phases=24)[1] for seed in range(8)] == [None] * 8
+
+
+def states_of_a_program():
+    """Yield the states of the first server of some runs as a pipe gives them: unchanged fields are the same objects."""
+    variant, state = open_variant(small_raft.raft), {}
+    for seed in range(6):
+        run, seen = new_run(variant, seed), []
+        run.on_step = lambda actor, *_, run=run, seen=seen: seen.append(run.states[0].view)
+        variant.guide.style(run).take_phases(16)
+        for view in seen:
+            log = [[entry.term, entry.command] for entry in view.log]
+            fields = {"role": view.role.title(), "term": view.term, "vote": view.vote, "commit": view.commit}
+            fields |= {
+                "log": log,
+                "applied": view.commit,
+                "data": log[: view.commit],
+                "members": ["s2", "s1"][: 1 + seed % 2],
+            }
+            changes = {
+                name: value for name, value in json.loads(json.dumps(fields)).items() if state.get(name, ()) != value
+            }
+            yield (state := {**state, **changes})
+
+
+def test_the_changes_of_a_server_are_read_like_the_whole_server():
+    reader = Reader(RaftAdapter(small_raft.cluster).system, None, None, None, 1)
+    reader._read = lambda state, question: question(state)
+    fast, (earlier, *states) = ChangeReader(reader, 0), states_of_a_program()
+    view = reader.read_server(earlier)
+
+    for state in states:
+        view, earlier = fast.read(state, earlier, view), state
+        assert view == reader.read_server(state)
+    assert max(len(state["log"]) for state in states) > 2
+    for wrong in ({"commit": -1}, {"term": "1"}, {"role": "boss"}, {"vote": "s9"}, {"log": [7]}):
+        with pytest.raises(AdapterError):
+            fast.read({**earlier, **wrong}, earlier, view)
+
+
+class WideNodes(SteppedNodes):
+    width = 5
+
+    def take(self, requests):
+        self._system.widths.append(len(requests))
+        return super().take(requests)
+
+
+class Wide:
+    """Hides that its live nodes are stepped ones."""
+
+    def __init__(self, nodes):
+        self.width, self.begin, self.take, self.close = nodes.width, nodes.begin, nodes.take, nodes.close
+
+
+class WideLedger(Ledger):
+    widths = []  # noqa: RUF012
+
+    def live(self):
+        return Wide(WideNodes(self))
+
+
+def test_runs_that_share_their_calls_take_the_same_events_as_alone():
+    alone, together = (check(one, strategy=Unbounded(runs=20)).sampling for one in (Ledger(), WideLedger()))
+
+    assert (together.runs, together.events, together.longest) == (alone.runs, alone.events, alone.longest)
+    assert max(WideLedger.widths) == 5
+
+
+def test_a_violation_in_one_of_several_runs_is_minimised():
+    report = check(WideLedger(), properties=[no_more_than_paid], strategy=Unbounded(runs=50))
+
+    assert len(report.violations[0].schedule) == 4

@@ -1,0 +1,268 @@
+"""Sampled runs on live nodes: what they draw, what they notice, and what a pass needs."""
+
+import itertools
+import time
+
+import pytest
+
+from checker import (
+    Bounds,
+    Limits,
+    ObjectSystem,
+    RaftAdapter,
+    StepRule,
+    Unbounded,
+    UsageError,
+    check,
+    open_cluster,
+    promised_properties,
+)
+from checker.raft.adapter.builtin import adapt
+from checker.raft.unbounded.recovery import FaultEnding
+from checker.search.facts import Shortfall
+from examples import small_raft
+from examples.small_raft import Server, server
+from raftframe import Options, StandardStateMap
+from raftframe.api.app import RecordingApp
+from tests.differential.sampling import new_run, open_variant
+from tests.unit.exploration.ledgers import Ledger
+
+
+def adapted(program=Server, **arguments):
+    return RaftAdapter(lambda names: small_raft.cluster(names, program), server=server, **arguments)
+
+
+def search(raft, runs=30, **arguments):
+    return check(raft, properties=raft.properties, strategy=Unbounded(runs=runs), **arguments)
+
+
+# Sizes and settings
+
+
+class HalfIsEnough(Server):
+    def is_majority(self, count):
+        return 2 * count >= len(self.peers) + 1
+
+
+def test_a_bug_that_needs_an_even_number_of_servers_is_found():
+    found = search(adapted(HalfIsEnough)).violations[0]
+
+    assert len(found.space.system.actors) in (2, 4)
+
+
+def test_a_number_of_servers_that_was_named_stays():
+    report = search(adapted(HalfIsEnough, servers=3), runs=8)
+
+    assert (report.verdict, report.sampling.sizes) == ("pass", (3,))
+
+
+def test_a_system_that_cannot_be_made_in_other_sizes_keeps_its_own():
+    def three_only(names):
+        assert len(names) == 3
+        return small_raft.cluster(names)
+
+    report = search(RaftAdapter(three_only, server=server), runs=8)
+
+    assert (report.verdict, report.sampling.sizes) == ("pass", (3,))
+
+
+def test_no_server_is_left_out_that_a_property_of_the_user_may_name():
+    raft = adapted()
+
+    def s3_is_sane(servers):
+        return servers["s3"].term >= 0
+
+    report = check(raft, properties=[*raft.properties, s3_is_sane], strategy=Unbounded(runs=12))
+
+    assert report.verdict == "pass"
+    assert min(report.sampling.sizes) == 3 < max(report.sampling.sizes)
+
+
+def with_settings():
+    def cluster(names, careless, label):
+        return small_raft.cluster(names, small_raft.CarelessServer if careless else Server)
+
+    return RaftAdapter(cluster, server=server, servers=3, settings={"careless": [False, True], "label": ["a", "b"]})
+
+
+def test_a_bug_that_needs_a_setting_is_found_without_the_other_settings():
+    found = search(with_settings(), runs=400).violations[0]
+
+    assert found.space.system.chosen_settings == {"careless": True}
+    assert found.trace.about["settings"] == "careless=True"
+
+
+@pytest.mark.parametrize(
+    ("values", "message"), [({"carless": True}, "did you mean `?'?careless"), ({"label": "c"}, "has no value 'c'")]
+)
+def test_an_unknown_setting_is_refused(values, message):
+    with pytest.raises(UsageError, match=message):
+        with_settings().with_settings(values)
+
+
+@pytest.mark.parametrize("settings", [["prevote"], {"prevote": True}, {"prevote": []}, {"a b": [1]}, {"x": [object()]}])
+def test_settings_that_cannot_be_drawn_or_written_are_refused(settings):
+    with pytest.raises(UsageError, match="setting"):
+        adapted(settings=settings)
+
+
+# What is noticed
+
+
+class VotesForAnyLog(Server):
+    def is_up_to_date(self, index, log_term):
+        return True
+
+
+def test_a_broken_rule_of_figure_2_is_a_warning_with_a_short_run():
+    report = check(adapted(VotesForAnyLog, servers=3), strategy=Unbounded(runs=25, recovery=False))
+
+    departure = next(one for one in report.departures if one.property == "election_restriction")
+    assert report.verdict == "pass"
+    assert len(departure.schedule) <= 8
+    assert any("granted its vote to a candidate with an older log" in text for text in report.warnings)
+
+
+class ForgetsToCount(Server):
+    """It commits its first entry only together with the second."""
+
+    def advance_commit(self):
+        if len(self.log) > 1:
+            super().advance_commit()
+
+
+def test_a_log_must_commit_without_a_further_command():
+    raft = adapted(ForgetsToCount, trial=False)
+    variant = open_variant(raft)
+    run = new_run(variant, 0)
+    run.happen(0, "timeout")
+    while run.flight:
+        run.deliver(next(iter(run.flight)))
+    run.happen(0, "command")
+
+    stuck = variant.guide.recovery_problem(run, FaultEnding(loses_messages=False, gone=None, seed=0))
+
+    assert (stuck.demand, stuck.about["waiting"]) == ("commit", "s1")
+
+
+def test_the_run_of_a_stuck_cluster_ends_with_one_turn_of_its_loop():
+    found = search(adapted(ForgetsToCount, servers=3, trial=False)).violations[0]
+
+    loop = [step.name.split()[0] for step in found.trace.steps[found.trace.loop :]]
+    assert (found.property, sorted(loop)) == ("recovers", ["deliver"] * 4 + ["heartbeat"])
+    assert len(found.schedule) <= 20
+
+
+def stuck_built_in(options, rules):
+    system = open_cluster(StandardStateMap(RecordingApp(), options, mixin=rules), operations={"x": "x", "read": "read"})
+    report = check(system, properties=promised_properties(system), strategy=Unbounded(runs=100))
+    return report.violations[0].trace.about["demand"]
+
+
+class RefusesChanges:
+    def problem_with_newcomers(self, state, change):
+        return "not today"
+
+
+def test_a_change_of_members_must_succeed():
+    assert stuck_built_in(Options(membership=True), RefusesChanges) == "change"
+
+
+@pytest.mark.parametrize(("lost", "demand"), [("read", "read"), ("nothing", None)])
+def test_each_of_several_reads_must_succeed(lost, demand):
+    builtin = adapt(Options(linearizable_reads=True))
+    read_server, read_message, read_reply = builtin._readers
+
+    def reply(output):
+        answer = read_reply(output)
+        return None if answer and answer.get(lost) == 1 else answer
+
+    raft = RaftAdapter(
+        builtin.system, server=read_server, message=read_message, reply=reply, features=["reads"], trial=False
+    )
+    variant = open_variant(raft)
+    variant.guide.followers_answer_reads = True
+
+    stuck = variant.guide.recovery_problem(new_run(variant, 0), FaultEnding(loses_messages=True, gone=None, seed=0))
+
+    assert (stuck and stuck.demand) == demand
+
+
+# Properties on live nodes
+
+
+class Tally:
+    def __init__(self, name, node):
+        self.count = 0
+
+    def up(self):
+        self.count += 1
+
+    def down(self):
+        self.count -= self.count > 2
+
+
+def test_a_rule_that_reads_the_state_before_a_step_gets_that_state():
+    system = ObjectSystem(["a"], Tally, events={"up": Tally.up, "down": Tally.down})
+    rule = StepRule(
+        "grows", lambda _actor, before, _event, step: "it fell" if step.state.count < before.count else None
+    )
+
+    report = check(
+        system, properties=[rule], bounds=Bounds({"restarts": 0, "power_failures": 0}), strategy=Unbounded(runs=20)
+    )
+
+    assert [action.kind for action in report.violations[0].schedule] == ["up", "up", "up", "down"]
+
+
+def test_a_finding_that_does_not_repeat_is_shown_and_called_so():
+    calls = itertools.count()
+
+    def fails_once(states):
+        return "only this once" if next(calls) == 9 else None
+
+    found = check(Ledger(), properties=[fails_once], strategy=Unbounded(runs=20)).violations[0]
+
+    assert "the run that breaks fails_once does not happen again" in found.reason
+    assert "only this once" in found.reason
+    assert found.schedule
+
+
+# What a pass needs
+
+
+class Sleeper(Ledger):
+    def step(self, actor, state, event):
+        time.sleep(600)
+
+
+def test_a_step_that_does_not_return_ends_with_the_time_and_is_named():
+    report = check(Sleeper(), strategy=Unbounded(), limits=Limits(time_s=0.3))
+
+    assert (report.verdict, report.sampling.shortfall) == ("unknown", Shortfall.FEW_RUNS)
+    assert report.sampling.slowest[0] == "step in test_forward_runs.py"
+    assert "0 runs ended, and a pass needs 100" in str(report)
+
+
+def test_an_adapter_whose_trial_takes_all_the_time_is_unknown():
+    raft = adapted()
+    raft.validate = lambda: time.sleep(600)
+
+    assert check(raft, strategy=Unbounded(), limits=Limits(time_s=0.2)).verdict == "unknown"
+
+
+class NeverCommits(Server):
+    def advance_commit(self):
+        pass
+
+
+def test_a_raft_that_confirms_no_command_does_not_pass(monkeypatch):
+    monkeypatch.setattr("checker.search.phases.search.LEAST_RUNS", 3)
+    monkeypatch.setattr("checker.search.phases.search.COMPLETE_SHARE", 0)
+    raft = adapted(NeverCommits, servers=3, trial=False)
+    raft.validate()
+
+    report = check(raft, strategy=Unbounded(recovery=False), limits=Limits(time_s=1.5))
+
+    assert (report.verdict, report.sampling.shortfall) == ("unknown", Shortfall.NO_SUCCESS)
+    assert "no command was ever committed" in str(report)
