@@ -176,3 +176,19 @@ def command_features(
     if len({*texts}) > 1 and bounds.of("commands"):
         every_order = "--command for each, or requests=[...]"
         yield Feature(f"any other order of the commands {', '.join(texts)}", frozenset(), every_order, is_own)
+
+
+_ABOUT_SEVERAL_SERVERS: Final = (
+    "election_safety",
+    "one_vote_per_term",
+    "log_matching",
+    "monotonic_match",
+    "progress_in_order",
+    "match_index_is_true",
+)
+
+
+def features_of_one_server(properties: Sequence[Property]) -> Iterator[Feature]:
+    """Yield those of Raft's *properties* that compare servers, and so cannot fail if there is only one."""
+    for name in (one.name for one in properties if one.name in _ABOUT_SEVERAL_SERVERS):
+        yield Feature(f"property {name}", frozenset(), "cannot fail without two servers or more", disables=name)

@@ -37,7 +37,14 @@ from checker.model.system import (
 )
 from checker.raft.builtin_reader import BuiltinReader, read_server
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
-from checker.raft.features import EVENTS, command_features, features_with, option_features, request_features
+from checker.raft.features import (
+    EVENTS,
+    command_features,
+    features_of_one_server,
+    features_with,
+    option_features,
+    request_features,
+)
 from checker.raft.logs import describe_log, describe_terms
 from checker.raft.view import EventView, ServerView
 from checker.traces.trace import ActorLog
@@ -458,6 +465,7 @@ class RaftSystem:
         else:
             yield from command_features(self.operations, self.states.app, bounds, properties)
         yield from option_features(self.states.options)
+        yield from features_of_one_server(properties) if len(self.actors) == 1 else ()
 
     # For drivers that steer a cluster by hand
 

@@ -281,3 +281,10 @@ def test_a_path_may_have_brackets(call, peers):
     Path("[id]/a.scenario").write_text("scenario: a\nparam: N = 0, 1\n\nexpect a.state == $N\n")
 
     assert [call("run", f"[id]/a.scenario{binding}")[0] for binding in ("", "[N=0]")] == [1, 0]
+
+
+@pytest.mark.parametrize("system", [[], ["--system", "checker.raft.adapter.builtin:raft"]], ids=["built_in", "adapted"])
+def test_a_property_that_compares_servers_is_not_listed_as_checked_for_one_server(call, system):
+    checked = json.loads(call("check", *system, "--servers", "1", "--bound", "timeouts=1", "--json")[1])["properties"]
+
+    assert "monotonic_term" in checked and not {"election_safety", "log_matching"} & {*checked}
