@@ -122,7 +122,7 @@ def compare_idiom(name):
                 kind = numbers.choice(["add", "add", "add", "look", "look", "restart"])
                 run = numbers.randrange(2)
                 (step,) = nodes.take([(run, numbers.choice("ab"), Local(kind), "")])
-                if isinstance(step, IndexError):  # some idioms can add only twice
+                if isinstance(step, IndexError | ValueError):  # some idioms can add only twice
                     step = Step(nodes.begin(run)["a"])
                 seen[-1].append(step.state.seen)
                 gc.collect(1)
