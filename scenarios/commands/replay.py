@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -13,6 +14,7 @@ from scenarios.commands.common import EXIT_CODES, json_option, pairs, print_json
 from scenarios.commands.loading import is_scenario_name, one_instance
 
 if TYPE_CHECKING:
+    from checker.model.system import System
     from checker.traces.trace import Trace
 
 
@@ -77,10 +79,9 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.liveness.endless_run import EndlessRun
     from checker.model.temporal import split_properties
-    from checker.traces.json_format import to_json
+    from checker.search.phases import RECOVERS
     from checker.traces.replay import replay_schedule
     from checker.traces.schedule import Schedule
-    from checker.views import print_text
     from scenarios.commands.check import read_command_line
     from scenarios.commands.check.files import FOUND_BY
     from scenarios.commands.check.searching import bounds_and_limits
@@ -100,9 +101,10 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
     if options.eventually and options.reference is None:
         raise UsageError(f"{source} has a run of Raft that never ends: write it as a scenario, with --write")
     with subject_of(options.validated()) as subject:
-        system, network, bounds = subject.system, subject.network, bounds_and_limits(options, subject)[0]
+        network, bounds = subject.network, bounds_and_limits(options, subject)[0]
+        system, checked = _as_in(trace, subject.system, subject.properties)
         schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
-        properties, temporal = split_properties(subject.properties)
+        properties, temporal = split_properties(checked)
         run = replay_schedule(
             system, schedule, properties=properties, network=network, initial=subject.start.get("initial")
         )
@@ -113,6 +115,8 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
         elif done < len(schedule.lines):
             verdict = "unknown"
             reason = f"the trace no longer fits the code: step {done + 1} is impossible now: {schedule.lines[done]}"
+        elif trace.violation is not None and trace.violation.property == RECOVERS:
+            verdict, reason = "unknown", "a trace ends before the cluster could recover: use the scenario of --write"
         again = run.trace(reason or trace.title, trace.about)
         for one in temporal if verdict == "pass" else ():
             about: dict[str, Any] = {
@@ -124,15 +128,22 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
             if endless is not None and endless.is_violation():
                 again = evolve(endless.trace(), about=trace.about)
                 verdict, reason = "fail", again.title
+    _end_with(source, again, verdict, reason, as_json=as_json, debugs=debugs)
+
+
+def _end_with(source: str, trace: Trace, verdict: str, reason: str, *, as_json: bool, debugs: bool) -> None:
+    from checker.traces.json_format import to_json
+    from checker.views import print_text
+
     if as_json:
         document = {"format": 1, "id": source, "verdict": verdict, "reason": reason}
-        document["trace"] = json.loads(to_json(again))
+        document["trace"] = json.loads(to_json(trace))
         print_json(document)
     else:
-        print_text(again)
+        print_text(trace)
         click.echo(f"{verdict}: {source}{f' ({reason})' if reason else ''}")
     if debugs:
-        _debug(again, None)
+        _debug(trace, None)
     raise click.exceptions.Exit(EXIT_CODES[verdict])
 
 
@@ -141,3 +152,20 @@ def _debug(trace: Trace, line: int | None) -> None:
 
     if why_not := stop_before_blamed_step(trace, line):
         click.echo(f"--pdb has not stopped: {why_not}")
+
+
+def _as_in(trace: Trace, system: Any, properties: Sequence[Any]) -> tuple[System, list[Any]]:
+    """Return the variant of *system* that the run of *trace* has drawn, and *properties* as this variant has them.
+
+    A rule of figure 2 is added if the run is about it, since a search has it only as a warning.
+    """
+    from checker.raft.adapter import RaftAdapter
+    from checker.traces.variants import Variant
+
+    variant = Variant.of(system, trace).applied_to(system)
+    if not isinstance(variant, RaftAdapter):
+        return variant, [*properties]
+    own, replaced = {one.name: one for one in variant.properties}, {id(one) for one in system.properties}
+    kept = (own.get(one.name) if id(one) in replaced else one for one in properties)
+    broken = {one.property for one in trace.violations}
+    return variant, [*filter(None, kept), *(rule for rule in variant.rules if rule.name in broken)]

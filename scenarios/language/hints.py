@@ -105,6 +105,12 @@ def suggest_word(kind: str, word: str, choices: Collection[str], vocabulary: Voc
     return f"did you mean `{ours}`?" if ours in choices else suggest(word, choices)
 
 
+def has_similar(kind: str, word: str, choices: Collection[str], vocabulary: Vocabulary) -> bool:
+    """Check whether one of *choices* is close to *word*, by its meaning or by its spelling."""
+    ours = _our_word(word, WORDS.get(kind, {}), vocabulary.synonyms.get(kind, {}))
+    return ours in choices or bool(did_you_mean(word, choices))
+
+
 def suggest_verb(word: str, vocabulary: Vocabulary) -> str:
     """Return what to write instead of *word*, with which a statement begins."""
     verbs = (*vocabulary.statement_verbs, *vocabulary.events)

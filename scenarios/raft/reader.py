@@ -13,7 +13,7 @@ from typing import Any, ClassVar, Final, cast
 from lark import Token
 
 from scenarios.language.diagnostics import suggest
-from scenarios.language.hints import suggest_word
+from scenarios.language.hints import has_similar
 from scenarios.language.parsing import SyntaxProblem
 from scenarios.language.reader import LineReader, Parts, is_word, operator_of
 from scenarios.language.terms import Condition, FieldRef, Items, Number, Selector, Span, Value, Word
@@ -124,7 +124,7 @@ class RaftLineReader(LineReader):
         return {"words": self._texts(words[repeats:]), "repeats": repeats}
 
     def _outcome(self, span: Span, word: Token, rest: Token | None) -> Outcome:
-        if word not in OUTCOMES and not suggest_word("outcome", word, OUTCOMES, self.vocabulary).startswith("did you"):
+        if word not in OUTCOMES and not has_similar("outcome", word, OUTCOMES, self.vocabulary):
             self.error(f"unknown outcome `{word}`", self._at(word), f"for an answer, write: => ok {word}")
             return Outcome("ok", span=span)
         if rest is not None and word == "redirected":

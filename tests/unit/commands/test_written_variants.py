@@ -1,0 +1,92 @@
+"""A sampled run draws its number of servers and its settings. Each written file repeats the run with them."""
+
+from __future__ import annotations
+
+import json
+import runpy
+import sys
+from pathlib import Path
+
+import pytest
+
+RAFT = """
+from checker import RaftAdapter
+from examples.small_raft import Server, cluster, server
+
+class Hasty(Server):
+    def is_majority(self, count):
+        return count >= 2
+
+class Forgetful(Server):
+    def on_request_vote(self, sender, index, log_term):
+        self.tell(sender, "vote_reply", grant=True)
+
+sized = RaftAdapter(lambda names: cluster(names, Hasty), server=server)
+configured = RaftAdapter(
+    lambda names, votes: cluster(names, Server if votes == "once" else Forgetful),
+    server=server,
+    servers=3,
+    settings={"votes": ["once", "for all"]},
+)
+"""
+
+
+def found(call, name, file):
+    """Return the trace of the counterexample, which is written to *file*."""
+    Path("drawn_raft.py").write_text(RAFT, encoding="utf-8")
+    flags = "--system", f"drawn_raft.py:{name}", "--workers", "1", "--runs", "200", "--trace", "found.json"
+    code, _out, errors = call("check", *flags, "--write", file)
+    assert (code, Path(file).exists()) == (1, True), errors
+    trace = json.loads(Path("found.json").read_text(encoding="utf-8"))
+    assert len(trace["actors"]) > 3 if name == "sized" else trace["about"]["settings"] == "votes=for all"
+    return trace
+
+
+@pytest.mark.parametrize("name", ["configured", pytest.param("sized", marks=pytest.mark.slow)])
+def test_the_test_and_the_trace_repeat_the_run(call, monkeypatch, name):
+    violated = found(call, name, "test_found.py")["violation"]["property"]
+
+    code, out, _errors = call("replay", "found.json")
+
+    assert (code, f"fail: found.json ({violated}" in out) == (1, True)
+    monkeypatch.setattr(sys, "path", [str(Path.cwd()), *sys.path])
+    with pytest.raises(AssertionError, match=violated):
+        runpy.run_path("test_found.py")[f"test_{violated}"]()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["sized"])
+def test_the_scenario_repeats_the_run(call, name):
+    violated = found(call, name, "found.scenario")["violation"]["property"]
+
+    code, out, _errors = call("run", "found.scenario")
+
+    assert (code, violated in out) == (1, True)
+
+
+DEPARTING = """
+from checker import RaftAdapter
+from examples.small_raft import Server, cluster, server
+
+class Agreeable(Server):
+    def receive(self, sender, message):
+        if message["type"] == "request_vote" and message["term"] < self.term and self.vote == sender:
+            self.send(sender, {"type": "vote_reply", "term": message["term"], "grant": True})
+        super().receive(sender, message)
+
+raft = RaftAdapter(lambda names: cluster(names, Agreeable), server=server, servers=3)
+"""
+
+
+@pytest.mark.slow
+def test_a_run_that_is_only_a_warning_is_printed_listed_and_written(call):
+    Path("departing_raft.py").write_text(DEPARTING, encoding="utf-8")
+    words = "check", "--system", "departing_raft.py:raft", "--workers", "1", "--runs", "40"
+
+    code, out, errors = call(*words, "--write", "found.scenario", "--trace", "found.json")
+    (departure, *_others) = json.loads(call(*words, "--json")[1])["departures"]
+    (first, *_more) = json.loads(call(*words, "--format", "sarif")[1])["runs"][0]["results"]
+
+    assert (code, "warning: no property has fallen in this run" in out) == (0, True), errors
+    assert (first["level"], departure["property"] in out) == ("warning", True)
+    assert (call("run", "found.scenario")[0], call("replay", "found.json")[0]) == (1, 1)
