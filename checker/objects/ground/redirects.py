@@ -44,6 +44,7 @@ class Running:
 RUNNING: Final = Running()
 _ORIGINALS: Final[dict[int, tuple[Function, Function]]] = {}  # the redirected function and its original, by address
 _VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
+_TUPLE_HEADER, _TUPLE_ITEM = tuple.__basicsize__, tuple.__itemsize__
 _WORD: Final = ctypes.c_void_p
 
 
@@ -225,7 +226,7 @@ if sys.implementation.name == "cpython":
 def addresses_in(things: list[Any]) -> bytes:
     """Return the addresses of *things*. Comparing these is the fastest way to compare many objects by identity."""
     row = tuple(things)
-    found: bytes = _read_memory(id(row) + tuple.__basicsize__, len(row) * tuple.__itemsize__)
+    found: bytes = _read_memory(id(row) + _TUPLE_HEADER, len(row) * _TUPLE_ITEM)
     return found
 
 

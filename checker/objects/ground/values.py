@@ -77,11 +77,11 @@ def freeze(thing: Any, other: Callable[[Any], Any]) -> Any:
     if kind is tuple:
         return tuple([freeze(one, other) for one in thing])
     if kind is list:
-        return FrozenList([freeze(one, other) for one in thing])
+        return FrozenList([one if type(one) in ATOMS else freeze(one, other) for one in thing] if thing else ())
     if kind is dict:
-        if ATOMS.issuperset(map(type, (*thing, *thing.values()))):  # as most messages are
-            return FrozenDict(thing)
-        return FrozenDict({freeze(name, other): freeze(value, other) for name, value in thing.items()})
+        if not ATOMS.issuperset(map(type, thing)):
+            return FrozenDict({freeze(name, other): freeze(value, other) for name, value in thing.items()})
+        return FrozenDict({name: one if type(one) in ATOMS else freeze(one, other) for name, one in thing.items()})
     if kind is set or kind is frozenset:
         return (FrozenSet if kind is set else frozenset)([freeze(one, other) for one in thing])
     return other(thing)
@@ -91,9 +91,9 @@ def thaw(thing: Any) -> Any:
     """Return a mutable copy of *thing*, which `freeze` made. Other objects have a method `thaw`, or are constants."""
     kind = type(thing)
     if kind is FrozenDict:
-        return {name: thaw(value) for name, value in thing.items()}
+        return {name: one if type(one) in ATOMS else thaw(one) for name, one in thing.items()}
     if kind is FrozenList:
-        return [thaw(one) for one in thing]
+        return [one if type(one) in ATOMS else thaw(one) for one in thing]
     if kind is tuple:
         return tuple([thaw(one) for one in thing])
     if kind is FrozenSet:

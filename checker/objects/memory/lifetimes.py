@@ -61,6 +61,15 @@ class _IsDisarmed(dict[type, bool]):
 _IS_DISARMED: Final = _IsDisarmed()
 
 
+class _Young:
+    """The size of the youngest generation at the last look. Python's own count also falls when old objects die."""
+
+    count = 0
+
+
+YOUNG: Final = _Young()
+
+
 class Finalizers:
     """The objects of one node whose death runs code.
 
@@ -134,7 +143,9 @@ class Finalizers:
     def _young(self) -> list[Any]:
         """Return the objects of this run that have a finalizer."""
         found, first, is_disarmed = [], self._first, _IS_DISARMED
-        for thing in reversed(gc.get_objects(0)):
+        young = gc.get_objects(0)
+        YOUNG.count = len(young)
+        for thing in reversed(young):
             if thing is first:
                 break
             if is_disarmed[type(thing)]:
@@ -148,7 +159,8 @@ def collect_garbage(most_young: int) -> None:
     Python then never finds it large enough to collect by itself, so this function also collects the older ones.
     """
     young, middle, old = gc.get_count()
-    if young > most_young:
+    if young > most_young or YOUNG.count > most_young:
+        YOUNG.count = 0
         gc.collect(0 if middle < _COLLECTIONS_APART else 1 if old < _COLLECTIONS_APART else 2)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pickle
 from enum import Enum
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, Final
 
 import attrs
@@ -116,7 +116,7 @@ class Deliveries:
 def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
     if isinstance(thing, float):
         return float(thing)  # another node's clock says nothing about this one's
-    if isinstance(thing, type) or is_constant(thing):
+    if isinstance(thing, type) or (_may_be_constant(type(thing)) and is_constant(thing)):
         return thing
     try:
         packed = PackedObject(pickle.dumps(thing, pickle.HIGHEST_PROTOCOL))
@@ -129,6 +129,11 @@ def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
 
 
 _pack_object_lazily: Final = partial(_pack_object, is_lazy=True)
+
+
+@lru_cache(maxsize=256)
+def _may_be_constant(kind: type) -> bool:
+    return issubclass(kind, Enum) or attrs.has(kind)
 
 
 def is_constant(thing: Any) -> bool:

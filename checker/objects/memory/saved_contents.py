@@ -87,6 +87,11 @@ class PresentContents:
         self.known: dict[int, SavedContents] | None = {}  # by the address of the thing
         self._is_nested = False
 
+    def forget(self) -> None:
+        """Know nothing of what is in place, between two steps."""
+        if self.known is not None:
+            self.known = {}
+
     def begin_step(self) -> dict[int, SavedContents] | None:
         """Return what is known, for `end_step`, and forget it."""
         known, self.known = self.known, None

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import gc
 import types
-from collections.abc import Hashable, Iterable
+from collections.abc import Collection, Hashable, Iterable
 from itertools import chain
 from operator import is_
 from typing import Any, Final
@@ -68,7 +68,10 @@ class Variables:
 
     def adopt(self) -> None:
         """Take what other code has changed since the last step as the first contents."""
-        for place in self._suspects():
+        suspects = self._suspects()
+        if not suspects and not self.finder.caches:  # as before most steps of most programs
+            return
+        for place in suspects:
             if self._difference(place) is not None:
                 self.was_reconfigured |= place.holder is None and _has_new_code(place)
                 place.first = dict(place.thing) if place.holder is None else place.holder.read(place.thing)
@@ -91,9 +94,11 @@ class Variables:
 
         Raise CannotCheckError if something has changed that cannot be put back.
         """
+        self._dirty, suspects = [], self._suspects()
+        if not suspects and not self.finder.caches:
+            return (), ()
         found: tuple[list[Any], list[Any]] = [], []
-        self._dirty = []
-        for place in self._suspects():
+        for place in suspects:
             items = self._difference(place)
             if items is not None:
                 self._note(place, items, found)
@@ -147,7 +152,7 @@ class Variables:
 
     # --- comparing ----------------------------------------------------------------------------------------------------
 
-    def _suspects(self) -> Iterable[StatePlace]:
+    def _suspects(self) -> Collection[StatePlace]:
         """Return the places that may have changed, in order."""
         if self._sorted == len(self.finder.places) and self._measure()[1] == self._signature:
             return self._hot.values()
@@ -156,6 +161,8 @@ class Variables:
 
     def _measure(self) -> tuple[list[Any], object]:
         contents = gc.get_referents(*self._containers)
+        if not self._views:
+            return contents, addresses_in(contents)
         contents += chain.from_iterable(self._views)
         return contents, (addresses_in(contents), [*map(len, self._sized)])
 

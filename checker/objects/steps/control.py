@@ -196,13 +196,14 @@ class Control:
         """Put the changes of variables into the memory of *node*. What is as it was stays the same object."""
         memory = node.memory
         visible, ignored = self.variables.read()
-        if not memory.has("variables") or not is_same(visible, memory.variables):
+        if not memory.has("variables") or (visible is not memory.variables and not is_same(visible, memory.variables)):
             memory.variables = visible
         if self._ignores and not (memory.has("ignored") and is_same(ignored, memory.ignored.changes)):
             memory.ignored = IgnoredChanges(ignored)
         values = self._context_values() if len(self.context) else ()
         if not values:
-            vars(memory).pop("context", None)
+            if memory.context:
+                del memory.context
         elif not is_same(values, memory.context):
             memory.context = values
 

@@ -99,7 +99,7 @@ class NodeDriver:
         self.hears_of_connections = program.on_disconnect is not None or self.runtime.has_sockets
         self.sends_at_start = self.listens_at_start = self.has_read_clock = False
         self.gaps: set[str] = set()  # what the steps of all nodes have left out
-        self._crashes = frozenset({RESTART, POWER_FAILURE} - program.events.keys())
+        self.crashes = frozenset({RESTART, POWER_FAILURE} - program.events.keys())
 
     def new_node(self, actor: ActorId) -> Node:
         """Return a machine for *actor*, on which nothing runs yet."""
@@ -111,7 +111,7 @@ class NodeDriver:
     def is_crash(self, event: NodeEvent) -> bool:
         """Check whether *event* ends the process of its node, and starts a new one."""
         bare = without_options(event)
-        return type(bare) is Local and bare.kind in self._crashes
+        return type(bare) is Local and bare.kind in self.crashes
 
     def idle_kinds(self, node: Node) -> tuple[str, ...]:
         """Return the events of the runtime that are impossible for *node* now."""
@@ -217,7 +217,7 @@ class NodeDriver:
         FIXED.begin_step()
         self.control.variables.forget_reading()
         event = without_options(chosen)
-        if type(event) is Local and event.kind in self._crashes:
+        if type(event) is Local and event.kind in self.crashes:
             self._crash(node)
             node.choices.begin(chosen)
             if event.kind == POWER_FAILURE:
@@ -229,7 +229,7 @@ class NodeDriver:
         if node.memory.unsent:
             node.sends += node.memory.unsent
             del node.memory.unsent
-        act, name = self._own_action(node, event), None
+        act, name = self._own_action(node, event) if self.runtime.kinds else None, None
         if act is None:
             act, name = self._action(node, event, unpack), getattr(event, "kind", "on_message")
         return self.control.context.run(self.runtime.handle, node, act, name) is not False

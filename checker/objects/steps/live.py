@@ -64,7 +64,10 @@ class LiveObjects:
 
     def take(self, requests: Sequence[Request]) -> list[Answer]:
         """Return the answer to each request."""
-        return [self._runs[run][actor].take(event, chooser) for run, actor, event, chooser in requests]
+        answers = []
+        for run, actor, event, chooser in requests:  # a comprehension would cost a call, for one request
+            answers.append(self._runs[run][actor].take(event, chooser))
+        return answers
 
     def idle_kinds(self, run: int, actor: ActorId) -> Sequence[str]:
         """Return kinds of events that are impossible for *actor* now, such as `timer` if it has none."""
@@ -191,7 +194,7 @@ class LiveNode:
         if not self._handle_or_undo(event, chosen):
             return None
         self._control.save(node)
-        crashes = driver.is_crash(event)
+        crashes = type(event) is Local and event.kind in driver.crashes
         if variables is not node.memory.variables and not crashes:
             self._check_variables(variables)
         if node.choices.missed is not None:
@@ -205,7 +208,7 @@ class LiveNode:
         memory, driver = self.node.memory, self._driver
         self.node.context = self._control.context
         self.state = LiveState(self, type(memory.object))
-        self.idle_kinds = driver.idle_kinds(self.node)
+        self.idle_kinds = driver.idle_kinds(self.node) if driver.runtime.kinds else ()
         if driver.sends_at_start and not memory.unsent and START not in driver.program.events:
             self.idle_kinds += (START,)
 
@@ -224,11 +227,9 @@ class LiveNode:
 
     def _controlled(self, act: Callable[[], Any]) -> Any:
         collect_garbage(_MOST_YOUNG_OBJECTS)
-        present = PRESENT.begin_step()
-        try:
-            return self._driver.controlled(self.node, act, self._keep_finalizers)
-        finally:
-            PRESENT.end_step(present, None)
+        if PRESENT.known:  # the node may change an object that a snapshot has too
+            PRESENT.forget()
+        return self._driver.controlled(self.node, act, self._keep_finalizers)
 
     def _keep_finalizers(self) -> None:
         if not self.node.finalizers.keep():

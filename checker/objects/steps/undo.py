@@ -7,13 +7,13 @@ import types
 from collections.abc import Iterable
 from typing import Final
 
-from checker.objects.memory.saved_contents import ObjectSnapshot
+from checker.objects.memory.saved_contents import PRESENT, ObjectSnapshot
 from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.steps.driver import NodeDriver
 from checker.objects.steps.runner import FIRST_COMPARED
 from checker.objects.world.node import Node
 
-SAVED_APART: Final = 256  # of the events of one kind, every so many is saved: that takes as long as ten steps
+SAVED_APART: Final = 1_024  # of the events of one kind, every so many is saved: that takes as long as thirty steps
 
 
 class SavedNode:
@@ -52,6 +52,7 @@ class SavedNode:
         """Write the contents back."""
         if self._snapshot is not None:
             self._snapshot.put_back()
+            PRESENT.forget()  # it would keep the objects alive
             self._node.now, self._node.context = self._snapshot.now, None
 
     def release(self) -> None:

@@ -324,6 +324,16 @@ def _write_text(path: Path, data: Any, encoding: str | None = None, *given: Any,
     return int(original(Path.write_text)(path, data, encoding, *given, **named))
 
 
+def _read_text(path: Path, encoding: str | None = None, *given: Any, **named: Any) -> str:
+    """Do what `Path.read_text` does, without a file object if the text needs no translation."""
+    if encoding in _UTF8 and not given and not named and type(path).open is _OPEN_PATH:
+        disk.settle_maps()
+        file = disk.names().get(disk.resolve(str(path)))
+        if file is not None and file.data.isascii() and b"\r" not in file.data:
+            return file.data.decode()
+    return str(original(Path.read_text)(path, encoding, *given, **named))
+
+
 def install() -> None:
     """Redirect `open`, `mmap`, the functions of `os`, and the names of temporary files."""
     tempfile.gettempdir()  # the first call probes the real disk
@@ -333,6 +343,7 @@ def install() -> None:
     redirect(io.open_code, lambda path: open_file(path, "rb"))
     redirect(Path.write_bytes, _write_bytes)
     redirect(Path.write_text, _write_text)
+    redirect(Path.read_text, _read_text)
     # `tempfile` takes the first name that is free. Random names would make every state a new one.
     redirect(vars(tempfile)["_get_candidate_names"], lambda: (f"{number:08}" for number in itertools.count()))
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 import marshal
 import re
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
+from operator import attrgetter
 from typing import Any, Final, TypeVar
 
 from attrs import field, frozen
@@ -15,6 +17,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.description import describe_as_message, show
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
+from checker.objects.ground.values import FrozenDict, FrozenList
 from checker.objects.memory.messages import pack, unpack
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.raft.view import (
@@ -54,6 +57,8 @@ _REQUESTS: Final = {
 }
 _TYPE_NAME: Final = re.compile(r"(?:msg)?(.*?)(?:request|req|args|(response|resp|reply|result))?(?:message|msg|rpc)?")
 _MOST_RECENT: Final = 4_096
+_BESIDE_ROLE_AND_LOG: Final = tuple(name for name in SERVER_FIELDS if name not in ("role", "log"))
+_TERM_AND_COMMAND: Final = attrgetter("term", "command")
 _MOST_CACHED: Final = 100_000
 _MOST_CONTENTS: Final = 5_000  # a sampled run seldom meets the logs of an earlier one, and logs can be long
 
@@ -275,8 +280,10 @@ class Reader:
             if len(self._recent) == _MOST_RECENT:
                 self._recent.clear()
             view = None
-            if self._message is None and type(message) is dict:  # a dict is its own fields
-                view = self._message_views.result([*map(message.get, MESSAGE_FIELDS)], self.read_message, message)
+            if self._message is None and type(message) in (dict, FrozenDict):  # a dict is its own fields
+                plain = unpack(message) if type(message.get("entries")) is FrozenList else message
+                fields = [*map(plain.get, MESSAGE_FIELDS)]
+                view = self._message_views.result(fields, self.read_message, message)
             recent = self._recent[id(message)] = message, view or self.read_message(message)
         return recent[1]
 
@@ -287,9 +294,9 @@ class Reader:
 
     def read_message(self, message: Any) -> MessageView:
         """Return the view of *message*."""
-        if isinstance(message, Segment) and not message.data:  # a handshake
+        if type(message) is Segment and not message.data:  # a handshake
             return MessageView(OTHER)
-        content = message.data if isinstance(message, (Segment, Datagram)) else unpack(message)
+        content = message.data if type(message) in (Segment, Datagram) else unpack(message)
         fields = _Fields("message", self._message, content, MESSAGE_FIELDS)
         if fields.given is None or isinstance(fields.given, MessageView):
             return fields.given or MessageView(OTHER)
@@ -320,8 +327,9 @@ class Reader:
 
     def _read_server(self, thing: Any) -> ServerView:
         fields = _Fields("server", self._server, thing, SERVER_FIELDS)
-        role, log = _word(fields.need("role")), fields.need("log")
-        return self._views.result((role, *map(fields.get, SERVER_FIELDS[1:])), self._server_view, fields, role, log)
+        role, log = _word(fields.need("role")), _as_pairs(fields.need("log"))
+        content = role, log, *map(fields.get, _BESIDE_ROLE_AND_LOG)
+        return self._views.result(content, self._server_view, fields, role, log)
 
     def _server_view(self, fields: _Fields, role: str, log: Any) -> ServerView:
         name = re.sub(r"[^a-z]", "", role.lower()).removeprefix("state").removesuffix("state")
@@ -402,6 +410,14 @@ def _named(thing: Any) -> str:
 def _word(value: Any) -> str:
     """Return a role or a type as text. It may be a member of an enumeration, or a class."""
     return value.name if isinstance(value, Enum) else value.__name__ if isinstance(value, type) else str(value)
+
+
+def _as_pairs(log: Any) -> Any:
+    """Return a list of objects with `term` and `command` as plain data, whose view can be remembered."""
+    if type(log) is list and log and not isinstance(log[0], (list, tuple, dict, Mapping)):
+        with suppress(AttributeError):
+            return [*map(_TERM_AND_COMMAND, log)]
+    return log
 
 
 def _entry(fields: _Fields, entry: Any) -> Entry:

@@ -34,6 +34,7 @@ class AdapterGuide(RaftGuide):
         self._has_expire = "expire" in raft.stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.
         self._sticks = not self._features.isdisjoint({"prevote", "check_quorum"})
+        self.costly = {"timer", *(() if self._has_expire or self._sticks else ["expire"])} - {*self.background}
         self.view = _view_of
 
     @cached_property

@@ -14,11 +14,13 @@ class Hints(Histories):
 
     weights: how often the events of each budget begin a phase, compared with 1 for all others.
     background: the names of events that happen by themselves soon, such as a deferred write.
+    costly: the names of events that seldom matter, and for which a live node has to go back.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     """
 
     weights: Mapping[str, float] = {"crashes": 0.3}  # an actor that is down does nothing
     background: Sequence[str] = ()
+    costly: Collection[str] = ()
     sampled_only: Collection[str] = ()
 
     def __init__(self, system: System) -> None:

@@ -27,6 +27,7 @@ MOST_MESSAGES: Final = 25  # for each actor in one phase; it ends exchanges that
 MOST_OLD: Final = 12  # old messages in one phase; more would be mostly ignored, and crowd out new events
 TRIES: Final = 12  # of events, until one is possible
 BACKLOG: Final = 8  # background events of one kind in a row; it ends work that never ceases
+COSTLY_RATE: Final = 1 / 32  # of the attempts at a costly event; each takes as long as fifty moves
 MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to its end
 
 
@@ -164,6 +165,8 @@ class Style:
     def begin_at(self, actor: int, kind: EventKind, group: Iterable[int] | None = None) -> bool:
         """Let an event of *kind* happen at *actor*, with what comes before and after it. *group* takes part."""
         run, random = self.run, self.random
+        if kind.name in self.guide.costly and random.random() > COSTLY_RATE:
+            return False
         preparations = self.guide.preparations(kind)
         if preparations and random.random() < 0.8:  # without the others, a bug in what they end would never show
             waiting = len(run.sent)

@@ -28,9 +28,10 @@ from checker.search.phases.variants import Mode, Question, Variant, Variants, Va
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
 WARNINGS_EVERY: Final = 8  # runs; their rules read every message, which would halve the speed
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
-FIRST_AUDIT, AUDIT_FACTOR, AUDITED_MOVES = 2, 4, 100
+FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
-It is slow and keeps its states, so it gets ever rarer."""
+It is slow and keeps its states, so it gets ever rarer. Its cost can grow with the square of the moves, so the early
+ones are short."""
 MOST_FALSE_ALARMS: Final = 3  # of the fast twins of properties; each costs a run, so they are then left out
 
 
@@ -204,7 +205,7 @@ class Sampler:
         own.sizes[len(run.states)] += 1
         self._note_network(run, has_types=number < TYPES_EVERY or number % TYPES_EVERY == 0)
         if variant.is_live and _is_audited(number):
-            self._audits.append((variant, tuple(run.moves[:AUDITED_MOVES])))
+            self._audits.append((variant, tuple(run.moves[: min(MOST_AUDITED, FIRST_AUDITED + number)])))
         return True
 
     def _variant_of(self, number: int) -> Variant:
