@@ -18,7 +18,7 @@ from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, pause, waits
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.raw_sockets import VirtualSocket
-from checker.objects.world.network.sockets import DELAYED, Connection, Sockets
+from checker.objects.world.network.sockets import DELAYED, Sockets, StreamEnd
 
 SPLIT_GAP: Final = (
     "the code reads whatever bytes a stream has; several writes arrived together, but none arrived in pieces"
@@ -118,7 +118,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
     abort = close
 
 
-class StreamConnection(TransportBase, Connection, asyncio.Transport):
+class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
     """A connection that hands its data to a protocol. Without a *server* that has accepted it, it is a client's."""
 
     is_paused = False
@@ -133,7 +133,7 @@ class StreamConnection(TransportBase, Connection, asyncio.Transport):
         server: StreamServer | None = None,
     ) -> None:
         self.socket = VirtualSocket().at(local, remote)
-        Connection.__init__(self, sockets, peer, number, server is None)
+        StreamEnd.__init__(self, sockets, peer, number, server is None)
         info = {"peername": remote, "sockname": local, "socket": self.socket}
         asyncio.Transport.__init__(self, info if server is None else {**server.extra, **info})
         self.socket.connection, self.server = self, server
@@ -368,6 +368,6 @@ class StreamServer(asyncio.AbstractServer):
     def _has_ended(self) -> bool:
         return self._is_closed() and not self._clients()
 
-    def _clients(self) -> list[Connection]:
+    def _clients(self) -> list[StreamEnd]:
         connections = self._sockets.connections.values()
         return [one for one in connections if getattr(one, "server", None) is self and not one.was_closed]

@@ -32,7 +32,7 @@ OVERTAKING_GAP: Final = (
 )
 DUPLICATE_GAP: Final = "datagrams beside streams were reordered and delayed without end, but never duplicated"
 
-AnyConnection = TypeVar("AnyConnection", bound="Connection")
+AnyEnd = TypeVar("AnyEnd", bound="StreamEnd")
 
 
 class Receiver(Protocol):
@@ -48,14 +48,14 @@ class Listener(Protocol):
     def is_serving(self) -> bool:
         """Check whether new connections are accepted."""
 
-    def new_connection(self, source: ActorId, segment: Segment) -> Connection:
+    def new_connection(self, source: ActorId, segment: Segment) -> StreamEnd:
         """Return this side of the connection that *segment* asks for."""
 
     def take(self, connection: Any) -> None:
         """Hand a new connection to the user's code."""
 
 
-class Connection:
+class StreamEnd:
     """One side of a stream. A runtime has a subclass, which hands what arrives to the user's code.
 
     A connection begins with `connect` and `accept`. Each side sends `data`, then one `end`. The number of a connection
@@ -203,7 +203,7 @@ class Sockets:
         self.endpoints: dict[int, Receiver] = {}
         self.servers: dict[int, Listener] = {}
         # The key has the peer, whether this side is the client, and the number.
-        self.connections: dict[tuple[ActorId, bool, int], Connection] = {}
+        self.connections: dict[tuple[ActorId, bool, int], StreamEnd] = {}
         self._delayed: list[tuple[ActorId, Datagram]] = []
 
     def after_crash(self) -> Sockets:
@@ -292,9 +292,7 @@ class Sockets:
         self._addresses.has_streams |= not self._addresses.is_complete
         return address
 
-    def connect(
-        self, make: Callable[[ActorId, int, Address, Address], AnyConnection], host: Any, port: Any
-    ) -> AnyConnection:
+    def connect(self, make: Callable[[ActorId, int, Address, Address], AnyEnd], host: Any, port: Any) -> AnyEnd:
         """Ask a node for a connection. Return make(peer, number, own address, address of the peer)."""
         port = int(port)
         peer = self.node_at((host, port))
@@ -318,12 +316,12 @@ class Sockets:
             self.connections.pop(key, None)
         return bool(lost)
 
-    def send_segment(self, connection: Connection, kind: str, data: bytes = b"") -> None:
+    def send_segment(self, connection: StreamEnd, kind: str, data: bytes = b"") -> None:
         """Send a segment on *connection*."""
         segment = Segment(kind, connection.number, connection.is_client, data)
         self.node.sends.append(Send(connection.peer, segment))
 
-    def send_data(self, connection: Connection, data: bytes) -> None:
+    def send_data(self, connection: StreamEnd, data: bytes) -> None:
         """Send *data*, together with what the same step has written before."""
         sends = self.node.sends
         for place in reversed(range(len(sends))):
@@ -335,19 +333,19 @@ class Sockets:
                 break
         self.send_segment(connection, "data", data)
 
-    def free_number(self, connection: Connection) -> None:
+    def free_number(self, connection: StreamEnd) -> None:
         """Forget *connection* if it is over on both sides."""
         key = connection.peer, connection.is_client, connection.number
         is_over = connection.was_closed and connection.has_sent_end and connection.has_got_end
         if is_over and self.connections.get(key) is connection:
             del self.connections[key]
 
-    def retire(self, connection: Connection) -> None:
+    def retire(self, connection: StreamEnd) -> None:
         """Never use the number of *connection* again: the peer has restarted, and may refuse it once more."""
         if connection.is_client:
             self._first_number = max(self._first_number, connection.number + 1)
 
-    def _may_delay(self, connection: Connection) -> bool:
+    def _may_delay(self, connection: StreamEnd) -> bool:
         """Check whether something that the peer sends later could overtake the last segment of *connection*.
 
         A client of HTTP repeats a request on a new connection, and other clients reconnect when they have closed one.
@@ -375,7 +373,7 @@ class Sockets:
             old.number = next(free for free in itertools.count(-1, -1) if (peer, False, free) not in self.connections)
             self._add(old)
 
-    def _add(self, connection: Connection) -> None:
+    def _add(self, connection: StreamEnd) -> None:
         """Add *connection*. The order must not depend on which one was there first."""
         self.connections[connection.peer, connection.is_client, connection.number] = connection
         self.connections = dict(sorted(self.connections.items(), key=lambda item: repr(item[0])))
