@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Final
 
 from checker.model.state_space import StateSpace
-from checker.model.system import EventKind, State, System
+from checker.model.system import EventKind, State, Step, System
 from checker.raft.view import LEADER, ServerView, has_majority, reader_of
 from checker.search.phases.guide import Guide
 from checker.search.phases.run import SampledRun
@@ -87,6 +87,10 @@ class RaftHints(Guide, ABC):
         for name, _ in self.preparations(self._kinds["timeout"]):
             if name == "expire":
                 run.happen(server, name)
+
+    def has_effect(self, before: State, step: Step) -> bool:
+        """Check whether *step* changes the view of its server, or answers a client."""
+        return self.view(before) != self.view(step.state) or bool(step.outputs)
 
     # Clients
 

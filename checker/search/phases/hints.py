@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from random import Random
 
-from checker.model.system import EventKind, State, System
+from checker.model.system import EventKind, State, Step, System
 from checker.search.phases.checks import Histories
 
 
@@ -48,6 +48,10 @@ class Hints(Histories):
         No message that was sent before such an event arrives after it.
         """
         return True
+
+    def has_effect(self, before: State, step: Step) -> bool:
+        """Check whether *step* seems to matter, apart from its messages. Minimising removes the others first."""
+        return step.state is not before or bool(step.outputs)
 
     def plainer(self, name: str) -> Sequence[Sequence[str]]:
         """Return sequences of local events that a counterexample should have in place of *name*, if it fails so too."""

@@ -286,7 +286,7 @@ class Sampler:
         self.on_suspect()
         groups: dict[tuple[str, bool], list[Suspect]] = {}
         for suspect in suspects:
-            groups.setdefault((suspect.name, bool(suspect.stuck and suspect.stuck.is_excused)), []).append(suspect)
+            groups.setdefault((suspect.name, suspect.is_warning), []).append(suspect)
         for (name, _), group in groups.items():
             current = (evolve(one, variant=self._variants[one.variant.variation]) for one in group)
             shrinkers = [Shrinker(one, self._variants, stop) for one in current if name not in self._muted]

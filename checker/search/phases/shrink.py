@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import suppress
-from itertools import chain
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -19,12 +18,14 @@ from checker.model.system import Event, State, Step
 from checker.search.phases import RECOVERS
 from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import Inconclusive, Stuck
-from checker.search.phases.run import LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun, TimeIsUp
+from checker.search.phases.run import CUT, LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun, TimeIsUp
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
 from checker.traces.minimise import minimise
 
 MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
+WARNING_SHARE: Final = 0.2  # of these moves for a warning, since the search has to go on
 NEAR: Final = 6  # moves that are removed in pairs are at most so far apart; all pairs would take too long
+SMALLEST_CHUNK: Final = 4  # of idle moves; single ones are tried later in any case
 SHORT: Final = 20  # moves, of which all pairs are tried
 SLOT: Final = 1_000  # of the live nodes, beyond those of the sampled runs
 
@@ -44,6 +45,11 @@ class Suspect:
     stuck: Stuck | None = None
     rule: StepRule | None = None
     mode: Mode = Mode.FAST  # in which it was found
+
+    @property
+    def is_warning(self) -> bool:
+        """True if it does not fail the search."""
+        return self.rule is not None or (self.stuck is not None and self.stuck.is_excused)
 
 
 @frozen(kw_only=True)
@@ -136,7 +142,7 @@ class Shrinker:
             reason=failure.reason,
             actions=tuple(run.actions()),
             variation=self._variant.variation,
-            is_warning=suspect.rule is not None or (suspect.stuck is not None and suspect.stuck.is_excused),
+            is_warning=suspect.is_warning,
             stuck=stuck,
             calm_from=len(run.actions(failure.length)),
         )
@@ -144,7 +150,7 @@ class Shrinker:
     # Attempts
 
     def _is_over(self) -> bool:
-        return self._counts.moves > MOST_MOVES or self._stop()
+        return self._counts.moves > MOST_MOVES * (WARNING_SHARE if self._suspect.is_warning else 1) or self._stop()
 
     def _minimise(self) -> None:
         if self.repeats():
@@ -169,13 +175,36 @@ class Shrinker:
         self._most_moves = math.inf
 
     def _remove_moves(self) -> None:
-        """Remove chunks, then moves with all that they cause, then pairs, until none of that helps."""
-        while not self._is_over():
+        """Remove moves until none can go. The steps that remove most for an attempt come first."""
+        length = math.inf
+        while len(self._best) < length and not self._is_over():
+            length = len(self._best)
+            self._remove_each([move.number for move in self._best if move.verb == LOCAL])
+            self._remove_each(self._idle_moves(), in_chunks=True)
             with suppress(ValueError):  # it does not fail any more, so the system is not deterministic
                 minimise(self._best, self._attempt, self._is_over)
-            candidates = chain(_without_effects(self._best), _without_pairs(self._best))
-            if not any(not self._is_over() and self._attempt(one) is not None for one in candidates):
-                return
+            if len(self._best) == length:
+                self._remove_each([move.number for move in self._best])
+                any(not self._is_over() and self._attempt(one) for one in _without_pairs(self._best))
+
+    def _remove_each(self, numbers: Sequence[int], *, in_chunks: bool = False) -> None:
+        """Try to remove each of the moves *numbers* with all that it causes, the last first; or all, then halves."""
+        chunks = [numbers] if in_chunks else [[number] for number in numbers]
+        while chunks and not self._is_over():
+            chunk = chunks.pop()
+            rest = _without_effects(self._best, chunk)
+            if len(rest) < len(self._best) and self._attempt(rest) is None and len(chunk) > SMALLEST_CHUNK:
+                chunks += chunk[: len(chunk) // 2], chunk[len(chunk) // 2 :]
+
+    def _idle_moves(self) -> list[int]:
+        """Return the numbers of the moves that seem to change nothing, neither themselves nor by their messages."""
+        changes: list[bool] = []
+        run = self._replay(self._best, self._suspect.mode, changes)[0]
+        steps, needed = [move for move in run.moves if move.verb not in (LOSS, CUT)], set()
+        for move, has_changed in reversed([*zip(steps, [*changes, True], strict=False)]):
+            if has_changed or move.number in needed:
+                needed |= {move.number, *([move.subject.cause] if isinstance(move.subject, Parcel) else [])}
+        return [move.number for move in self._best if move.number not in needed and move.verb != CUT]
 
     def _use_plainer_variant(self) -> None:
         for variation in () if self._is_over() else self._variant.variation.plainer():
@@ -212,8 +241,13 @@ class Shrinker:
             self._best = taken
         return taken
 
-    def _replay(self, moves: Sequence[Move], mode: Mode) -> tuple[SampledRun, _Failure | None]:
-        """Return the run of *moves*, and how it fails. Only the property of the suspect is checked."""
+    def _replay(
+        self, moves: Sequence[Move], mode: Mode, changes: list[bool] | None = None
+    ) -> tuple[SampledRun, _Failure | None]:
+        """Return the run of *moves*, and how it fails. Only the property of the suspect is checked.
+
+        If *changes* is given, the run is not judged. The list is told of each step whether it has a visible effect.
+        """
         suspect, variant = self._suspect, self._variant
         question = variant.question
         others = {NO_HANDLER_ERROR, *(one.name for one in every_property(question.properties))}
@@ -224,13 +258,15 @@ class Shrinker:
         def on_broken(rule: StepRule, reason: str) -> None:
             raise Found(run, StepViolation(rule.name, reason))
 
-        if suspect.rule is not None:
+        if changes is not None:
+            run.on_step = lambda _actor, before, _event, step: changes.append(variant.guide.has_effect(before, step))
+        elif suspect.rule is not None:
             check_rules(run, [rule for rule in variant.guide.warnings if rule.name == suspect.name], on_broken)
         try:
             run.begin()
             for move in moves:
                 run.repeat(move)
-            return run, None if suspect.name != RECOVERS else self._recovery(run)
+            return run, None if suspect.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
             return run, _Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
         except (RunEnds, Inconclusive):
@@ -244,15 +280,13 @@ class Shrinker:
         return _Failure(run, stuck.reason, length, stuck)
 
 
-def _without_effects(moves: Sequence[Move]) -> Iterator[list[Move]]:
-    """Yield *moves* without one of them, and without the arrivals of all messages that go back to it."""
-    for first in reversed(moves):
-        gone = {first.number}
-        for move in moves:
-            if isinstance(move.subject, Parcel) and move.subject.cause in gone:
-                gone.add(move.number)
-        if len(gone) > 1:
-            yield [move for move in moves if move.number not in gone]
+def _without_effects(moves: Sequence[Move], numbers: Collection[int]) -> list[Move]:
+    """Return *moves* without those of *numbers*, and without the arrivals of all messages that go back to them."""
+    gone = set(numbers)
+    for move in moves:
+        if isinstance(move.subject, Parcel) and move.subject.cause in gone:
+            gone.add(move.number)
+    return [move for move in moves if move.number not in gone]
 
 
 def _without_pairs(moves: Sequence[Move]) -> Iterator[tuple[Move, ...]]:
