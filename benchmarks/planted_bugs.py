@@ -70,7 +70,7 @@ def _spent_by_prelude(mutant: Mutant) -> Counter[str]:
     return Counter(budget for event in events if (budget := budgets[event.kind]) is not None)
 
 
-def _open(mutant: Mutant, *, is_planted: bool) -> dict[str, Any]:
+def open_arguments(mutant: Mutant, *, is_planted: bool) -> dict[str, Any]:
     """Return the system and the properties that `raftframe check` takes for the options of *mutant*."""
     states = mutant.states(mutant.app()) if is_planted else StandardStateMap(mutant.app(), mutant.options)
     texts = ("x", "y", "read") if mutant.options.linearizable_reads else ("x", "y")
@@ -80,11 +80,11 @@ def _open(mutant: Mutant, *, is_planted: bool) -> dict[str, Any]:
 
 def _unbounded(mutant: Mutant, seed: int, *, is_planted: bool) -> dict[str, Any]:
     forever = Limits(time_s=math.inf)  # the processor's clock ends it
-    return _open(mutant, is_planted=is_planted) | {"strategy": Unbounded(seed=seed), "limits": forever}
+    return open_arguments(mutant, is_planted=is_planted) | {"strategy": Unbounded(seed=seed), "limits": forever}
 
 
 def _walks(mutant: Mutant, seed: int, *, is_planted: bool) -> dict[str, Any]:
-    arguments = _open(mutant, is_planted=is_planted)
+    arguments = open_arguments(mutant, is_planted=is_planted)
     bounds = dict.fromkeys((*(kind.budget for kind in arguments["system"].local_kinds), "duplicates"), WALK_BOUND)
     bounds |= {name: WALK_BOUND_OF_DEFERRED_WORK for name in ("stores", "receipts", "applies") if name in bounds}
     return arguments | {"strategy": RandomWalks(count=10**9, seed=seed), "bounds": Bounds(bounds)}

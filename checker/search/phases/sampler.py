@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
-from collections.abc import Callable, Hashable
-from contextlib import suppress
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import contextmanager, suppress
 from random import Random
 from typing import Final
 
@@ -25,6 +25,8 @@ from checker.search.phases.run import ARRIVAL, Found, Move, MoveCounts, RunEnds,
 from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect, check_rules
 from checker.search.phases.variants import Mode, Question, Variant, Variants, Variation
 
+MINIMISING_S: Final = 20.0  # for systems whose steps are slow
+LEAST_MINIMISING_S: Final = 2.0  # also when the time is up: a run of 500 events explains nothing
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
 WARNINGS_EVERY: Final = 8  # runs; their rules read every message, which would halve the speed
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
@@ -41,6 +43,7 @@ class Task:
 
     question: Question
     runs: int | None = None
+    time_s: float = math.inf
     stop_at_first: bool = True
     checks_recovery: bool = True
     is_stepped: bool = False  # it uses no live nodes
@@ -48,12 +51,16 @@ class Task:
 
 @define
 class Tally:
-    """The counts and the findings of workers. `progressed` counts the runs in which a request has succeeded."""
+    """The counts and the findings of workers.
+
+    `progressed` counts the runs in which a request has succeeded, and `suspects` those that are not examined yet.
+    """
 
     runs: int = 0
     moves: int = 0
     longest: int = 0
     progressed: int = 0
+    suspects: int = 0
     recoveries: int = 0
     inconclusive: int = 0
     marks: Counter[str] = Factory(Counter)
@@ -128,7 +135,7 @@ class Sampler:
         """Return what was done so far."""
         counts = self._counts
         own = Tally(moves=counts.moves, marks=counts.marks, events=counts.events, matches=self._sightings.matches)
-        return self._own + own
+        return self._own + evolve(own, suspects=len(self._suspects))
 
     def close(self) -> None:
         """End all runs, and their live nodes."""
@@ -137,38 +144,42 @@ class Sampler:
         self._lanes = None
         self._variants.close()
 
-    def work_for(self, seconds: float) -> Tally:
-        """Take runs for *seconds*, and return what was done in all."""
-        until = time.perf_counter() + seconds
-        self.work(lambda: time.perf_counter() > until)
-        return self.tally()
-
     def work(
         self, is_over: Callable[[], bool], stops_minimising: Callable[[], bool] = never_stop, end_s: float = math.inf
     ) -> None:
-        """Take runs until *is_over*. At the time *end_s* of `perf_counter`, the worker ends for good."""
+        """Take runs until *is_over*, and minimise what they find."""
+        while not self.is_done and not self.is_spent and not is_over():
+            self.sample(is_over, end_s)
+            self.examine(stops_minimising)
+
+    def sample(self, is_over: Callable[[], bool], end_s: float = math.inf) -> None:
+        """Take runs until *is_over*, or until one is a suspect. At the time *end_s*, the worker ends for good."""
         self._counts.end_s = end_s
         try:
-            while not self.is_done and not self.is_spent and not is_over():
-                self._advance(stops_minimising)
+            with self._falling_back():
+                while not self._suspects and not self.is_spent and not is_over():
+                    self._advance()
         except TimeIsUp:
             self._has_ended = True
 
-    def _advance(self, stops_minimising: Callable[[], bool]) -> None:
+    @contextmanager
+    def _falling_back(self) -> Iterator[None]:
+        """Go on without live nodes, if a property needs states that stay valid."""
         try:
-            if self._variants.given.width == 1:
-                self._take_run(0)
-            else:
-                self._lanes = self._lanes or Lanes(self._take_run, self._variants.given.width)
-                self._lanes.advance()
-            while self._audits:
-                self._audit(*self._audits.pop())
-            if self._suspects:
-                self._examine(stops_minimising)
-        except StaleState:  # a property needs states that stay valid
+            yield
+        except StaleState:
             self.close()
             self._variants = Variants(self._task.question, may_be_live=False)
             self._begun, self._suspects, self._audits = self._own.runs, [], []
+
+    def _advance(self) -> None:
+        if self._variants.given.width == 1:
+            self._take_run(0)
+        else:
+            self._lanes = self._lanes or Lanes(self._take_run, self._variants.given.width)
+            self._lanes.advance()
+        while self._audits:
+            self._audit(*self._audits.pop())
 
     # Runs
 
@@ -280,6 +291,12 @@ class Sampler:
 
     # Findings
 
+    def examine(self, stop: Callable[[], bool]) -> None:
+        """Turn the suspects into findings, also if the time is up. Minimising ends when *stop* returns True."""
+        with self._falling_back():
+            if self._suspects:
+                self._examine(stop)
+
     def _examine(self, stop: Callable[[], bool]) -> None:
         """Minimise one suspect of each name. A program that ends fails all its runs, so prefer one that repeats."""
         suspects, self._suspects = sorted(self._suspects, key=lambda one: len(one.moves)), []
@@ -303,3 +320,9 @@ def _is_audited(number: int) -> bool:
     while audited < number:
         audited *= AUDIT_FACTOR
     return audited == number
+
+
+def end_of_minimising(end_s: float) -> float:
+    """Return the time of `perf_counter` at which minimising ends, if it begins now and the search ends at *end_s*."""
+    now_s = time.perf_counter()
+    return max(now_s + LEAST_MINIMISING_S, min(now_s + MINIMISING_S, end_s))

@@ -28,7 +28,7 @@ from checker.search.phases.findings import counterexample_of, witness_of
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.rounds import Explore, Rounds
 from checker.search.phases.run import TimeIsUp
-from checker.search.phases.sampler import Sampler, Tally, Task
+from checker.search.phases.sampler import Sampler, Tally, Task, end_of_minimising
 from checker.search.phases.shrink import Finding
 from checker.search.phases.variants import Question
 from checker.search.phases.workers import SamplerPool
@@ -42,8 +42,6 @@ COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and m
 WORKERS_AFTER_S: Final = 1.0  # unless they were asked for; they take a second to start, and many searches less
 TURN_S: Final = 0.1
 OVERTIME_SHARE: Final = 0.03  # of the time, after which a step that is under way is ended
-MINIMISING_S: Final = 20.0  # for systems whose steps are slow
-LEAST_MINIMISING_S: Final = 2.0  # also when the time is up: a run of 500 events explains nothing
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
 
@@ -130,8 +128,10 @@ class _UnboundedSearch:
             with suppress(TimeIsUp), self._alarm:
                 while not self._is_over():
                     self._take_turn()
+            self._sampler.examine(self._stops_minimising)
+            if not self._is_decided() and not self._is_interrupted():
+                self._workers.finish(min(1.0, OVERTIME_SHARE * self._time_s))
             self._workers.raise_failure()
-            self._workers.finish(0.0 if self._is_decided() else min(1.0, OVERTIME_SHARE * self._time_s))
             if not self._comparison and not self._is_decided() and self._limit_hit() is None:
                 self._compare()
             return self._report(self._tally())
@@ -140,7 +140,9 @@ class _UnboundedSearch:
         strategy = self._strategy
         count = strategy.workers or usable_cores()
         seeds = range(strategy.seed + (not strategy.ray), strategy.seed + count)
-        self._workers.start(seeds, is_optional=strategy.workers is None and not strategy.ray)
+        self._workers.start(
+            seeds, self._end_s - time.perf_counter(), is_optional=strategy.workers is None and not strategy.ray
+        )
 
     def _tally(self) -> Tally:
         return sum(self._workers.tallies.values(), self._sampler.tally())
@@ -156,8 +158,7 @@ class _UnboundedSearch:
 
     def _allow_minimising(self) -> None:
         """Let nothing interrupt a finding. Minimising ends soon, and its last run is taken whole."""
-        now_s = time.perf_counter()
-        self._minimising_ends_s = max(now_s + LEAST_MINIMISING_S, min(now_s + MINIMISING_S, self._end_s))
+        self._minimising_ends_s = end_of_minimising(self._end_s)
         self._alarm.end_s = math.inf
 
     def _stops_minimising(self) -> bool:

@@ -16,10 +16,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
+from attrs import evolve
+
 from checker.engine.garbage import relaxed_gc
 from checker.errors import CheckerError, UsageError
 from checker.model.step_runner import describe_error
-from checker.search.phases.sampler import Sampler, Tally, Task
+from checker.search.phases.sampler import Sampler, Tally, Task, end_of_minimising
 
 SLICE_S: Final = 0.5
 
@@ -31,17 +33,31 @@ class RemoteSampler:
         sys.path += [folder for folder in path if folder not in sys.path]
         self._packed, self._seed = packed, seed
         self._sampler: Sampler | None = None
+        self._begin_s = self._end_s = time.perf_counter()
 
     def work(self) -> tuple[Tally, bool, str] | str:
-        """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails."""
+        """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails.
+
+        A suspect ends the slice, and is examined in the next one. So the search knows that it has to wait for it.
+        """
         try:
             if self._sampler is None:
-                self._sampler = Sampler(pickle.loads(self._packed), self._seed)
+                task = pickle.loads(self._packed)
+                self._sampler, self._end_s = Sampler(task, self._seed), self._begin_s + task.time_s
             with relaxed_gc():
-                tally = self._sampler.work_for(SLICE_S)
+                tally = self._work(self._sampler)
         except (Exception, SystemExit) as error:
             return f"it raised {describe_error(error)}"
-        return tally, not self._sampler.is_done and not self._sampler.is_spent, _machine()
+        return tally, bool(tally.suspects) or not (self._sampler.is_done or self._sampler.is_spent), _machine()
+
+    def _work(self, sampler: Sampler) -> Tally:
+        if sampler.tally().suspects:
+            end_s = end_of_minimising(self._end_s)
+            sampler.examine(lambda: time.perf_counter() > end_s)
+        else:
+            end_s = time.perf_counter() + SLICE_S
+            sampler.sample(lambda: time.perf_counter() > end_s)
+        return sampler.tally()
 
 
 def _machine() -> str:
@@ -132,11 +148,11 @@ class SamplerPool:
         self._connections: list[SamplerLink] = []
         self._threads: list[threading.Thread] = []
 
-    def start(self, seeds: Sequence[int], *, is_optional: bool) -> None:
+    def start(self, seeds: Sequence[int], time_s: float, *, is_optional: bool) -> None:
         """Start one worker for each of *seeds*. Raise UsageError if they cannot start, unless that *is_optional*."""
         self.has_started, self._is_optional = True, is_optional
         try:
-            packed = pack(self._task) if seeds else b""
+            packed = pack(evolve(self._task, time_s=time_s)) if seeds else b""
         except Exception as error:
             self.excuse = f"the system or a property cannot be sent to a worker: {describe_error(error)}"
             if is_optional:
@@ -164,7 +180,7 @@ class SamplerPool:
 
     def _follow(self, seed: int, connection: SamplerLink) -> None:
         has_more = True
-        while has_more and not self._is_over:
+        while has_more and (not self._is_over or self.tallies[seed].suspects):
             try:
                 answer = connection.work()
             except Exception as error:
@@ -190,10 +206,12 @@ class SamplerPool:
             raise CheckerError(f"{self._failure}. Every machine needs raftframe and the modules of the system")
 
     def finish(self, patience_s: float) -> None:
-        """Ask for no more work, and wait so long for the reports of the slices that have begun."""
+        """Ask for no more work, and wait so long for the slices that have begun. Wait for each suspect."""
         self._is_over, end_s = True, time.perf_counter() + patience_s
         for thread in self._threads:
             thread.join(max(0.0, end_s - time.perf_counter()))
+        while self.are_busy and not self._failure and any(tally.suspects for tally in self.tallies.values()):
+            time.sleep(SLICE_S / 10)
 
     def close(self) -> None:
         """End all workers."""

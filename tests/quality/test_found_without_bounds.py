@@ -1,0 +1,24 @@
+"""The search without bounds finds the planted bugs. It gets only their options, application and number of servers.
+
+Runs are counted, not seconds, so the result is the same on every machine. `benchmarks/planted_bugs.py` has the times.
+"""
+
+import pytest
+
+from benchmarks.planted_bugs import open_arguments
+from checker import Unbounded, check
+from checker.raft.mutants import MUTANTS
+
+RUNS = 3_000  # about a minute
+MISSED = set()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "mutant", [one for one in MUTANTS if one.goal is None and one.name not in MISSED], ids=lambda one: one.name
+)
+def test_a_planted_bug_is_found(mutant):
+    report = check(**open_arguments(mutant, is_planted=True), strategy=Unbounded(runs=RUNS))
+
+    assert report.verdict == "fail"
+    assert report.violations[0].property != "deterministic_step"
