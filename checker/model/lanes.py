@@ -2,6 +2,8 @@
 
 A *lane* is a greenlet that takes one run. If it asks live nodes with a `width` above 1, it waits until
 all other lanes have asked too. One call then answers them all. Lanes take turns in a fixed order, so they never race.
+
+Live nodes with the same `line`, such as all sizes and settings of one program, share a call of `take_together`.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ class _Lane(greenlet):  # type: ignore[misc]  # greenlet has no types
     """Waits for the answer to `request`."""
 
     number: int
+    nodes: LiveNodes
     request: Request
 
 
@@ -27,6 +30,7 @@ class _SharedNodes:
 
     def __init__(self, nodes: LiveNodes) -> None:
         self._nodes, self.width = nodes, nodes.width
+        self._line = getattr(nodes, "line", nodes)
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
         return self._nodes.begin(run)
@@ -35,8 +39,8 @@ class _SharedNodes:
         lane: Any = getcurrent()
         if type(lane) is not _Lane or len(requests) != 1:
             return self._nodes.take(requests)
-        lane.request = requests[0]
-        return [lane.parent.switch(self._nodes)]
+        lane.nodes, lane.request = self._nodes, requests[0]
+        return [lane.parent.switch(self._line)]
 
     def close(self) -> None:
         self._nodes.close()
@@ -60,7 +64,7 @@ class Lanes:
     def __init__(self, work: Callable[[int], bool], count: int) -> None:
         self._work = work
         self._idle = list(range(count))
-        self._waiting: dict[LiveNodes, list[_Lane]] = {}
+        self._waiting: dict[object, list[_Lane]] = {}  # by line
 
     def advance(self) -> None:
         """Answer the request of each lane, and let it go on to its next one."""
@@ -69,8 +73,13 @@ class Lanes:
             lane = _Lane(self._work)
             lane.number = number
             self._resume(lane, number)
-        for nodes, lanes in waiting.items():
-            for lane, answer in zip(lanes, nodes.take([lane.request for lane in lanes]), strict=True):
+        for line, lanes in waiting.items():
+            nodes: Any = lanes[0].nodes
+            requests = [lane.request for lane in lanes]
+            answers = (
+                nodes.take(requests) if line is nodes else nodes.take_together([one.nodes for one in lanes], requests)
+            )
+            for lane, answer in zip(lanes, answers, strict=True):
                 self._resume(lane, answer)
 
     def _resume(self, lane: _Lane, value: object) -> None:

@@ -5,7 +5,9 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 from itertools import count
+from pathlib import Path
 from typing import Any, Final
+from weakref import WeakValueDictionary
 
 from checker.errors import NondeterminismError, UsageError
 from checker.model.system import ActorId
@@ -19,7 +21,7 @@ MAX_RESTING_NODES: Final = 128  # several clusters with their look-aheads; each 
 
 
 class PipeConnection:
-    """The way to one program, which all settings of a system and its live nodes share.
+    """The way to one program, which all settings and sizes of a system and its live nodes share.
 
     Raise UsageError if the program does not start, or announces nothing.
     """
@@ -27,6 +29,7 @@ class PipeConnection:
     def __init__(self, command: tuple[str, ...], timeout_s: float) -> None:
         self.command, self.timeout_s = command, timeout_s
         self.ids = count()  # of the nodes of version 2
+        self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
         self._program: Program | None = None
         self._resting: dict[bytes, int] = {}  # the ids of nodes by the digests of their histories, the oldest first
         self._dropped: list[int] = []  # the next line tells the program
@@ -119,3 +122,22 @@ class PipeConnection:
             self.drop(self._resting.pop(oldest), program)
         self._resting[reached.digest] = node
         return answer
+
+
+_CONNECTIONS: Final[WeakValueDictionary[object, PipeConnection]] = WeakValueDictionary()
+
+
+def connection_for(command: tuple[str, ...], timeout_s: float, nodes: tuple[ActorId, ...] | None) -> PipeConnection:
+    """Return the connection of a system that differs only in its *nodes*, so that both share lines, or a new one.
+
+    A system with the same nodes gets a new one: that is how a user asks for a program that she has changed.
+    """
+    if nodes is None:
+        return PipeConnection(command, timeout_s)
+    changes = tuple(Path(word).stat().st_mtime_ns for word in filter(os.path.isfile, command))
+    key = command, timeout_s, changes, Path.cwd(), frozenset(os.environ.items())
+    connection = _CONNECTIONS.get(key)
+    if connection is None or nodes in connection.sizes or connection.announcement.version == 1:
+        connection = _CONNECTIONS[key] = PipeConnection(command, timeout_s)
+    connection.sizes.add(nodes)
+    return connection

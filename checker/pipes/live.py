@@ -40,7 +40,8 @@ class PipeNodes:
     width = 32  # a line costs as much as several events, mostly for the switch between the processes
 
     def __init__(self, connection: PipeConnection, starts: Mapping[ActorId, dict[str, Any]]) -> None:
-        self._connection, self._starts = connection, starts
+        self._connection = self.line = connection  # lanes let all live nodes of the program share a line
+        self._starts = starts
         self._runs: dict[int, dict[ActorId, _Node]] = {}
         self._sends_at_start = False
 
@@ -59,9 +60,12 @@ class PipeNodes:
 
     def take(self, requests: Sequence[Request]) -> list[Answer]:
         """Return the answer to each request."""
-        runs = self._runs
-        nodes = [runs[request[0]][request[1]] for request in requests]
-        if not self._sends_at_start:
+        return self.take_together([self] * len(requests), requests)
+
+    def take_together(self, owners: Sequence[PipeNodes], requests: Sequence[Request]) -> list[Answer]:
+        """Return the answer to each request, which is for the live nodes at the same place of *owners*."""
+        nodes = [owner._runs[request[0]][request[1]] for owner, request in zip(owners, requests, strict=True)]
+        if not any(owner._sends_at_start for owner in set(owners)):
             return self._answers(nodes, [event_fields(request[2]) for request in requests])
         asked = [place for place, request in enumerate(requests) if request[2] != Local(START)]
         steps = self._answers([nodes[place] for place in asked], [event_fields(requests[place][2]) for place in asked])

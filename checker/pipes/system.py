@@ -30,7 +30,7 @@ from checker.model.description import describe_as_message
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.objects.ground.values import freeze
-from checker.pipes.connection import PipeConnection
+from checker.pipes.connection import connection_for
 from checker.pipes.histories import EventHistory, history_of, split_events
 from checker.pipes.live import PipeNodes, after_start
 from checker.pipes.program import ProgramError, shorten
@@ -98,12 +98,13 @@ class PipeSystem:
     ) -> None:
         if isinstance(command, str) or not command:
             raise UsageError(f"command is {command!r}; write a list: the program, then its arguments")
-        self._connection = PipeConnection(tuple(map(str, command)), timeout_s)
-        self._announced = announced = self._connection.announcement
         try:
-            self.actors = announced.nodes if nodes is None else read_nodes(nodes)
+            named = None if nodes is None else read_nodes(nodes)
         except FormatError as error:
             raise UsageError(str(error)) from None
+        self._connection = connection_for(tuple(map(str, command)), timeout_s, named)
+        self._announced = announced = self._connection.announcement
+        self.actors = named or announced.nodes
         if self.actors != announced.nodes and announced.version == 1:
             raise UsageError("a program of version 1 has the nodes that it announces; leave nodes= out")
         self.takes_commands = announced.takes_commands

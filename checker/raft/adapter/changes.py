@@ -40,8 +40,8 @@ class ChangeReader:
             if now(name) is not then(name):
                 raise KeyError(name)
         term, commit, applied, data = state["term"], state["commit"], now("applied"), now("data")
-        numbers = (term, commit, 0 if applied is None else applied)
-        if {*map(type, numbers)} != {int} or min(numbers) < 0:
+        done = 0 if applied is None else applied
+        if not (type(term) is type(commit) is type(done) is int and term >= 0 and commit >= 0 and done >= 0):
             raise ValueError
         return ServerView(
             self._roles[state["role"]],

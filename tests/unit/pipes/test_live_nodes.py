@@ -12,6 +12,7 @@ import pytest
 
 from checker import Bounds, check
 from checker.errors import UsageError
+from checker.model.lanes import Lanes, shared_nodes
 from checker.model.system import Deliver, Local
 from checker.pipes import PipeSystem, ProgramError, connection, live
 from tests.unit.pipes.walks import compare_runs
@@ -67,6 +68,30 @@ def test_many_runs_share_a_line_with_one_event_each(lines):
     first, second = _requests(lines)[3:]
     assert first == second
     assert [request["event"]["name"] for request in first] == ["tick", "tell", "message"]
+
+
+def test_all_sizes_and_settings_of_a_program_share_a_line(lines):
+    lines.touch()  # a file in the command that changes is a new program
+    two, three = (_gossip(lines, nodes=list(names)) for names in ("ab", "abc"))
+    every, steps = [shared_nodes(one) for one in (two, three, three.with_settings({"greets": True}))], {}
+
+    def tell(number):
+        every[number].begin(0)
+        (steps[number],) = _take(every[number], Local("tell"))
+        return False
+
+    lanes = Lanes(tell, 3)
+    lanes.advance()
+    lanes.advance()
+
+    assert [len(steps[number].sends) for number in range(3)] == [1, 2, 4]
+    assert len(_requests(lines)[-1]) == 3
+
+
+def test_a_new_system_with_the_same_nodes_starts_the_program_again(lines):
+    first, second = (_gossip(lines, nodes=["a"]) for _ in range(2))
+
+    assert first.live().line is not second.live().line
 
 
 def test_a_field_that_has_not_changed_keeps_its_identity(lines):
