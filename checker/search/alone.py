@@ -12,6 +12,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from attrs import evolve
 
+from checker.model.state_space import LocalEvent
 from checker.search.facts import ApplicationCoverage
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.search import DEFAULT_TIME_S
@@ -48,7 +49,9 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
         return search()
     violations, coverage = findings
     if violations and problem.stop_at_first:
+        kinds = {action.kind for one in violations for action in one.schedule if isinstance(action, LocalEvent)}
         report = _report_without_runs(strategy, time.perf_counter() - begin_s, coverage)
+        report = evolve(report, happened=tuple(sorted(kinds)))
     else:
         report = search()
     if violations:

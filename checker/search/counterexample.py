@@ -20,7 +20,7 @@ from checker.traces.pytest_file import ImportableName, render_pytest
 from checker.traces.replay import replay_schedule
 from checker.traces.schedule import Schedule
 from checker.traces.trace import Trace
-from checker.traces.variants import Variant
+from checker.traces.variants import TraceVariant
 
 
 @frozen
@@ -55,7 +55,7 @@ class Counterexample:
         if self.space.start is not None:
             raise UsageError("a test replays runs from the first state of each actor: search without initial=")
         if self.original is not None:
-            system = evolve(system, calls=Variant.of(self.original, self.trace).calls)
+            system = evolve(system, calls=TraceVariant.of(self.original, self.trace).calls)
         own = self._attribute_with_property()
         if self.violated is not None and violated is None and own is None:
             raise UsageError(f"no test can import the property {self.property}: write a scenario instead")

@@ -141,7 +141,7 @@ def sampled_fields(
     *events* are the kinds of local events that an actor took, `disconnected`, and the faults as in `FAULT_EVENTS`.
     *delivered* are the types of messages. *observations* has distinct ones for each of `space.monitors`.
     """
-    types = {*delivered, *(name for report in searched for name in report.delivered or ())}
+    types = {*delivered, *(name for report in searched for name in report.delivered)}
     happened = {*events, *(f"deliver {name}" for name in types), *(name for one in searched for name in one.happened)}
     idle = [{gap.subject for gap in report.gaps if gap.kind is GapKind.IDLE_MONITOR} for report in searched]
     return {

@@ -167,7 +167,7 @@ class ReportFacts:
     not_reused: str | None = None  # why no steps were kept or taken from an earlier run, although that was asked for
     properties: tuple[str, ...] = ()  # the names of those that were checked, beside the contract of `step`
     happened: tuple[str, ...] = ()  # the kinds of events and the faults that some run has
-    delivered: tuple[str, ...] | None = None  # the types of messages among these; None if the search does not tell
+    delivered: tuple[str, ...] = ()  # the types of messages among these
     unconfirmed: tuple[str, ...] = ()  # the events and marks of a proof's abstraction for which no run was found
     exercised: tuple[str, ...] = ()  # the commands and options that some run has
     missed: tuple[Missed, ...] = ()  # the events, faults, commands and options that no run has, and why

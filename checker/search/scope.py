@@ -78,7 +78,7 @@ def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:
             yield event(why=Why.NOT_ALLOWED)
         elif not space.bounds.allow(kind):
             yield event(why=Why.NO_BUDGET, needs={str(kind.budget): 1})
-        elif report.delivered is not None or kind.name in report.never_enabled:
+        else:
             yield event(why=_why_not({kind.name}, report), is_expected=kind.name in report.never_enabled)
 
 

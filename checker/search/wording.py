@@ -162,7 +162,7 @@ def coverage(report: ReportFacts) -> dict[str, list[str]]:
     """Return the lists that say what the runs had and lacked, by title."""
     if report.sampling is not None:
         return _sampled_coverage(report, report.sampling)
-    types = report.delivered or ()
+    types = report.delivered
     deliveries = {f"deliver {name}" for name in types}
     missed = [one for one in report.missed if one.sort != "place"]
     return {

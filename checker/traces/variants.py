@@ -17,14 +17,14 @@ SETTINGS: Final = "settings"
 
 
 @frozen
-class Variant:
+class TraceVariant:
     """The differences from a system. `servers` is None if the number of actors is the same."""
 
     servers: int | None
     settings: Mapping[str, Any]
 
     @classmethod
-    def of(cls, system: System, trace: Trace) -> Variant:
+    def of(cls, system: System, trace: Trace) -> TraceVariant:
         """Return how the system of *trace* differs from *system*. Raise UsageError for an unknown setting."""
         text, known = trace.about.get(SETTINGS, ""), system.settings if isinstance(system, SupportsSettings) else {}
         pairs = ((name, value) for name, values in known.items() for value in values) if text else ()

@@ -160,9 +160,9 @@ def _as_in(trace: Trace, system: Any, properties: Sequence[Any]) -> tuple[System
     A rule of figure 2 is added if the run is about it, since a search has it only as a warning.
     """
     from checker.raft.adapter import RaftAdapter
-    from checker.traces.variants import Variant
+    from checker.traces.variants import TraceVariant
 
-    variant = Variant.of(system, trace).applied_to(system)
+    variant = TraceVariant.of(system, trace).applied_to(system)
     if not isinstance(variant, RaftAdapter):
         return variant, [*properties]
     own, replaced = {one.name: one for one in variant.properties}, {id(one) for one in system.properties}

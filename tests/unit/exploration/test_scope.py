@@ -8,7 +8,21 @@ import sys
 
 import pytest
 
-from checker import Bounds, Deliver, EmptyPassWarning, EventKind, Full, Monitor, MonitorMove, Reduced, Send, Step, check
+from checker import (
+    Bounds,
+    Deliver,
+    EmptyPassWarning,
+    EventFilter,
+    EventKind,
+    Full,
+    Monitor,
+    MonitorMove,
+    Reduced,
+    Send,
+    Step,
+    Unbounded,
+    check,
+)
 from checker.history import Call, Return, linearizable
 from checker.raft.features import option_features
 from checker.raft.properties import RAFT_PROPERTIES
@@ -84,6 +98,32 @@ def test_no_method_reports_a_step_that_no_run_takes(search) -> None:
 
     assert "committed" not in report.marks and "publish" not in report.happened
     assert ["publish" in report.warnings[0], "commits was never at risk" in report.warnings[1]] == [True, True]
+
+
+def test_a_search_without_bounds_has_the_same_warnings_and_calls_nothing_impossible() -> None:
+    commits = Monitor("commits", 0, lambda *step: step[3].marks or None, lambda state, _seen: MonitorMove(state))
+    once = Bounds({"duplicates": 0})
+
+    bounded = check(Commit(needed=4), properties=[commits], bounds=BOUNDS)
+    sampled = check(Commit(needed=4), properties=[commits], bounds=once, strategy=Unbounded(runs=20))
+
+    assert bounded.vacuous == sampled.vacuous == ("commits was never at risk: its monitor has observed nothing",)
+    assert bounded.warnings[0] == "never possible, although allowed: publish"
+    assert sampled.warnings[0] == "never happened in the runs that were searched, although allowed: publish, crash"
+
+
+def test_every_event_has_happened_or_is_named_with_its_reason() -> None:
+    allow = EventFilter([("begin", "c"), ("publish", "c")], drop=False)
+
+    report = check(Commit(needed=4), properties=[holds], bounds=BOUNDS, allow=allow, blocked=[("p1", "c")])
+
+    assert {one.name: one.why.value for one in report.missed} == {
+        "publish": "impossible",
+        "duplicate": "no budget",
+        **dict.fromkeys(("crash", "drop", "deliveries from p1 to c"), "not allowed"),
+        **{f"events of p{number}": "not allowed" for number in (1, 2, 3)},
+    }
+    assert "begin" in report.happened
 
 
 def test_a_pass_without_a_property_warns_in_the_text_and_under_pytest(search) -> None:
