@@ -71,6 +71,7 @@ def real_results(statements, folder):
         with contextlib.chdir(folder), warnings.catch_warnings(action="ignore"):
             asyncio.run(run_statements(statements, space, results))
             space.clear()
+            gc.collect(0)  # Python warns of each connection that nobody has closed
     finally:
         os.umask(mask)
         if collects:
