@@ -15,6 +15,7 @@ from scenarios.language.layout import HEADER_LINE, SourceLine, variables
 from scenarios.language.loaded import Binding, Header, KnownBug
 from scenarios.language.parameters import BadExpression, HeaderText, evaluate
 from scenarios.language.reader import LineContext
+from scenarios.language.text import split_at, unquoted
 from scenarios.language.vocabulary import BUILTIN_PARAMETERS, MODES, Vocabulary
 
 NEWEST_FORMAT = 2  # 2 has `system:`
@@ -29,6 +30,7 @@ KEYS: Mapping[str, str] = {
     "covers": "ids of the scenarios of other projects that it covers",
     "system": "your own system, as FILE.py:NAME",
     "network": "the network of your system: unordered, fifo, ever-sent or tcp",
+    "settings": "values for the settings that your system declares, as NAME=VALUE",
     "servers": "the number of servers",
     "app": "the application, by name or dotted path",
     "options": "settings of the cluster",
@@ -48,7 +50,7 @@ KEYS: Mapping[str, str] = {
     "minimised": "how a counterexample was shortened",
 }
 REPEATABLE = frozenset({"param", "assume", "known-bug"})
-OPTIONAL_KEYS = frozenset({"covers", "app", "options", "state_map", "network", "eventually", "fairness"})
+OPTIONAL_KEYS = frozenset({"covers", "app", "options", "state_map", "network", "eventually", "fairness", "settings"})
 """The headers that only some dialects have."""
 
 _ITEM = re.compile(r"[^,\s](?:[^,]*[^,\s])?")
@@ -276,6 +278,14 @@ def _read_fairness(header: HeaderText, _context: _Context) -> dict[str, Any]:
     return {"fairness": tuple(pairs)}
 
 
+def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    pairs = [[unquoted(part.strip()) for part in split_at(item, "=")] for item in split_at(header.text, ",")]
+    if any(len(pair) != 2 for pair in pairs):
+        header.error("`settings:` has a wrong form", "write: NAME=VALUE, NAME=VALUE")
+        return {}
+    return {"settings": tuple(map(tuple, pairs))}
+
+
 def _read_requires(header: HeaderText, context: _Context) -> dict[str, Any]:
     return _closed("feature", "requires", context.vocabulary.features)(header, context)
 
@@ -330,6 +340,7 @@ _READERS: Mapping[str, Read] = {
     "network": _read_network,
     "eventually": _read_invariants,
     "fairness": _read_fairness,
+    "settings": _read_settings,
     "seed": _read_seed,
     "state_map": _dotted("state_map"),
     "invariant": _read_invariants,

@@ -45,6 +45,7 @@ class Header:
     without: tuple[str, ...] = ()  # of the settings: budgets whose events happen only if a line asks for them
     temporal: tuple[str, ...] = ()
     fairness: tuple[tuple[str, str], ...] = ()
+    settings: tuple[tuple[str, str], ...] = ()  # of the system, with their values as text
     tags: tuple[str, ...] = ()
     covers: tuple[str, ...] = ()
     requires: tuple[str, ...] = ()

@@ -77,7 +77,7 @@ class Vocabulary:
     invariants: Collection[str] = ("no_handler_error", "deterministic_step")
     facets: tuple[str, ...] = ("state", "messages")
 
-    headers: Collection[str] = ("network", "eventually", "fairness")  # beside those of every scenario
+    headers: Collection[str] = ("network", "eventually", "fairness", "settings")  # beside those of every file
     features: Collection[str] = ()
     built: frozenset[str] = frozenset()  # the features that the system has; a file that needs another is skipped
     options: Features = field(factory=dict)

@@ -7,14 +7,16 @@ A scenario without `system:` has the standard dialect. That one has the class me
 from __future__ import annotations
 
 import inspect
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final, cast
 
 from attrs import evolve
 
-from checker.errors import UsageError
+from checker.errors import UsageError, did_you_mean
+from checker.model.description import show
+from checker.model.live import SupportsSettings
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Bounds, SupportsNetworkValidation, System
@@ -26,6 +28,7 @@ from scenarios.language.header import property_name
 from scenarios.language.loaded import Header, Instance
 from scenarios.language.loader import vocabulary_without_import
 from scenarios.language.terms import Span
+from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
@@ -172,6 +175,9 @@ def own_dialect(
     """
     with _about("system"):
         system = _load_system(header, path) if system is None else system
+    with _about("settings"):
+        system = with_named_settings(system, header.settings)
+    with _about("system"):
         dialect = dialect_class(system)(system, header, needs)
     with _about("network" if header.network else "system"):
         if isinstance(system, SupportsNetworkValidation):
@@ -188,9 +194,26 @@ def own_dialect(
                 dialect.own_properties += (dialect.own_property(given, name) if renames else as_property(given),)
     dialect.references = _references(header, path)
     lines = {"servers": header.server_count, "network": header.network, "seed": header.seed}
+    chosen = ", ".join(f"{name_in_line(name)}={name_in_line(value)}" for name, value in header.settings)
+    dialect.headers |= {"settings": chosen} if chosen else {}
     lines_of_search = {"fairness": ", ".join(f"{event}={strength}" for event, strength in header.fairness) or None}
     dialect.headers |= {key: str(value) for key, value in (lines | lines_of_search).items() if value is not None}
     return dialect
+
+
+def with_named_settings(system: System, texts: Iterable[tuple[str, str]]) -> System:
+    """Return *system* with the settings whose values have these *texts*. Raise UsageError for an unknown one."""
+    known = system.settings if isinstance(system, SupportsSettings) else {}
+    values = {}
+    for name, text in texts:
+        if name not in known:
+            way_out = did_you_mean(name, known) if known else "it declares none"
+            raise UsageError(f"the system has no setting {name!r}; {way_out}")
+        fitting = [one for one in known[name] if str(one) == (text.title() if isinstance(one, bool) else text)]
+        if not fitting:
+            raise UsageError(f"the setting {name} has no value {text!r}; write one of {show(known[name]):.200}")
+        values[name] = fitting[0]
+    return cast(SupportsSettings, system).with_settings(values) if values else system
 
 
 @contextmanager

@@ -15,6 +15,7 @@ from checker.raft.system import RaftSystem
 from checker.raft.unbounded.cluster import retried_serial
 from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample
+from checker.traces.variants import TraceVariant
 from scenarios.language.header import property_name
 from scenarios.language.loaded import Header
 from scenarios.raft.builtin.dialect import BuiltInRaft
@@ -36,6 +37,9 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, gen
     Raise ValueError if no scenario can show the run.
     """
     drawn = len(failure.space.system.actors) if isinstance(failure.space.system, RaftAdapter) else None
+    if failure.original is not None:
+        values = TraceVariant.of(failure.original, failure.trace).settings
+        header = evolve(header, settings=(*header.settings, *((name, str(value)) for name, value in values.items())))
     setup = own_dialect(evolve(header, is_system_replaced=True, server_count=drawn or header.server_count), "")
     setup.references = _needed(setup, failure.property)
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}

@@ -55,7 +55,7 @@ def test_the_test_and_the_trace_repeat_the_run(call, monkeypatch, name):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["sized"])
+@pytest.mark.parametrize("name", ["sized", "configured"])
 def test_the_scenario_repeats_the_run(call, name):
     violated = found(call, name, "found.scenario")["violation"]["property"]
 
@@ -90,3 +90,17 @@ def test_a_run_that_is_only_a_warning_is_printed_listed_and_written(call):
     assert (code, "warning: no property has fallen in this run" in out) == (0, True), errors
     assert (first["level"], departure["property"] in out) == ("warning", True)
     assert (call("run", "found.scenario")[0], call("replay", "found.json")[0]) == (1, 1)
+
+
+@pytest.mark.parametrize(
+    ("line", "error"),
+    [("vote=once", "did you mean 'votes'"), ("votes=twice", "has no value 'twice'"), ("votes", "a wrong form")],
+)
+def test_a_wrong_setting_in_a_header_is_an_error(call, line, error):
+    Path("drawn_raft.py").write_text(RAFT, encoding="utf-8")
+    text = f"scenario: a case\nsystem: drawn_raft.py:configured\nsettings: {line}\n\nelect s1\n"
+    Path("case.scenario").write_text(text, encoding="utf-8")
+
+    code, out, errors = call("run", "case.scenario")
+
+    assert (code != 0, error in out + errors) == (True, True)
