@@ -7,4 +7,5 @@
 4. `liveness` checks temporal properties on the graph of a full search.
 5. `step_comparison` repeats some steps in another process, and `stored_steps` keeps them for the next run.
 6. `certificate` keeps a search that has passed, so that the next run only asks the properties again.
+7. `alone` searches a replicated application first, and `phases` is the search without bounds.
 """
