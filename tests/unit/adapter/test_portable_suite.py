@@ -167,6 +167,15 @@ def test_a_file_does_not_rely_on_what_the_paper_leaves_open(run, name, file):
     assert run(getattr(unusual_rafts, name), [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
 
 
+def test_a_second_change_before_the_first_is_committed_fails_its_file(run):
+    name = "membership/one_change_at_a_time"
+    programs = unusual_rafts.ChangesWhenCommitted, unusual_rafts.ChangesTwiceAtOnce
+
+    sound, faulty = (run(unusual_rafts.with_members(one), [FOLDER / f"{name}.scenario"]) for one in programs)
+
+    assert (sound[name].verdict, "state_machine_safety" in failures_of(faulty).get(name, ())) == ("pass", True)
+
+
 def test_a_file_about_slow_disks_is_skipped_without_one(run):
     files = [FOLDER / "persistence" / "leader_with_a_slow_disk.scenario"]
 
@@ -389,7 +398,7 @@ def test_a_size_that_cannot_start_fails_only_its_own_scenario(tmp_path, monkeypa
     done = command("raftframe", "run", *files, "--system", "own.py:raft", cwd=tmp_path)
 
     assert (done.returncode, done.stderr) == (1, "")
-    assert "FAIL      portable/elections/single_server\n" in done.stdout
+    assert "FAIL      portable/elections/single_server  (setup)\n" in done.stdout
     assert "failed first: setup (1)\n2 files, 2 instances: 1 passed, 1 failed" in done.stdout
 
 

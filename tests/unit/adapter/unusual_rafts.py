@@ -111,6 +111,47 @@ class NeedsCompany(Server):
         return count > 1 and super().is_majority(count)
 
 
+class ChangesWhenCommitted(Server):
+    """A change of members takes effect when it is committed, as in etcd's raft."""
+
+    def members(self):
+        changes = [command for _, command in self.log[: self.commit] if isinstance(command, list)]
+        members = {self.name, *self.peers}
+        for is_added, name in changes:
+            members = members | {name} if is_added else members - {name}
+        return sorted(members)
+
+    def may_change(self):
+        return not any(isinstance(command, list) for _, command in self.log[self.commit :])
+
+    def change(self, is_added, position):
+        return self.may_change() and self.propose([is_added, f"s{position + 1}"])
+
+    def is_majority(self, count):
+        return 2 * count > len(self.members())
+
+    def advance_commit(self):
+        self.match = {peer: index if peer in self.members() else 0 for peer, index in self.match.items()}
+        super().advance_commit()
+
+
+class ChangesTwiceAtOnce(ChangesWhenCommitted):
+    def may_change(self):
+        return True
+
+
+def with_members(program):
+    events = {"tick": program.tick, "command": program.propose}
+    events |= {"add": lambda one, at: one.change(True, at), "remove": lambda one, at: one.change(False, at)}
+    return RaftAdapter(
+        lambda names: ObjectSystem(
+            names, lambda me, node: program(me, names, node.send), program.receive, events=events
+        ),
+        server=lambda one: {**server(one), "members": one.members()},
+        features=["membership"],
+    )
+
+
 def adapt(program, **arguments):
     return RaftAdapter(lambda names: cluster(names, program), server=server, **arguments)
 
