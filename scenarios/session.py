@@ -26,6 +26,7 @@ from checker.traces.trace import Trace
 from scenarios.language import tree
 from scenarios.language.diagnostics import Diagnostic
 from scenarios.language.editing import text_before, text_of_instance, with_headers, without_plain_lines
+from scenarios.language.header import settings_text
 from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
 from scenarios.language.text import name_in_line
@@ -89,6 +90,8 @@ class ScenarioSession:
             self._text = with_headers(
                 self.path, self._text, {"system": reference_for(Path(self.path), str(instance.header.system))}
             )
+        if instance.header.replaced_settings:
+            self._text = with_headers(self.path, self._text, {"settings": settings_text(instance.header.settings)})
         self._instance = self._load(self._text)
         self._run, self._position = self._begin(self._instance), 0
         self._parts = parts_from_statements(self._instance)
@@ -103,10 +106,17 @@ class ScenarioSession:
 
     @classmethod
     def of_system(
-        cls, system: str, *, invariants: Sequence[str] = (), network: str | None = None, servers: int | None = None
+        cls,
+        system: str,
+        *,
+        invariants: Sequence[str] = (),
+        network: str | None = None,
+        servers: int | None = None,
+        settings: Sequence[tuple[str, str]] = (),
     ) -> ScenarioSession:
         """Return a session with the actors of *system*. The arguments are those of a scenario's header."""
         lines = {"system": system, "servers": servers, "network": network, "invariant": ", ".join(invariants)}
+        lines["settings"] = settings_text(settings)
         header = "".join(f"{key}: {value}\n" for key, value in lines.items() if value)
         text = f"scenario: {system} has just started\n{header}\n"
         return cls(_first_instance(_loaded(UNTITLED, text)), text)

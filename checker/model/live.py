@@ -68,7 +68,10 @@ class SupportsSettings(Protocol):
         """Return the values of each setting: texts, numbers or bools. The first value is the default."""
 
     def with_settings(self, values: Mapping[str, Any]) -> System:
-        """Return the same system with *values*, and defaults for the rest. Raise UsageError for an unknown one."""
+        """Return the same system with *values*. Raise UsageError for an unknown one.
+
+        Its `settings` have only these values, so that no run draws others. The other settings stay as they are.
+        """
 
 
 @runtime_checkable
@@ -81,6 +84,9 @@ class SupportsSizes(Protocol):
 
     def with_servers(self, count: int) -> System:
         """Return the same system with *count* servers. Raise UsageError if it cannot have so many."""
+
+    def with_fixed_size(self) -> System:
+        """Return the same system without `sizes`, so that every run has its number of servers."""
 
 
 class SteppedNodes:

@@ -111,10 +111,11 @@ class PipeSystem:
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
         self._original: PipeSystem | None = None  # the system with the default settings, if this is another one
-        self._configure({name: values[0] for name, values in announced.settings.items()})
+        self._configure({})
 
-    def _configure(self, values: dict[str, Any]) -> None:
-        self._values = values
+    def _configure(self, chosen: dict[str, Any]) -> None:
+        self._chosen = chosen
+        self._values = {name: values[0] for name, values in self._announced.settings.items()} | chosen
         self._states: dict[tuple[ActorId, str, str] | tuple[ActorId, bytes], PipeState] = {}
         self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
         self._unsent: dict[ActorId, PipeState] = {}  # initial states with messages
@@ -123,22 +124,22 @@ class PipeSystem:
 
     @property
     def settings(self) -> Mapping[str, Sequence[Any]]:
-        """Return the values of each setting that the program announces. The first value is the default."""
-        return self._announced.settings
+        """Return the values of each setting that the program announces, the default first. A chosen one has one."""
+        return {**self._announced.settings, **{name: (value,) for name, value in self._chosen.items()}}
 
     def with_settings(self, values: Mapping[str, Any]) -> PipeSystem:
-        """Return the same system with *values*, and defaults for the rest. Both share one program."""
-        original, chosen = self._original or self, {name: known[0] for name, known in self.settings.items()}
+        """Return the same system with *values* for some of its settings. Both share one program."""
+        original, chosen = self._original or self, dict(self._chosen)
         for name, value in values.items():
             if name not in self.settings:
                 raise UsageError(f"the program has no setting {name!r}; {did_you_mean(name, self.settings)}")
-            known = self.settings[name]
+            known = self._announced.settings[name]
             if (isinstance(known, range) and not isinstance(value, int)) or value not in known:
                 raise UsageError(f"the setting {name} is {value!r}; the program announces {known}")
             chosen[name] = known[known.index(value)]
-        if chosen == original._values:
+        if not chosen:
             return original
-        name = f"{original._name} {encode(chosen)}"
+        name = f"{original._name} {encode(dict(sorted(chosen.items())))}"
         other = _SYSTEMS.get(name)
         if other is None:
             other = _SYSTEMS[name] = object.__new__(type(self))
@@ -352,7 +353,7 @@ class PipeSystem:
 
     def __reduce__(self) -> Any:
         if self._original is not None:
-            return PipeSystem.with_settings, (self._original, self._values)
+            return PipeSystem.with_settings, (self._original, self._chosen)
         return _restore_system, (self._name, self._connection.command, self._connection.timeout_s, self.actors)
 
 

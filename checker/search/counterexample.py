@@ -55,7 +55,7 @@ class Counterexample:
         if self.space.start is not None:
             raise UsageError("a test replays runs from the first state of each actor: search without initial=")
         if self.original is not None:
-            system = evolve(system, calls=TraceVariant.of(self.original, self.trace).calls)
+            system = evolve(system, calls=system.calls + TraceVariant.of(self.original, self.trace).calls)
         own = self._attribute_with_property()
         if self.violated is not None and violated is None and own is None:
             raise UsageError(f"no test can import the property {self.property}: write a scenario instead")

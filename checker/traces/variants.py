@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -27,7 +28,12 @@ class TraceVariant:
     def of(cls, system: System, trace: Trace) -> TraceVariant:
         """Return how the system of *trace* differs from *system*. Raise UsageError for an unknown setting."""
         text, known = trace.about.get(SETTINGS, ""), system.settings if isinstance(system, SupportsSettings) else {}
-        pairs = ((name, value) for name, values in known.items() for value in values) if text else ()
+        numbers = [*map(int, re.findall(r"=(-?[0-9]+)", text))]  # a range of seeds is too long to go through
+        pairs = (
+            (name, value)
+            for name, values in known.items()
+            for value in ([one for one in numbers if one in values] if isinstance(values, range) else values)
+        )
         settings = {name: value for name, value in pairs if f" {name}={value} " in f" {text} "}
         if len(" ".join(f"{name}={value}" for name, value in settings.items())) != len(text):
             raise UsageError(f"the run has the settings {text}, which the system no longer offers")

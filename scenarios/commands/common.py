@@ -108,6 +108,23 @@ def rules_options(command: Callable[..., None]) -> Callable[..., None]:
     return with_rules
 
 
+def setting_option(command: Callable[..., None]) -> Callable[..., None]:
+    """Add the option `--setting` to *command*, which takes the names and values as its parameter `settings`."""
+    return click.option(
+        "--setting",
+        "settings",
+        multiple=True,
+        metavar="NAME=VALUE",
+        callback=lambda _context, _option, texts: setting_pairs(texts),
+        help="Use this value for a setting of your system.",
+    )(command)
+
+
+def setting_pairs(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
+    """Return the name and the value of each `--setting`."""
+    return tuple(pairs(texts, "--setting", "prevote=false").items())
+
+
 def chosen_rules(mutant: str | None, state_map: str | None) -> str | None:
     if mutant is not None and state_map is not None:
         raise UsageError("--mutant and --state-map both replace Raft's rules: leave one of them out")

@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING
 import click
 
 from checker.errors import UsageError
-from scenarios.commands.common import NETWORK, GroupedCommand, rules_options
+from scenarios.commands.common import NETWORK, GroupedCommand, rules_options, setting_option
 
 if TYPE_CHECKING:
     from scenarios.explorer.explorer import Explorer
+    from scenarios.language.loaded import Binding
 
 HEADINGS = {"--at": "What it shows", "--system": "Your own system instead of Raft", "--port": "The page"}
 
@@ -27,6 +28,7 @@ HEADINGS = {"--at": "What it shows", "--system": "Your own system instead of Raf
 @rules_options
 @click.option("--seed", type=int, metavar="N", help="Replace the seed of the scenario.")
 @click.option("--system", "reference", metavar="FILE.py:NAME", help="Explore this system, or run FILE on it.")
+@setting_option
 @click.option("--invariant", "invariants", multiple=True, metavar="FILE.py:NAME", help="Check this property of it.")
 @click.option("--network", type=NETWORK, metavar="KIND", help="Order of messages: unordered, fifo, ever-sent or tcp.")
 @click.option(
@@ -41,6 +43,7 @@ def command(
     state_map: str | None,
     seed: int | None,
     reference: str | None,
+    settings: Binding,
     invariants: tuple[str, ...],
     network: str | None,
     port: int,
@@ -59,9 +62,9 @@ def command(
     from scenarios.explorer.server import ExplorerServer
     from scenarios.language.settings import settings_of
 
-    settings = settings_of(Path.cwd()) if file is None and reference is None and app is None else None
-    if settings is not None:  # the run is a scenario, which takes the rest from the table itself
-        app, system = (one and settings.seen_from(Path.cwd(), one) for one in (settings.app, settings.system))
+    project = settings_of(Path.cwd()) if file is None and reference is None and app is None else None
+    if project is not None:  # the run is a scenario, which takes the rest from the table itself
+        app, system = (one and project.seen_from(Path.cwd(), one) for one in (project.app, project.system))
         reference = system if state_map is None else None
     if reference is None or file is not None:
         _refuse(invariant=bool(invariants), needed="--system without a FILE; a FILE has `invariant:` in its header")
@@ -70,14 +73,15 @@ def command(
         if file is not None and (servers is not None or app is not None):
             raise UsageError(f"--{'app' if servers is None else 'servers'} is for new servers; {file} has its own")
         if file is None:
+            _refuse(setting=bool(settings), needed="a system of your own: add --system FILE.py:NAME")
             explorer = _explore_new(servers or 3, app or "bank", state_map, seed)
         else:
-            explorer = explore_file(file, at_line, state_map, seed, reference)
+            explorer = explore_file(file, at_line, state_map, seed, reference, settings)
     else:
         _refuse(at=at_line is not None, needed="a FILE")
         given = {"app": app, "mutant": state_map, "seed": seed}
         _refuse(**{name: value is not None for name, value in given.items()}, needed="Raft: leave out --system")
-        explorer = _explore_system(reference, servers, invariants, network)
+        explorer = _explore_system(reference, servers, invariants, network, settings)
     try:
         server = ExplorerServer(explorer, port)
     except OSError as error:
@@ -112,7 +116,12 @@ def _explore_new(servers: int, app: str, state_map: str | None, seed: int | None
 
 
 def explore_file(
-    file: str, at_line: int | None, state_map: str | None = None, seed: int | None = None, system: str | None = None
+    file: str,
+    at_line: int | None,
+    state_map: str | None = None,
+    seed: int | None = None,
+    system: str | None = None,
+    settings: Binding = (),
 ) -> Explorer:
     """Return an explorer of the run of *file*."""
     from scenarios.commands.loading import one_instance
@@ -122,7 +131,7 @@ def explore_file(
     from scenarios.language.files import read_text
     from scenarios.session import ScenarioSession
 
-    instance = one_instance(file, state_map, system)
+    instance = one_instance(file, state_map, system, settings)
     text = read_text(Path(instance.path))
     start = ScenarioPosition(ScenarioSession(instance, text, state_map=state_map, seed=seed), instance.header.title)
     tree = RunTree.of(start)
@@ -130,12 +139,16 @@ def explore_file(
     return Explorer(tree, Path(instance.path).parent, tree.place_of(at_line), note)
 
 
-def _explore_system(reference: str, servers: int | None, invariants: tuple[str, ...], network: str | None) -> Explorer:
+def _explore_system(
+    reference: str, servers: int | None, invariants: tuple[str, ...], network: str | None, settings: Binding
+) -> Explorer:
     """Return an explorer of actors that have just started."""
     from scenarios.explorer.explorer import Explorer
     from scenarios.explorer.scenario_position import ScenarioPosition
     from scenarios.explorer.tree import RunTree
     from scenarios.session import ScenarioSession
 
-    session = ScenarioSession.of_system(reference, invariants=invariants, network=network, servers=servers)
+    session = ScenarioSession.of_system(
+        reference, invariants=invariants, network=network, servers=servers, settings=settings
+    )
     return Explorer(RunTree.of(ScenarioPosition(session, reference)), Path.cwd())

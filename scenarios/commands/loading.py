@@ -16,7 +16,7 @@ from scenarios.language.project import split_instance_id
 
 if TYPE_CHECKING:
     from scenarios.language.diagnostics import Diagnostic
-    from scenarios.language.loaded import Instance, LoadedFile
+    from scenarios.language.loaded import Binding, Instance, LoadedFile
 
 
 @frozen
@@ -33,17 +33,20 @@ class FileSelection:
 
 
 def load_all(
-    paths: Iterable[str], *, mode: str = "sim", system: str | None = None, imports: bool = True
+    paths: Iterable[str], *, mode: str = "sim", system: str | None = None, settings: Binding = (), imports: bool = True
 ) -> list[FileSelection]:
     """Load the scenario files in *paths*, and in sorted order those below each folder. Raise UsageError if one of
     *paths* does not exist.
 
-    *system* replaces that of the headers. Without *imports*, no system is imported, and only its syntax is checked.
+    *system* and *settings* replace those of the headers. Without *imports*, no system is imported, and only its syntax
+    is checked.
     """
-    return list(load_each(paths, mode=mode, system=system, imports=imports))
+    return list(load_each(paths, mode=mode, system=system, settings=settings, imports=imports))
 
 
-def load_each(paths: Iterable[str], *, mode: str, system: str | None = None, imports: bool) -> Iterator[FileSelection]:
+def load_each(
+    paths: Iterable[str], *, mode: str, system: str | None = None, settings: Binding = (), imports: bool
+) -> Iterator[FileSelection]:
     """Yield the files of `load_all` one by one."""
     from scenarios.language.loader import load, load_if_fit, vocabulary_without_import
     from scenarios.runner.setting_up import vocabulary_by_import
@@ -59,7 +62,7 @@ def load_each(paths: Iterable[str], *, mode: str, system: str | None = None, imp
             raise UsageError(f"there is no .scenario file below {name}")
         read = load_if_fit if place.is_dir() else load  # a named file must fit the mode
         for file in files:
-            loaded = read(file, mode=mode, vocabulary_of=words, system=system)
+            loaded = read(file, mode=mode, vocabulary_of=words, system=system, settings=settings)
             yield FileSelection(loaded, chosen, is_named=not place.is_dir())
 
 
@@ -81,12 +84,12 @@ def is_scenario_name(source: str) -> bool:
     return place_of(split_instance_id(source)[0], imports=False).suffix == ".scenario"
 
 
-def one_instance(source: str, state_map: str | None, system: str | None = None) -> Instance:
+def one_instance(source: str, state_map: str | None, system: str | None = None, settings: Binding = ()) -> Instance:
     """Return the instance that *source* names. If there are several, return the first and print the others.
 
     Raise UsageError if there is none, and exit with code 2 if it cannot be set up with *state_map*.
     """
-    (selection,) = load_all([source], system=system)
+    (selection,) = load_all([source], system=system, settings=settings)
     refuse_errors([selection])
     refuse_unknown_instances([selection])
     chosen = [instance for instance in selection.file.instances if selection.picks(instance)]

@@ -3,19 +3,28 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 import click
 from attrs import evolve
 
 from checker.errors import UsageError
-from scenarios.commands.common import EXIT_CODES, json_option, pairs, print_json, rules_options
+from scenarios.commands.common import (
+    EXIT_CODES,
+    json_option,
+    pairs,
+    print_json,
+    rules_options,
+    setting_option,
+    setting_pairs,
+)
 from scenarios.commands.loading import is_scenario_name, one_instance
 
 if TYPE_CHECKING:
     from checker.model.system import System
     from checker.traces.trace import Trace
+    from scenarios.commands.check.subject import Subject
+    from scenarios.language.loaded import Binding
 
 
 @click.command("replay")
@@ -24,6 +33,7 @@ if TYPE_CHECKING:
 @rules_options
 @click.option("--seed", type=int, help="Use this seed instead of the scenario's own.")
 @click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
+@setting_option
 @click.option(
     "--pdb", "debugs", is_flag=True,
     help="Open Python's debugger at an exception, before the step that fails, or else at the line of --to.",
@@ -37,6 +47,7 @@ def command(
     as_json: bool,
     system: str | None,
     debugs: bool = False,
+    settings: Binding = (),
 ) -> None:
     """Run SOURCE again, and print every step: a scenario, or a trace that `raftframe check --trace` wrote.
 
@@ -52,12 +63,12 @@ def command(
     if not is_scenario_name(source):
         if to_line is not None or seed is not None:
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
-        _replay_trace(source, state_map, system, as_json, debugs)
+        _replay_trace(source, state_map, system, settings, as_json, debugs)
     from checker.views import print_text
     from scenarios.runner.files import run_instance
     from scenarios.runner.results import RunInterrupt
 
-    instance = one_instance(source, state_map, system)
+    instance = one_instance(source, state_map, system, settings)
     try:
         result, is_interrupted = run_instance(instance, to_line=to_line, state_map=state_map, seed=seed), False
     except RunInterrupt as interrupt:
@@ -75,7 +86,9 @@ def command(
     raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
-def _replay_trace(source: str, state_map: str | None, reference: str | None, as_json: bool, debugs: bool) -> None:
+def _replay_trace(
+    source: str, state_map: str | None, reference: str | None, settings: Binding, as_json: bool, debugs: bool
+) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.liveness.endless_run import EndlessRun
     from checker.model.temporal import split_properties
@@ -98,11 +111,13 @@ def _replay_trace(source: str, state_map: str | None, reference: str | None, as_
         )
     if reference is not None:
         options = evolve(options, reference=reference)
+    chosen = dict(setting_pairs(options.settings)) | dict(settings)
+    options = evolve(options, settings=tuple(map("=".join, chosen.items())))
     if options.eventually and options.reference is None:
         raise UsageError(f"{source} has a run of Raft that never ends: write it as a scenario, with --write")
     with subject_of(options.validated()) as subject:
         network, bounds = subject.network, bounds_and_limits(options, subject)[0]
-        system, checked = _as_in(trace, subject.system, subject.properties)
+        system, checked = _as_in(trace, subject)
         schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
         properties, temporal = split_properties(checked)
         run = replay_schedule(
@@ -154,18 +169,22 @@ def _debug(trace: Trace, line: int | None) -> None:
         click.echo(f"--pdb has not stopped: {why_not}")
 
 
-def _as_in(trace: Trace, system: Any, properties: Sequence[Any]) -> tuple[System, list[Any]]:
-    """Return the variant of *system* that the run of *trace* has drawn, and *properties* as this variant has them.
+def _as_in(trace: Trace, subject: Subject) -> tuple[System, list[Any]]:
+    """Return the variant of the system that the run of *trace* has drawn, and the properties as this variant has them.
 
     A rule of figure 2 is added if the run is about it, since a search has it only as a warning.
     """
     from checker.raft.adapter import RaftAdapter
+    from checker.search.phases.guide import guide_of
     from checker.traces.variants import TraceVariant
 
-    variant = TraceVariant.of(system, trace).applied_to(system)
-    if not isinstance(variant, RaftAdapter):
-        return variant, [*properties]
-    own, replaced = {one.name: one for one in variant.properties}, {id(one) for one in system.properties}
+    system, properties = subject.system, subject.properties
+    drawn = TraceVariant.of(subject.unconfigured or system, trace)
+    settings = {name: value for name, value in drawn.settings.items() if name not in subject.pinned}
+    variant = evolve(drawn, settings=settings).applied_to(system)
+    own = {one.name: one for one in guide_of(variant).own_properties()}
+    replaced = {id(one) for one in guide_of(system).own_properties()}
+    rules = variant.rules if isinstance(variant, RaftAdapter) else ()
     kept = (own.get(one.name) if id(one) in replaced else one for one in properties)
     broken = {one.property for one in trace.violations}
-    return variant, [*filter(None, kept), *(rule for rule in variant.rules if rule.name in broken)]
+    return variant, [*filter(None, kept), *(rule for rule in rules if rule.name in broken)]

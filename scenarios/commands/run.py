@@ -16,7 +16,14 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.traces.files import write_file
-from scenarios.commands.common import GroupedCommand, counted, print_json, rules_options, search_progress
+from scenarios.commands.common import (
+    GroupedCommand,
+    counted,
+    print_json,
+    rules_options,
+    search_progress,
+    setting_option,
+)
 from scenarios.commands.formats import OutputFormat, format_option
 from scenarios.commands.loading import (
     FileSelection,
@@ -47,6 +54,7 @@ HEADINGS = {"--mode": "What runs", "--write": "Output"}
 )
 @click.option("-m", "tags", metavar="TAGS", help="Run only scenarios with these tags, such as 'crash and not slow'.")
 @click.option("--system", metavar="FILE.py:NAME", help="Run on this system instead of the one that the header names.")
+@setting_option
 @rules_options
 @click.option("--seed", type=int, metavar="N", help="Replace the seed of the scenarios.")
 @click.option("--to", "to_line", type=click.IntRange(1), metavar="LINE", help="Stop after this line.")
@@ -111,6 +119,7 @@ def command(
     verbose: bool,
     form: OutputFormat,
     system: str | None,
+    settings: tuple[tuple[str, str], ...],
     known_failures: Path | None,
     record_failures: Path | None,
 ) -> None:
@@ -129,7 +138,7 @@ def command(
 
     _check_mode(mode, check_determinism, event_logs)
     known = _known_failures(known_failures, record_failures, to_line)
-    selections = load_all(paths, mode=mode, system=system)
+    selections = load_all(paths, mode=mode, system=system, settings=settings)
     _annotate_errors(form, selections)
     refuse_errors(selections)
     refuse_files_without_steps(selections)
@@ -273,7 +282,8 @@ class _RunOptions:
             "--seed": self.seed,
             "--state-map" if ":" in (rules or "") else "--mutant": rules,
         }
-        return [word for flag, value in given.items() if value is not None for word in (flag, str(value))]
+        flags = [*given.items(), *(("--setting", "=".join(pair)) for pair in instance.header.replaced_settings)]
+        return [word for flag, value in flags if value is not None for word in (flag, str(value))]
 
     def refuse_unused_tags(self, selections: Iterable[FileSelection]) -> None:
         """Raise UsageError if no instance has the tags, because a typo must not look like a success."""

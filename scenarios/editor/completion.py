@@ -39,6 +39,7 @@ class SystemWords:
     fields: tuple[str, ...] = ()
     message_types: tuple[str, ...] = ()
     state_fields: tuple[str, ...] = ()  # of the application
+    settings: tuple[str, ...] = ()
 
 
 def completions(
@@ -59,7 +60,7 @@ def completions(
     elif before.strip() in ("", "try"):
         found = _first_words(document, number, before, seen)
     elif document.is_in_header(number) and (header := re.match(r"([\w-]+) *:", before)):
-        found = _words(_header_values(header[1], document.vocabulary))
+        found = _words(_header_values(header[1], document.vocabulary, seen))
     else:
         found = _arguments(document, before, seen)
     unique: dict[str, Completion] = {}
@@ -96,7 +97,7 @@ def _verb_above(document: ScenarioDocument, number: int, indent: int) -> Verb | 
     return document.vocabulary.verbs.get(outer[-1].code.split()[0]) if outer else None
 
 
-def _header_values(key: str, vocabulary: Vocabulary) -> Iterable[str]:
+def _header_values(key: str, vocabulary: Vocabulary, seen: SystemWords) -> Iterable[str]:
     if key == "state_map":
         from checker.raft.mutants import MUTANTS  # slow to import
 
@@ -106,6 +107,7 @@ def _header_values(key: str, vocabulary: Vocabulary) -> Iterable[str]:
         "network": NETWORKS,
         "requires": vocabulary.features,
         "options": vocabulary.options,
+        "settings": seen.settings,
         "known-bug": vocabulary.invariants,
         "pairwise": ("on", "off"),
     }

@@ -90,6 +90,7 @@ def run_text(path: str, texts: dict[str, str]) -> dict[str, Any]:  # Any: JSON
         "words": {
             "actors": vocabulary.actors,
             "events": vocabulary.events,
+            "settings": vocabulary.settings,
             "fields": [*dict.fromkeys(key for fields in states.first.values() for key in fields)],
             "state_fields": [*states.state_fields],
             "message_types": sorted(states.message_types),

@@ -123,6 +123,8 @@ def _header(code: str) -> str:
         separator = "," if len(names.split()) == 1 else ";"
         rows = f"{separator} ".join(map(with_single_blanks, split_at(values, separator)))
         text = f"{' '.join(names.split())} = {rows}"
+    elif key == "settings":
+        text = ", ".join("=".join(part.strip() for part in split_at(item, "=")) for item in split_at(text, ","))
     elif key in _LISTS:
         text = _spaced(_TOKEN.findall(text), text, "all") if key == "options" else text
         text = re.sub(r" *, *", ", ", text) if '"' not in text else text

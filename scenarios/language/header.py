@@ -15,7 +15,7 @@ from scenarios.language.layout import HEADER_LINE, SourceLine, variables
 from scenarios.language.loaded import Binding, Header, KnownBug
 from scenarios.language.parameters import BadExpression, HeaderText, evaluate
 from scenarios.language.reader import LineContext
-from scenarios.language.text import split_at, unquoted
+from scenarios.language.text import name_in_line, split_at, unquoted
 from scenarios.language.vocabulary import BUILTIN_PARAMETERS, MODES, Vocabulary
 
 NEWEST_FORMAT = 2  # 2 has `system:`
@@ -283,7 +283,15 @@ def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
     if any(len(pair) != 2 for pair in pairs):
         header.error("`settings:` has a wrong form", "write: NAME=VALUE, NAME=VALUE")
         return {}
+    names = [name for name, _value in pairs]
+    for name in dict.fromkeys(name for name in names if names.count(name) > 1):
+        header.error(f"setting `{name}` appears twice", "remove one")
     return {"settings": tuple(map(tuple, pairs))}
+
+
+def settings_text(settings: Iterable[tuple[str, str]]) -> str:
+    """Return the text behind `settings:`."""
+    return ", ".join(f"{name_in_line(name)}={name_in_line(value)}" for name, value in settings)
 
 
 def _read_requires(header: HeaderText, context: _Context) -> dict[str, Any]:

@@ -46,6 +46,7 @@ class Header:
     temporal: tuple[str, ...] = ()
     fairness: tuple[tuple[str, str], ...] = ()
     settings: tuple[tuple[str, str], ...] = ()  # of the system, with their values as text
+    replaced_settings: tuple[tuple[str, str], ...] = ()  # those of them that `--setting` has given
     tags: tuple[str, ...] = ()
     covers: tuple[str, ...] = ()
     requires: tuple[str, ...] = ()

@@ -56,7 +56,7 @@ from scenarios.language.terms import Span
 from scenarios.language.vocabulary import MODES, Vocabulary
 
 _NO_PATH = "<text>"
-_SUBJECT = ("system", "servers", "app", "generated")  # the headers that decide the vocabulary
+_SUBJECT = ("system", "servers", "settings", "app", "generated")  # the headers that decide the vocabulary
 
 VocabularyOf: TypeAlias = Callable[[str, Header], Vocabulary]
 """Returns the words for the file at a path with a header. It raises UsageError if the system cannot be made."""
@@ -79,6 +79,7 @@ def load(
     mode: str = "sim",
     vocabulary_of: VocabularyOf = vocabulary_without_import,
     system: str | None = None,
+    settings: Binding = (),
     read: ReadText = read_text,
     may_be_empty: bool = False,
 ) -> LoadedFile:
@@ -86,7 +87,8 @@ def load(
 
     Each verb must work in all `modes:` of the header, or in *mode* if the header has none. *read* returns the text of a
     file, also of the files that are used. A file without statements has instances only if it *may_be_empty*. *system*
-    replaces the header's. *vocabulary_of* chooses the words of an instance; the default imports no code of the user.
+    and each of *settings* replace the header's. *vocabulary_of* chooses the words of an instance; the default imports
+    no code of the user.
     """
     if mode not in MODES:
         raise ValueError(f"unknown mode {mode!r}: {suggest(mode, MODES)}")
@@ -100,10 +102,11 @@ def load(
     if not is_scenario(text):
         found = Diagnostic(Severity.ERROR, NO_SCENARIO, Span(name, 1, 1, 1))  # without its lines, which may be secret
         return LoadedFile(name, text, Header(), (), (found,))
-    loaded = _Loader(name, text, mode, vocabulary_of, system, read, may_be_empty).load()
+    loaded = _Loader(name, text, mode, vocabulary_of, system, settings, read, may_be_empty).load()
     if vocabulary_of is vocabulary_without_import and loaded.header.system not in (None, *NAMED_SYSTEMS):
         for reference, _ in NAMED_SYSTEMS.values() if loaded.errors else ():  # only an import could tell the dialect
-            other = _Loader(name, text, mode, partial(_open_vocabulary, reference), system, read, may_be_empty).load()
+            words = partial(_open_vocabulary, reference)
+            other = _Loader(name, text, mode, words, system, settings, read, may_be_empty).load()
             loaded = min(loaded, other, key=lambda file: len(file.errors))
     return loaded
 
@@ -118,6 +121,7 @@ def load_if_fit(
     mode: str = "sim",
     vocabulary_of: VocabularyOf = vocabulary_without_import,
     system: str | None = None,
+    settings: Binding = (),
 ) -> LoadedFile:
     """Load a file from a folder of files. It keeps its own `system:`, if it has one.
 
@@ -126,9 +130,10 @@ def load_if_fit(
     """
     own = load(path, vocabulary_of=vocabulary_of)
     written = own.header.texts.get("system")  # the header also has what the project adds
-    system = system if written in (None, *NAMED_SYSTEMS) else None
-    is_plain = mode == "sim" and system is None
-    loaded = own if is_plain else load(path, mode=mode, vocabulary_of=vocabulary_of, system=system)
+    if system is not None and written not in (None, *NAMED_SYSTEMS):
+        system, settings = None, ()  # they are those of the other system
+    is_plain = mode == "sim" and system is None and not settings
+    loaded = own if is_plain else load(path, mode=mode, vocabulary_of=vocabulary_of, system=system, settings=settings)
     if not loaded.ok and own.header.is_system_replaced:
         own = load(path, vocabulary_of=vocabulary_of, system=written)
     if loaded.ok or not own.ok:
@@ -159,12 +164,13 @@ class _Loader:
         mode: str,
         vocabulary_of: VocabularyOf,
         system: str | None,
+        settings: Binding,
         read: ReadText,
         may_be_empty: bool,
     ) -> None:
         self._path, self._text, self._mode = path, text, mode
         self._may_be_empty = may_be_empty
-        self._vocabulary_of, self._system = vocabulary_of, system
+        self._vocabulary_of, self._system, self._settings = vocabulary_of, system, settings
         self._vocabulary = standard_vocabulary()  # for headers and defines, until an instance has its own
         self._last_vocabulary = self._vocabulary
         self._read = read
@@ -314,6 +320,9 @@ class _Loader:
         """Return *header* with the system of the command line, and with the settings of the project."""
         if self._system is not None:
             header = evolve(header, system=self._system, is_system_replaced=True)
+        if self._settings:
+            merged = dict(header.settings) | dict(self._settings)
+            header = evolve(header, settings=tuple(merged.items()), replaced_settings=self._settings)
         return header if self._path == _NO_PATH else with_settings(header, Path(self._path), self._has_named_words)
 
     def _has_named_words(self, header: Header) -> bool:

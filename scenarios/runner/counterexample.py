@@ -133,7 +133,8 @@ class CounterexampleFile:
         yield f"format: {2 if 'system' in self.headers else 1}"
         written = {"tags": "counterexample", **self.headers}
         for key, text in sorted(written.items(), key=lambda line: line[0] == "servers"):
-            yield f"{key}: {' '.join(text.split()) if key not in ('generated', 'from') else _free_text(text)}"
+            tidy = text if key == "settings" else " ".join(text.split())  # blanks in a quoted value count
+            yield f"{key}: {_free_text(text) if key in ('generated', 'from') else tidy}"
 
     def _steps(self) -> Iterator[str]:
         """Yield one line for each event, with the number of its step and its effect as a comment."""

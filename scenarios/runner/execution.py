@@ -72,6 +72,7 @@ def begin_run(
         "--state-map" if ":" in (rules or "") else "--mutant": rules,
     }
     options = tuple(word for flag, value in given.items() if value is not None for word in (flag, str(value)))
+    options += tuple(word for pair in header.replaced_settings for word in ("--setting", "=".join(pair)))
     reporter = Reporter(sources, cluster, instance.binding, dialect.name_in_commands(instance.id), options)
     return Run(instance, dialect, cluster, reporter, {**handlers, **dialect.handlers}, to_line=to_line)
 

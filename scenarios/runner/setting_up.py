@@ -7,15 +7,15 @@ A scenario without `system:` has the standard dialect. That one has the class me
 from __future__ import annotations
 
 import inspect
-from collections.abc import Collection, Iterable, Iterator
-from contextlib import contextmanager
+import re
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final, cast
+from typing import Any, Final, cast
 
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.description import show
 from checker.model.live import SupportsSettings
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
@@ -24,11 +24,10 @@ from checker.model.temporal import Eventually, TemporalProperty
 from checker.programs import programs_of
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
-from scenarios.language.header import property_name
+from scenarios.language.header import property_name, settings_text
 from scenarios.language.loaded import Header, Instance
 from scenarios.language.loader import vocabulary_without_import
 from scenarios.language.terms import Span
-from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
@@ -73,6 +72,8 @@ def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Ite
     """Yield the errors in the options, the members and the references to code. This imports no code of the user."""
     folders = code_folders(instance, state_map)
     if instance.header.system is None:
+        if instance.header.settings:
+            yield SetupError("settings: --setting is for a system of your own; the built-in Raft has `options:`")
         yield from imported(STANDARD_DIALECT).errors_in_header(instance, folders, state_map)
         return
     if state_map is not None:
@@ -97,7 +98,10 @@ def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
         return vocabulary_without_import(path, header)
     with importing_from(_folders(header, path)), programs_of(path):
         system = _load_system(header, path)
-        return dialect_class(system).vocabulary_of(system)
+        with suppress(UsageError):  # `own_dialect` reports it, at its line
+            system = with_named_settings(system, header.settings)  # they may change its events
+        names = tuple(system.settings) if isinstance(system, SupportsSettings) else ()
+        return evolve(dialect_class(system).vocabulary_of(system), settings=names)
 
 
 def dialect_class(system: System) -> type[Dialect]:
@@ -194,8 +198,7 @@ def own_dialect(
                 dialect.own_properties += (dialect.own_property(given, name) if renames else as_property(given),)
     dialect.references = _references(header, path)
     lines = {"servers": header.server_count, "network": header.network, "seed": header.seed}
-    chosen = ", ".join(f"{name_in_line(name)}={name_in_line(value)}" for name, value in header.settings)
-    dialect.headers |= {"settings": chosen} if chosen else {}
+    dialect.headers |= {"settings": settings_text(header.settings)} if header.settings else {}
     lines_of_search = {"fairness": ", ".join(f"{event}={strength}" for event, strength in header.fairness) or None}
     dialect.headers |= {key: str(value) for key, value in (lines | lines_of_search).items() if value is not None}
     return dialect
@@ -203,17 +206,37 @@ def own_dialect(
 
 def with_named_settings(system: System, texts: Iterable[tuple[str, str]]) -> System:
     """Return *system* with the settings whose values have these *texts*. Raise UsageError for an unknown one."""
-    known = system.settings if isinstance(system, SupportsSettings) else {}
+    values = named_settings(system, texts)
+    return cast(SupportsSettings, system).with_settings(values) if values else system
+
+
+def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str, Any]:
+    """Return the values that have these *texts*, by their setting. Raise UsageError for an unknown one."""
+    texts = tuple(texts)
+    known = system.settings if texts and isinstance(system, SupportsSettings) else {}
     values = {}
     for name, text in texts:
         if name not in known:
             way_out = did_you_mean(name, known) if known else "it declares none"
             raise UsageError(f"the system has no setting {name!r}; {way_out}")
-        fitting = [one for one in known[name] if str(one) == (text.title() if isinstance(one, bool) else text)]
-        if not fitting:
-            raise UsageError(f"the setting {name} has no value {text!r}; write one of {show(known[name]):.200}")
-        values[name] = fitting[0]
-    return cast(SupportsSettings, system).with_settings(values) if values else system
+        values[name] = _value_of(name, text, known[name])
+    return values
+
+
+def _value_of(name: str, text: str, values: Sequence[Any]) -> Any:
+    if isinstance(values, range):  # of seeds, and too long to go through
+        if re.fullmatch("-?[0-9]{1,18}", text) and int(text) in values:
+            return int(text)
+        raise UsageError(f"the setting {name} has no value {text!r}; write a number from {values[0]} to {values[-1]}")
+    for value in values:
+        if text_of_setting(value) == (text if isinstance(value, str) else text.lower()):
+            return value
+    raise UsageError(f"the setting {name} has no value {text!r}; {did_you_mean(text, map(text_of_setting, values))}")
+
+
+def text_of_setting(value: object) -> str:
+    """Return *value* as a header and `--setting` write it: `false`, `none`, `64`."""
+    return value if isinstance(value, str) else str(value).lower()
 
 
 @contextmanager

@@ -12,6 +12,7 @@ from typing import Any
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.description import show
+from checker.model.live import SupportsSizes
 from checker.model.state_space import initial_state, validate_system
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, System
@@ -79,10 +80,14 @@ def _load_module(name: str, expected: str) -> Any:  # a module
 
 
 def load_system(reference: str, servers: int | None) -> System:
-    """Return the system that *reference* names. It is a System, or a function that makes one and may take `servers`."""
+    """Return the system that *reference* names. It is a System, or a function that makes one and may take `servers`.
+
+    With *servers*, sampled runs draw no other number.
+    """
     named = load_name(reference, "a system")
     try:
-        return _system(reference, named, servers)
+        system = _system(reference, named, servers)
+        return system.with_fixed_size() if servers is not None and isinstance(system, SupportsSizes) else system
     except UsageError:
         raise
     except (Exception, SystemExit) as error:

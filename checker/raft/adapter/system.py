@@ -120,6 +120,7 @@ class RaftAdapter:
         self._check_arguments()
         self._variants: dict[tuple[Any, ...], RaftAdapter] = {}  # shared by all sizes and settings of this Raft
         self._original = self
+        self._is_pinned = False  # to the size of the original
         self._trial: TrialResult | None = None
         self._module = _calling_modules()
 
@@ -207,13 +208,17 @@ class RaftAdapter:
     @property
     def sizes(self) -> tuple[int, ...]:
         """The numbers of servers that sampled runs draw from. A Raft that removes members may end up with one."""
-        if self._is_made or self._has_named_size or self._servers != self._original._servers:
+        if self._is_made or self._has_named_size or self._is_pinned or self._servers != self._original._servers:
             return ()
         return (*SIZES, 1) if "membership" in self._declared and "no_single_server" not in self.habits else SIZES
 
     def with_servers(self, count: int) -> RaftAdapter:
         """Return the same Raft with *count* servers. Return this adapter if it was given a system of a fixed size."""
         return self if self._is_made or count == self._servers else self._variant(count, self.chosen_settings)
+
+    def with_fixed_size(self) -> RaftAdapter:
+        """Return the same Raft, for which sampled runs draw no other number of servers."""
+        return self._variant(self._servers, self.chosen_settings, pins=True) if self.sizes else self
 
     @cached_property
     def settings(self) -> Mapping[str, Sequence[Any]]:
@@ -227,15 +232,17 @@ class RaftAdapter:
         known = self._variant(self._servers, {}).settings
         return self._variant(self._servers, {**self.chosen_settings, **chosen_values(known, values)})
 
-    def _variant(self, servers: int, settings: Mapping[str, Any]) -> RaftAdapter:
-        if not settings and servers == self._original._servers:
+    def _variant(self, servers: int, settings: Mapping[str, Any], *, pins: bool = False) -> RaftAdapter:
+        is_pinned = (pins or self._is_pinned) and servers == self._original._servers
+        if not settings and not is_pinned and servers == self._original._servers:
             return self._original
-        key = servers, *sorted(settings.items())
+        key = (servers, is_pinned), *sorted(settings.items())
         if key not in self._variants:
             for old in [one for one in self._variants if len(one) > 1][:-_MOST_VARIANTS]:
                 del self._variants[old]
             other = self._variants[key] = copy.copy(self)
             other._servers, other.chosen_settings = servers, dict(sorted(settings.items()))
+            other._is_pinned = is_pinned
         return self._variants[key]
 
     def live(self) -> LiveRaft | None:
@@ -368,7 +375,7 @@ class RaftAdapter:
         for module in self._module:
             for name, value in vars(sys.modules[module]).items() if module in sys.modules else ():
                 if value is self._original:
-                    return _import_adapter, (module, name, self._servers, self.chosen_settings)
+                    return _import_adapter, (module, name, self._servers, self.chosen_settings, self._is_pinned)
         raise TypeError("a RaftAdapter travels by its name: assign it to a global variable of its module")
 
     # --- how it looks -------------------------------------------------------------------------------------------------
@@ -424,6 +431,9 @@ def _calling_modules() -> tuple[str, ...]:
     return tuple(names)
 
 
-def _import_adapter(module: str, name: str, servers: int, settings: Mapping[str, Any] | None = None) -> RaftAdapter:
+def _import_adapter(
+    module: str, name: str, servers: int, settings: Mapping[str, Any] | None = None, is_pinned: bool = False
+) -> RaftAdapter:
     adapter: RaftAdapter = getattr(import_module(module), name)
-    return adapter.with_servers(servers).with_settings(settings) if settings else adapter.with_servers(servers)
+    adapter = adapter.with_servers(servers).with_fixed_size() if is_pinned else adapter.with_servers(servers)
+    return adapter.with_settings(settings) if settings else adapter

@@ -342,7 +342,7 @@ class _UnboundedSearch:
             workers=len(self._workers.tallies) + (not self._strategy.ray),
             machines=max(1, len(self._workers.machines)),
             sizes=tuple(sorted(tally.sizes)),
-            settings=tuple(self._sampler.choices.settings),
+            settings=tuple(name for name, values in self._sampler.choices.settings.items() if len(values) > 1),
             shortfall=shortfall,
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             lost_workers=self._workers.excuse,

@@ -26,7 +26,7 @@ from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.counterexample import counterexample_of, replayable_events_of
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.endless_file import searching_counterexample
-from scenarios.runner.setting_up import own_dialect
+from scenarios.runner.setting_up import own_dialect, text_of_setting
 from scenarios.runner.user_code import load_name
 from scenarios.runner.verbs import HANDLERS
 
@@ -39,7 +39,8 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, gen
     drawn = len(failure.space.system.actors) if isinstance(failure.space.system, RaftAdapter) else None
     if failure.original is not None:
         values = TraceVariant.of(failure.original, failure.trace).settings
-        header = evolve(header, settings=(*header.settings, *((name, str(value)) for name, value in values.items())))
+        texts = dict(header.settings) | {name: text_of_setting(value) for name, value in values.items()}
+        header = evolve(header, settings=tuple(texts.items()))
     setup = own_dialect(evolve(header, is_system_replaced=True, server_count=drawn or header.server_count), "")
     setup.references = _needed(setup, failure.property)
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}

@@ -13,6 +13,7 @@ from checker.errors import UsageError
 from checker.model.temporal import TemporalProperty
 from checker.search.report import Counterexample, Report
 from checker.traces.files import write_file
+from checker.traces.variants import TraceVariant
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.subject import Subject
 from scenarios.runner.importing import folders_of
@@ -85,6 +86,8 @@ def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path
     """Return the counterexample as a file for pytest."""
     assert options.reference is not None, "the built-in Raft has scenarios"
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
+    is_resized = system.arguments is None and hasattr(subject.system, "with_servers")  # else a function has the size
+    system = evolve(system, calls=TraceVariant(options.servers if is_resized else None, subject.pinned).calls)
     reference = subject.references.get(failure.property)
     violated = None if reference is None else importable_name(reference)
     if violated and reference in options.eventually and not isinstance(load_name(reference, ""), TemporalProperty):

@@ -140,6 +140,9 @@ class CheckOptions:
         sources=Source.BUILT_IN, is_common=True)
     options: tuple[str, ...] = _flag(
         (), "--option NAME=VALUE", RUNS, "An option of Raft (`help options`).", sources=Source.BUILT_IN, is_common=True)
+    settings: tuple[str, ...] = _flag(
+        (), "--setting NAME=VALUE", RUNS, "Keep this setting of your --system. Sampled runs still draw the others.",
+        sources=Source.SYSTEM)
     invariants: tuple[str, ...] = _flag(
         (), "--invariant FILE.py:NAME", HOLDS, "Add a property of your own.",
         searches=NO_RECOVERY, sources=NO_SCENARIO, is_common=True)
@@ -260,6 +263,8 @@ class CheckOptions:
             if self.source is Source.SCENARIO and Source.SCENARIO not in row.sources:
                 way_out = "the scenario says what runs" if row.heading == RUNS else "write it into the scenario"
                 raise UsageError(f"{row.name} does not go with {self.start_file}: {way_out}")
+            if self.source is Source.BUILT_IN and Source.BUILT_IN not in row.sources:
+                raise UsageError(f"{row.name} is for a --system of your own; the built-in Raft has --option")
             if self.source not in row.sources:
                 raise UsageError(f"{row.name} is for Raft; a --system of your own has no use for it")
         _ = self.state_map, self.searches  # each raises UsageError

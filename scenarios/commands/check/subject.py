@@ -16,6 +16,7 @@ import click
 from attrs import evolve, field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.live import SupportsSettings
 from checker.model.properties import Property
 from checker.model.system import System
 from checker.model.temporal import TemporalProperty
@@ -23,7 +24,7 @@ from checker.search.facts import Missed
 from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
-from scenarios.commands.common import pairs
+from scenarios.commands.common import pairs, setting_pairs
 from scenarios.language.loaded import Header
 from scenarios.runner.importing import importing_from
 from scenarios.runner.user_code import folders_of_files, load_name, load_system
@@ -48,6 +49,8 @@ class Subject:
     references: Mapping[str, str] = field(factory=dict)
     missed: Sequence[Missed] = ()  # the events that a scenario holds back
     ruled_out: Sequence[str] = ()  # the budgets that the project of a scenario rules out
+    pinned: Mapping[str, Any] = field(factory=dict)  # the values of `--setting`
+    unconfigured: System | None = None  # the system without them
 
 
 @contextmanager
@@ -81,7 +84,7 @@ def _invariants(options: CheckOptions) -> dict[str, Any]:
 
 
 def _own(options: CheckOptions) -> Subject:
-    from scenarios.runner.setting_up import own_dialect
+    from scenarios.runner.setting_up import named_settings, own_dialect
 
     assert options.reference is not None
     system = load_system(options.reference, options.servers)
@@ -89,12 +92,17 @@ def _own(options: CheckOptions) -> Subject:
         system=options.reference,
         is_system_replaced=True,
         server_count=options.servers,
+        settings=setting_pairs(options.settings),
         network=options.network,
         invariants=tuple(_invariants(options)),
         temporal=options.eventually,
         fairness=tuple(pairs(options.fairness, "--fairness", "timeout=weak").items()),
     )
+    pinned = named_settings(system, header.settings)
     setup = own_dialect(header, "", system=system, renames=False)
+    offered = setup.system.settings if pinned and isinstance(setup.system, SupportsSettings) else {}
+    for name in (name for name in pinned if len(offered.get(name, ())) > 1):
+        raise UsageError(f"--setting {name}: runs would still draw it; `with_settings` must leave it only one value")
     own: list[Property | TemporalProperty] = [*setup.own_properties, *setup.temporal_properties]
 
     def write(failure: Counterexample, place: Path, command: str) -> str:
@@ -103,7 +111,9 @@ def _own(options: CheckOptions) -> Subject:
         return scenario_of_system(failure, header, place, command)
 
     return Subject(
-        system=system,
+        system=setup.system,
+        pinned=pinned,
+        unconfigured=system,
         properties=[*_without_ignored(options, setup.searched_properties), *own],
         network=setup.network,
         write=write,

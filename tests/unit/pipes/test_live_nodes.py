@@ -198,7 +198,8 @@ def test_all_settings_share_one_program_and_reach_its_nodes(lines):
     assert system.settings == {"greets": (False, True), "most": (3, 1), "seed": range(100)}
     assert len(seeds) == len(_living(lines)) == 4
     assert _requests(lines)[-1][0]["event"]["settings"] == {"greets": False, "most": 1}
-    assert other.with_settings({}) is system
+    assert other.with_settings({"greets": False}).settings == {"greets": (False,), "most": (1,), "seed": (3,)}
+    assert (system.with_settings({}), other.with_settings({})) == (system, other)
 
 
 @pytest.mark.parametrize(
