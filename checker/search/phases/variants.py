@@ -109,6 +109,8 @@ class Variant:
     def __init__(self, question: Question, variation: Variation, *, may_be_live: bool) -> None:
         self.variation, self.question = variation, question.varied(variation)
         space = self.question.space
+        if variation.servers is not None:
+            space.initial()  # raises UsageError if no actor can be made in this size
         self.guide = guide_of(space.system)
         self.rules = RunRules(space, self.guide)
         self.stepped = SteppedActors(space, every=question.tests_every_step)

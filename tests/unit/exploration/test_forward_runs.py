@@ -56,12 +56,22 @@ def test_a_number_of_servers_that_was_named_stays():
     assert (report.verdict, report.sampling.sizes) == ("pass", (3,))
 
 
-def test_a_system_that_cannot_be_made_in_other_sizes_keeps_its_own():
-    def three_only(names):
-        assert len(names) == 3
-        return small_raft.cluster(names)
+def three_only(names):
+    assert len(names) == 3
+    return small_raft.cluster(names)
 
-    report = search(RaftAdapter(three_only, server=server), runs=8)
+
+class OneOfThree(Server):
+    def __init__(self, name, names, send):
+        assert len(names) == 3
+        super().__init__(name, names, send)
+
+
+@pytest.mark.parametrize(
+    "cluster", [three_only, lambda names: small_raft.cluster(names, OneOfThree)], ids=["system", "server"]
+)
+def test_a_system_that_cannot_be_made_in_other_sizes_keeps_its_own(cluster):
+    report = search(RaftAdapter(cluster, server=server), runs=8)
 
     assert (report.verdict, report.sampling.sizes) == ("pass", (3,))
 
