@@ -24,7 +24,8 @@ from unittest.mock import patch
 from benchmarks.running import machine
 from checker import RaftAdapter, Unbounded, check
 from checker.search.phases import shrink
-from scenarios.runner.user_code import load_system
+from scenarios.runner.importing import importing_from
+from scenarios.runner.user_code import folders_of_files, load_system
 
 ETCD = "examples.etcd_raft.adapter:raft"
 SYSTEMS = (ETCD, "examples.small_raft:raft", "checker.raft.adapter.builtin:raft")
@@ -77,8 +78,11 @@ def main() -> None:
         last_line = done.stdout.strip().rpartition("\n")[2]
         print(f"{command}: {last_line or f'no output, exit code {done.returncode}'}", flush=True)
     for reference in (*(() if options.only else SYSTEMS), *options.system):
-        is_missing = reference == ETCD and shutil.which("go") is None
-        print(f"{reference}: needs Go" if is_missing else measure(reference, options.seconds, options.seed), flush=True)
+        if reference == ETCD and shutil.which("go") is None:
+            print(f"{reference}: needs Go")
+            continue
+        with importing_from(folders_of_files([reference])):
+            print(measure(reference, options.seconds, options.seed), flush=True)
 
 
 if __name__ == "__main__":

@@ -158,7 +158,7 @@ func (s *Server) start() {
 		ElectionTick:  math.MaxInt32, // only the event timeout starts an election
 		HeartbeatTick: 1, MaxSizePerMsg: s.MaxSizePerMsg, MaxInflightMsgs: s.MaxInflightMsgs,
 		MaxUncommittedEntriesSize: s.MaxUncommittedEntriesSize, MaxCommittedSizePerReady: s.MaxCommittedSizePerReady,
-		Logger: &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)},
+		Logger: silent,
 	})
 	must(err)
 	s.node = node
@@ -302,6 +302,13 @@ func (s storage) Snapshot() (raftpb.Snapshot, error) {
 	metadata := raftpb.SnapshotMetadata{Index: s.server.applied, Term: term, ConfState: s.server.members}
 	return raftpb.Snapshot{Data: data, Metadata: metadata}, err
 }
+
+// logger does not even format the frequent lines. It still panics where the library wants to.
+type logger struct{ *raft.DefaultLogger }
+
+func (logger) Infof(string, ...any) {}
+
+var silent = logger{&raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)}}
 
 func must(err error) {
 	if err != nil {
