@@ -10,17 +10,21 @@ from __future__ import annotations
 
 import time
 from importlib.util import find_spec
+from random import Random
 from statistics import median
 
 from checker.explore import check
-from checker.model.system import Bounds
+from checker.model.live import live_nodes
+from checker.model.system import ActorId, Bounds, Deliver, Event, Local, Step
 from checker.objects.ground.choices import Chosen
 from checker.objects.steps.state import record_of
 from checker.objects.system import ObjectSystem
 from examples.async_lock import mended_locks
 from examples.mutex import mutexes
+from examples.small_raft import cluster
 
 ROUNDS = 31
+LIVE_EVENTS = 2_000
 
 
 def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "unordered") -> float:
@@ -44,12 +48,30 @@ def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "un
     return median(times) / len(steps) * 1e6
 
 
+def microseconds_a_live_step(system: ObjectSystem, kind: str) -> float:
+    """Return the processor time of a step of live nodes: an event of *kind*, or a delivery. It includes `begin`."""
+    live, numbers, times = live_nodes(system), Random(0), []
+    for _ in range(ROUNDS):
+        begin_s, flight = time.process_time(), list[tuple[ActorId, Event]]()
+        live.begin(0)
+        for _ in range(LIVE_EVENTS):
+            actor, event = flight.pop(0) if flight else (numbers.choice(system.actors), Local(kind))
+            (step,) = live.take([(0, actor, event, "")])
+            assert isinstance(step, Step), step
+            flight += [(send.target, Deliver(actor, send.message)) for send in step.sends]
+        times.append(time.process_time() - begin_s)
+    live.close()
+    return median(times) / LIVE_EVENTS * 1e6
+
+
 def main() -> None:
     """Print one line for each measurement."""
     mutex = microseconds_a_step(mutexes, Bounds({"want": 2, "free": 1}))
     lock = microseconds_a_step(mended_locks, Bounds({"acquire": 2}), "fifo")
     print(f"examples/mutex.py: {mutex:.0f} microseconds a step")
     print(f"examples/async_lock.py: {lock:.0f} microseconds a step")
+    live = microseconds_a_live_step(cluster(("s1", "s2", "s3")), "tick")
+    print(f"examples/small_raft.py, live: {live:.0f} microseconds a step")
     if find_spec("pysyncobj") is None:
         print("PySyncObj is not measured: pip install pysyncobj==0.3.17")
         return

@@ -14,8 +14,8 @@
 `system.py` is the entrance. Each layer imports only those below it:
 
     audit       replays steps in a fresh process, and explains differences
-    steps       brings a node to a state, lets it handle an event, and keeps the result
-    runtimes    runs a node's code: plain calls, or an event loop
+    steps       lets a node handle an event: from any saved state, or live
+    runtimes    runs a node's code: plain calls, an event loop, or threads
     world       is a node's machine: clock, disk, randomness, network; the rest is refused
     views       shows objects to properties
     memory      saves, compares and restores objects and global variables; copies messages

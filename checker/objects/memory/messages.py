@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+from collections.abc import Callable
 from enum import Enum
 from functools import lru_cache, partial
 from typing import Any, Final
@@ -131,9 +132,11 @@ def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
 _pack_object_lazily: Final = partial(_pack_object, is_lazy=True)
 
 
-@lru_cache(maxsize=256)
-def _may_be_constant(kind: type) -> bool:
+def _is_enum_or_attrs(kind: type) -> bool:
     return issubclass(kind, Enum) or attrs.has(kind)
+
+
+_may_be_constant: Final[Callable[[type], bool]] = lru_cache(maxsize=256)(_is_enum_or_attrs)
 
 
 def is_constant(thing: Any) -> bool:

@@ -58,7 +58,8 @@ class Shop:
         Path("total").write_text(str(total))
 
     def connect(self):
-        socket.socket().connect(("127.0.0.1", 9))
+        with socket.socket() as connection:
+            connection.connect(("127.0.0.1", 9))
 
     def take_order(self):
         return self.orders.pop().items
