@@ -14,7 +14,7 @@ from random import Random
 from statistics import median
 
 from checker.explore import check
-from checker.model.live import live_nodes
+from checker.model.lanes import shared_nodes
 from checker.model.system import ActorId, Bounds, Deliver, Event, Local, Step
 from checker.objects.ground.choices import Chosen
 from checker.objects.steps.state import record_of
@@ -24,7 +24,7 @@ from examples.mutex import mutexes
 from examples.small_raft import cluster
 
 ROUNDS = 31
-LIVE_EVENTS = 2_000
+LIVE_EVENTS = 500
 
 
 def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "unordered") -> float:
@@ -50,7 +50,7 @@ def microseconds_a_step(system: ObjectSystem, bounds: Bounds, network: str = "un
 
 def microseconds_a_live_step(system: ObjectSystem, kind: str) -> float:
     """Return the processor time of a step of live nodes: an event of *kind*, or a delivery. It includes `begin`."""
-    live, numbers, times = live_nodes(system), Random(0), []
+    live, numbers, times = shared_nodes(system), Random(0), []
     for _ in range(ROUNDS):
         begin_s, flight = time.process_time(), list[tuple[ActorId, Event]]()
         live.begin(0)

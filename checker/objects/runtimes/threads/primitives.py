@@ -259,7 +259,7 @@ def _join(scheduler: Scheduler, thread: Any, timeout: float | None = None) -> No
 # --- pools ------------------------------------------------------------------------------------------------------------
 
 
-class NumberedFuture(Future[Any]):
+class PoolFuture(Future[Any]):
     """A future whose hash is no address, so `wait` and `as_completed` have the same order in every run."""
 
     _number: int
@@ -271,7 +271,7 @@ class NumberedFuture(Future[Any]):
 def _submit(scheduler: Scheduler, pool: Any, /, *given: Any, **named: Any) -> Future[Any]:
     pool._thread_name_prefix = re.sub(r"^(ThreadPoolExecutor-)\d+$", r"\g<1>0", pool._thread_name_prefix)
     future: Any = original(ThreadPoolExecutor.submit)(pool, *given, **named)
-    future.__class__, future._number = NumberedFuture, next(scheduler.node.numbers)
+    future.__class__, future._number = PoolFuture, next(scheduler.node.numbers)
     for thread in pool._threads:  # Python would join them when it ends
         vars(concurrent.futures.thread)["_threads_queues"].pop(thread, None)
     submitted: Future[Any] = future
