@@ -64,7 +64,7 @@ class Lanes:
     def __init__(self, work: Callable[[int], bool], count: int) -> None:
         self._work = work
         self._idle = list(range(count))
-        self._waiting: dict[object, list[_Lane]] = {}  # by line
+        self._waiting: dict[Any, list[_Lane]] = {}  # by line
 
     def advance(self) -> None:
         """Answer the request of each lane, and let it go on to its next one."""
