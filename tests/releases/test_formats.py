@@ -14,6 +14,7 @@ import pytest
 
 from checker import Bounds, Checkpoint, Full, check
 from checker.engine.store import checkpoints
+from checker.pipes import protocol
 from checker.traces import json_format
 from examples.two_phase_commit import TwoPhaseCommit
 from raftframe import Codec, Command, Configuration, Entry, SqliteLogStore, event_log
@@ -39,6 +40,7 @@ VERSIONS = {
     "frames between servers": frames.VERSION,
     "protocol between servers": frames.PROTOCOL,
     "protocol of clients": stream.VERSION,
+    "[pipe to a program](pipes.md)": max(protocol.VERSIONS),  # `tests/contract/pipes` has its transcripts
 }
 MEMBERS = Configuration(("s1", "s2"))
 COMMAND = Command("ann", 2, ("put", {"a": [1.5, None]}, b"x", 1 << 70))
