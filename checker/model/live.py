@@ -21,6 +21,7 @@ from random import Random
 from typing import Any, Final, NoReturn, Protocol, TypeAlias, runtime_checkable
 
 from checker.errors import UsageError
+from checker.model.abilities import Ability
 from checker.model.system import ActorId, Event, State, Step, Steps, System, as_steps
 
 Chooser: TypeAlias = Random | str
@@ -52,7 +53,7 @@ class LiveNodes(Protocol):
 
 
 @runtime_checkable
-class SupportsLiveNodes(Protocol):
+class SupportsLiveNodes(Protocol, metaclass=Ability):
     """Optional: for a system that is faster if its actors are never put back."""
 
     def live(self) -> LiveNodes | None:
@@ -60,7 +61,7 @@ class SupportsLiveNodes(Protocol):
 
 
 @runtime_checkable
-class SupportsSettings(Protocol):
+class SupportsSettings(Protocol, metaclass=Ability):
     """Optional: for a system that can be configured in several ways. Each sampled run draws one."""
 
     @property
@@ -75,7 +76,7 @@ class SupportsSettings(Protocol):
 
 
 @runtime_checkable
-class SupportsSizes(Protocol):
+class SupportsSizes(Protocol, metaclass=Ability):
     """Optional: for a system that can have other numbers of servers. Each sampled run draws one."""
 
     @property

@@ -28,6 +28,7 @@ from typing import Any, Protocol, TypeAlias, runtime_checkable
 from attrs import field, frozen
 
 from checker.errors import UsageError
+from checker.model.abilities import Ability
 
 ActorId: TypeAlias = Hashable
 """The name of an actor: any hashable value."""
@@ -172,7 +173,7 @@ class System(Protocol):
 
 
 @runtime_checkable
-class SupportsStateDescription(Protocol):
+class SupportsStateDescription(Protocol, metaclass=Ability):
     """Optional: describes states in traces and pictures. Without it, they show the fields of each state."""
 
     def describe_state(self, actor: ActorId, state: State) -> Mapping[str, str]:
@@ -180,7 +181,7 @@ class SupportsStateDescription(Protocol):
 
 
 @runtime_checkable
-class SupportsDetails(Protocol):
+class SupportsDetails(Protocol, metaclass=Ability):
     """Optional, beside `SupportsStateDescription`: describes what it leaves out, such as the content of a disk.
 
     Traces show these fields where a step departs from the reference in nothing else.
@@ -191,7 +192,7 @@ class SupportsDetails(Protocol):
 
 
 @runtime_checkable
-class SupportsReading(Protocol):
+class SupportsReading(Protocol, metaclass=Ability):
     """Optional: for states that stand for an object which changes."""
 
     def read(self, state: Any, question: Callable[[Any], Any]) -> Any:
@@ -199,7 +200,7 @@ class SupportsReading(Protocol):
 
 
 @runtime_checkable
-class SupportsHistories(Protocol):
+class SupportsHistories(Protocol, metaclass=Ability):
     """Optional: for a system that repeats a step from another history of the same state, to see that the result is the
     same.
     """
@@ -212,7 +213,7 @@ class SupportsHistories(Protocol):
 
 
 @runtime_checkable
-class SupportsStepCost(Protocol):
+class SupportsStepCost(Protocol, metaclass=Ability):
     """Optional: for a system whose steps take long, so that a search avoids steps rather than states."""
 
     @property
@@ -221,7 +222,7 @@ class SupportsStepCost(Protocol):
 
 
 @runtime_checkable
-class SupportsMessageDescription(Protocol):
+class SupportsMessageDescription(Protocol, metaclass=Ability):
     """Optional: describes messages in traces and pictures. Without it, they show type and fields."""
 
     def describe_message(self, message: Message) -> str:
@@ -239,7 +240,7 @@ class Reference:
 
 
 @runtime_checkable
-class SupportsReference(Protocol):
+class SupportsReference(Protocol, metaclass=Ability):
     """Optional: names a reference system. Traces show each step that has another result there."""
 
     def reference(self) -> Reference | None:
@@ -247,7 +248,7 @@ class SupportsReference(Protocol):
 
 
 @runtime_checkable
-class SupportsAdvice(Protocol):
+class SupportsAdvice(Protocol, metaclass=Ability):
     """Optional: looks back at a search, and says how the next one could be smaller."""
 
     def advice(self) -> tuple[str, ...]:
@@ -255,7 +256,7 @@ class SupportsAdvice(Protocol):
 
 
 @runtime_checkable
-class SupportsGaps(Protocol):
+class SupportsGaps(Protocol, metaclass=Ability):
     """Optional: knows what its steps left out, so that `pass` does not promise too much."""
 
     def not_explored(self) -> str | None:
@@ -282,7 +283,7 @@ class Feature:
 
 
 @runtime_checkable
-class SupportsFeatures(Protocol):
+class SupportsFeatures(Protocol, metaclass=Ability):
     """Optional: names the commands and options that a report lists as exercised or not.
 
     A system whose `features` are something else calls this method `features_to_report`.
@@ -293,7 +294,7 @@ class SupportsFeatures(Protocol):
 
 
 @runtime_checkable
-class SupportsRenaming(Protocol):
+class SupportsRenaming(Protocol, metaclass=Ability):
     """Optional: renames actors inside values. The search needs it for symmetry reduction (docs/search.md)."""
 
     def rename(self, thing: Hashable, names: Mapping[ActorId, ActorId]) -> Hashable:
@@ -306,7 +307,7 @@ class SupportsRenaming(Protocol):
 
 
 @runtime_checkable
-class SupportsKnownSymmetry(Protocol):
+class SupportsKnownSymmetry(Protocol, metaclass=Ability):
     """For raftframe's own systems: their symmetry is tested on a sample, unless they reach any code of the user."""
 
     def is_symmetric(self) -> bool:
@@ -314,7 +315,7 @@ class SupportsKnownSymmetry(Protocol):
 
 
 @runtime_checkable
-class SupportsKindRenaming(Protocol):
+class SupportsKindRenaming(Protocol, metaclass=Ability):
     """Optional, beside `SupportsRenaming`: renames kinds of local events that name an actor."""
 
     def rename_kind(self, kind: str, names: Mapping[ActorId, ActorId]) -> str:
@@ -325,7 +326,7 @@ class SupportsKindRenaming(Protocol):
 
 
 @runtime_checkable
-class SupportsNetworkValidation(Protocol):
+class SupportsNetworkValidation(Protocol, metaclass=Ability):
     """Optional: for a system that does not work on every network."""
 
     def validate_network(self, network: str, bounds: Bounds) -> None:

@@ -12,6 +12,7 @@ from typing import Final, Protocol, runtime_checkable
 
 from attrs import evolve
 
+from checker.model.abilities import Ability
 from checker.model.state_space import LocalEvent
 from checker.search.facts import ApplicationCoverage
 from checker.search.phases.report import SampledReport, Sampling
@@ -28,7 +29,7 @@ Findings = tuple[tuple[Counterexample, ...], ApplicationCoverage]
 
 
 @runtime_checkable
-class SupportsApplicationSearch(Protocol):
+class SupportsApplicationSearch(Protocol, metaclass=Ability):
     """Optional: for a system that replicates an application.
 
     `APPLICATION_SEARCH` names a function as `module:name`, since it needs the engine, which a system does not import.

@@ -13,6 +13,7 @@ from typing import Protocol, runtime_checkable
 
 from attrs import evolve
 
+from checker.model.abilities import Ability
 from checker.model.description import differences
 from checker.model.step_differences import MAX_DIFFERENCES, describe_fields
 from checker.model.step_runner import (
@@ -28,7 +29,7 @@ from checker.traces.trace import MARKS, NOTHING, Departure, ResultDifference, St
 
 
 @runtime_checkable
-class SupportsDepartures(Protocol):
+class SupportsDepartures(Protocol, metaclass=Ability):
     """Optional, in place of `SupportsReference`: a system that judges its own steps by rules.
 
     Breaking one of the `rules_about_crashes` does harm only if the actor crashes later. Otherwise no trace shows it.

@@ -8,6 +8,7 @@ from typing import Protocol, runtime_checkable
 
 from attrs import evolve
 
+from checker.model.abilities import Ability
 from checker.model.description import Description, describe_as_message, differences
 from checker.model.step_differences import describe_fields
 from checker.model.step_runner import describe_error
@@ -23,7 +24,7 @@ from checker.traces.trace import ActorLog, FieldChange, StepKind, Trace, TraceSt
 
 
 @runtime_checkable
-class SupportsLogs(Protocol):
+class SupportsLogs(Protocol, metaclass=Ability):
     """Optional: a system whose actors have replicated logs. Pages draw them side by side."""
 
     def log_of(self, actor: ActorId, state: State) -> ActorLog | None:

@@ -182,8 +182,6 @@ class RaftAdapter:
     @cached_property
     def stepper(self) -> Stepper:
         """The runner of the user's system."""
-        # From Python 3.12 on, `isinstance` with a protocol does not call `__getattr__`.
-        vars(self).update({name: getattr(self, name) for name in _HOOKS if hasattr(self.system, name)})
         events = find_events(self.system, self._events, self._declared)
         plain = self._without_system_settings()
         shares_reader = plain is not self and isinstance(self.system, PipeSystem)  # which has read much already
@@ -265,7 +263,7 @@ class RaftAdapter:
         """Return an adapter with the same arguments, which has not made its system."""
         other = object.__new__(type(self))
         cached = {name for name, value in vars(RaftAdapter).items() if isinstance(value, cached_property)}
-        vars(other).update({name: value for name, value in vars(self).items() if name not in (*cached, *_HOOKS)})
+        vars(other).update({name: value for name, value in vars(self).items() if name not in cached})
         return other
 
     def validate(self) -> None:
