@@ -50,6 +50,7 @@ from attrs import asdict, evolve
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
 from checker.input_files import json_at, open_recording, too_long
+from checker.model.properties import ReturnedFalse
 from checker.model.tracebacks import details_of, with_details
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
@@ -88,7 +89,7 @@ def to_json(trace: Trace) -> str:
     """Return *trace* as indented JSON that ends with a newline. Equal traces give equal bytes."""
     logs: dict[str, ActorLog] = {}
     is_plain = not any(step.printed for step in trace.steps) and not any(
-        details_of(one.reason) for one in trace.violations
+        _optional_facts(one) for one in trace.violations
     )
     document = {
         "format": FORMAT,
@@ -237,14 +238,22 @@ def _change_in(value: _Json, where: str) -> FieldChange:
 
 
 def _violation_out(violation: Violation) -> dict[str, _Json]:
-    details = details_of(violation.reason)
-    return asdict(violation) | ({"details": list(details)} if details else {})
+    return asdict(violation) | _optional_facts(violation)
+
+
+def _optional_facts(violation: Violation) -> dict[str, _Json]:
+    reason = violation.reason
+    facts = {"details": list(details_of(reason)), "returned_false": isinstance(reason, ReturnedFalse)}
+    return {key: value for key, value in facts.items() if value}
 
 
 def _violation_in(value: _Json, where: str) -> Violation:
     rest = dict(_object(value, where))
     details = _list(rest.pop("details", []), f"{where}.details", _text)
+    has_returned_false = _boolean(rest.pop("returned_false", False), f"{where}.returned_false")
     violation = Violation(**_parts(rest, where, property=_text, reason=_text, step=_number))
+    if has_returned_false and not details:
+        return evolve(violation, reason=ReturnedFalse(violation.reason))
     return evolve(violation, reason=with_details(violation.reason, details)) if details else violation
 
 

@@ -13,6 +13,7 @@ from urllib.parse import quote
 import click
 from attrs import define, field, frozen
 
+from checker.model.properties import without_states
 from checker.traces.files import write_file
 from checker.traces.lines import first_departure
 from checker.views.embedding import escaped, hash_for_policy
@@ -147,7 +148,10 @@ def _index_page(
         first, *others = group.instances
         assert first.cause is not None
         body += [f"<h2>{escaped(group.check)} ({len(group.instances)})</h2>"]
-        body += [f"<p>{escaped(first.cause.violation.reason)}</p>", f"<p>The shortest run: {link(first)}</p>"]
+        body += [
+            f"<p>{escaped(without_states(first.cause.violation.reason))}</p>",
+            f"<p>The shortest run: {link(first)}</p>",
+        ]
         body += [f"<pre>{escaped(commands[first.id])}</pre>", *listed("more with this cause", others)]
     body += ["<hr>"]
     for verdict, title in (

@@ -13,6 +13,7 @@ import pytest
 from attrs import define, evolve, field
 
 from checker.model.properties import reason_of
+from checker.traces.json_format import from_json, to_json
 from checker.traces.trace import (
     Departure,
     ResultDifference,
@@ -169,6 +170,12 @@ def test_at_most_six_steps_are_to_be_looked_at_first() -> None:
 )
 def test_the_headline_is_one_line(reason: str, title: str) -> None:
     assert headline(Violation("never", reason, 1)) == title
+
+
+def test_a_stored_trace_keeps_its_short_headline() -> None:
+    trace = evolve(two_leaders(), violation=Violation("never", reason_of(False, {"ann": "Worker(lock=True)"}), 1))
+
+    assert "✗ never returned False</h1>" in render_html(from_json(to_json(trace)))
 
 
 def test_an_empty_trace_and_one_broken_at_the_start() -> None:
