@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 from scenarios.commands.lint import header_errors
 from scenarios.language.assembler import Define
 from scenarios.language.bounds import BoundReached, Diagnostics
-from scenarios.language.diagnostics import Diagnostic
+from scenarios.language.diagnostics import Diagnostic, Suggestion
 from scenarios.language.files import read_text
 from scenarios.language.includes import Includer, ReadText
 from scenarios.language.layout import Block, SourceLayout, read_layout, split_lines
@@ -42,9 +42,9 @@ def problem_in(path: str, diagnostic: Diagnostic, *, is_error: bool) -> EditorPr
     lines = [diagnostic.message, diagnostic.label, *diagnostic.notes, values and f"with {values}"]
     text = "\n".join(filter(None, lines))
     if span.path == path:
-        meant = re.fullmatch(r"did you mean `([^`]+)`\?", diagnostic.label)
+        meant = diagnostic.label.word if isinstance(diagnostic.label, Suggestion) else None
         is_word = f"`{diagnostic.source[span.column - 1 :][: span.length]}`" in diagnostic.message
-        return EditorProblem(span, text, is_error, replacement=meant[1] if meant and is_word else None)
+        return EditorProblem(span, text, is_error, replacement=meant if is_word else None)
     leading = next((via.span for via in diagnostic.chain if via.span.path == path), Span(path, 1, 1, 0))
     return EditorProblem(leading, f"{Path(span.path).name}:{span.line}: {text}", is_error, origin=span)
 

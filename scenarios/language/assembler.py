@@ -125,8 +125,10 @@ class Assembler:
             trial = LineContext(self._vocabulary, Diagnostics()).reader(evolve(source, code=line))
             return trial.read(verb.rule, len(verb.name), verb.syntax) is not None and trial.clean
 
-        if not is_valid(text[start:]) and (hint := suggest_line(text[start:], self._vocabulary, is_valid)):
-            self._found.relabel(source.span(), hint.replace("write: ", f"write: {text[:start]}", 1))
+        if not is_valid(text[start:]) and (
+            hint := suggest_line(text[start:], self._vocabulary, is_valid, text[:start])
+        ):
+            self._found.relabel(source.span(), hint)
 
     def _read(self, block: Block, reader: LineReader, scope: Scope) -> Statement | None:
         self._check_variables(reader, scope)

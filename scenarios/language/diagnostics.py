@@ -81,6 +81,19 @@ def render_all(diagnostics: Iterable[Diagnostic]) -> str:
     return "".join(render(diagnostic) + "\n" for diagnostic in diagnostics)
 
 
+class Suggestion(str):
+    """A label that proposes another `word`, which an editor can put in."""
+
+    word: str
+
+
+def suggestion_of(word: str) -> Suggestion:
+    """Return the label that proposes *word*."""
+    label = Suggestion(f"did you mean `{word}`?")
+    label.word = word
+    return label
+
+
 def did_you_mean(word: str, choices: Collection[str]) -> str:
     """Return ``did you mean `deliver`?`` if one of *choices* is close to *word*, else an empty text."""
     return _closest(word, tuple(sorted(choices)))
@@ -91,7 +104,7 @@ def _closest(word: str, choices: tuple[str, ...]) -> str:
     lower = {choice.lower(): choice for choice in choices}
     begun = [choice for choice in lower if len(word) > 2 and choice.startswith(word.lower())]
     close = begun[:1] if len(begun) == 1 else difflib.get_close_matches(word.lower(), lower, n=1, cutoff=0.6)
-    return f"did you mean `{lower[close[0]]}`?" if close else ""
+    return suggestion_of(lower[close[0]]) if close else ""
 
 
 def suggest(word: str, choices: Collection[str]) -> str:

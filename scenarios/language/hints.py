@@ -12,7 +12,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final
 
-from scenarios.language.diagnostics import did_you_mean, suggest
+from scenarios.language.diagnostics import did_you_mean, suggest, suggestion_of
 from scenarios.language.text import STRING
 from scenarios.language.vocabulary import Vocabulary
 
@@ -102,7 +102,7 @@ def _plain(word: str) -> str:
 def suggest_word(kind: str, word: str, choices: Collection[str], vocabulary: Vocabulary) -> str:
     """Return what to write instead of *word*, which is none of *choices*: by its meaning, else by its spelling."""
     ours = _our_word(word, WORDS.get(kind, {}), vocabulary.synonyms.get(kind, {}))
-    return f"did you mean `{ours}`?" if ours in choices else suggest(word, choices)
+    return suggestion_of(ours) if ours in choices else suggest(word, choices)
 
 
 def has_similar(kind: str, word: str, choices: Collection[str], vocabulary: Vocabulary) -> bool:
@@ -124,8 +124,11 @@ def suggest_verb(word: str, vocabulary: Vocabulary) -> str:
     return suggest_word("verb", word, verbs, vocabulary)
 
 
-def suggest_line(line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bool]) -> str | None:
-    """Return what to write instead of the wrong statement *line*, or None if its own error says more."""
+def suggest_line(line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bool], prefix: str = "") -> str | None:
+    """Return what to write instead of the wrong statement *line*, or None if its own error says more.
+
+    *prefix* is the text before the statement, such as `try `.
+    """
     if len(line) > _LONGEST_REWRITTEN:
         return None
     for pattern, advice in (*vocabulary.advice, *ADVICE):
@@ -136,9 +139,9 @@ def suggest_line(line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bo
         latest = [*dict.fromkeys(new for old in latest for new in _rewritten(old, vocabulary) if new not in seen)]
         seen.update(latest)
         if (right := next(filter(is_valid, latest), None)) is not None:
-            return f"write: {right}"
+            return f"write: {prefix}{right}"
     other = _our_word(line.partition(" ")[0], vocabulary.other_lines)
-    return f"write: {other}" if other is not None and is_valid(other) else None
+    return f"write: {prefix}{other}" if other is not None and is_valid(other) else None
 
 
 def _rewritten(line: str, vocabulary: Vocabulary) -> Iterator[str]:

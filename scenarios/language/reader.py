@@ -19,7 +19,7 @@ from attrs import evolve, frozen
 from lark import Token, Tree
 
 from scenarios.language.bounds import Diagnostics
-from scenarios.language.diagnostics import Diagnostic, Severity, Via, did_you_mean, suggest
+from scenarios.language.diagnostics import Diagnostic, Severity, Via, did_you_mean, suggest, suggestion_of
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import CodeLine, SourceLine, expand, variables
 from scenarios.language.parsing import SyntaxProblem, parse_line, typed_sign
@@ -239,7 +239,7 @@ class LineReader:
         number = re.search(r"\d*$", word)
         numbered = [actor for actor in actors if number and number[0] and actor.endswith(number[0])]
         if numbered:
-            return f"did you mean `{numbered[0]}`?"
+            return suggestion_of(numbered[0])
         return suggest(
             word, (*actors, *(one for one in self.vocabulary.role_selectors if one[-1] != "s"), "others", "all")
         )

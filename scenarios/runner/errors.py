@@ -14,20 +14,22 @@ class RunnerError(Exception):
 
 
 class SetupError(RunnerError, UsageError):
-    """The header names an application, a state map or an option that does not exist.
+    """The header names an application, a state map or an option that does not exist."""
 
-    The text begins with the key of the header line, as in `app: there is no module rules`.
-    """
+    key = ""  # of the header line that is wrong
+    _problem = ""
 
-    @property
-    def key(self) -> str:
-        """The key of the header line that is wrong."""
-        return str(self).partition(":")[0]
+    @classmethod
+    def about(cls, key: str, problem: str) -> SetupError:
+        """Return the error of the header line *key*. Its text is like `app: there is no module rules`."""
+        error = cls(f"{key}: {problem}" if key else problem)
+        error.key, error._problem = key, problem
+        return error
 
     @property
     def problem(self) -> str:
         """The text without the key."""
-        return str(self).partition(": ")[2]
+        return self._problem or str(self)
 
 
 class ActionError(RunnerError):

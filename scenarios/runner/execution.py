@@ -92,8 +92,8 @@ def _execute(
             return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
         run = begin_run(instance, setup, sources, handlers, overrides, to_line)
     except (Exception, SystemExit) as error:  # the application may raise while it makes its initial state
-        key = "app: " if instance.header.app else "system: " if instance.header.system else ""
-        setup_error = error if isinstance(error, SetupError) else SetupError(f"{key}{explanation_of(error)}")
+        key = "app" if instance.header.app else "system" if instance.header.system else ""
+        setup_error = error if isinstance(error, SetupError) else SetupError.about(key, explanation_of(error))
         diagnostic = diagnostic_of(setup_error, instance, Severity.FAILED)
         failure = Failure("setup", diagnostic.span.line, 0, diagnostic)
         return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=(failure,)), None

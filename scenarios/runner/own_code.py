@@ -47,10 +47,10 @@ def split_reference(header: str, reference: str) -> tuple[str, str]:
     if module.endswith(".py"):
         module = module.removesuffix(".py").removeprefix(folder_above(module)).removeprefix("./").replace("/", ".")
     if not module or module.startswith(".") or not name:
-        raise SetupError(f"{header}: {reference!r} is not a dotted path; write package.module:{WANTED[header]}")
+        raise SetupError.about(header, f"{reference!r} is not a dotted path; write package.module:{WANTED[header]}")
     top, *parts = module.split(".")
     if top in sys.stdlib_module_names or "__main__" in (top, *parts):
-        raise SetupError(f"{header}: {module} is a module of Python itself; if it is your module, rename it")
+        raise SetupError.about(header, f"{module} is a module of Python itself; if it is your module, rename it")
     return module, name
 
 
@@ -70,7 +70,7 @@ def check_reference(
     if Path(file).is_absolute() and file.endswith(".py"):
         module, place = Path(file).name, cast(Place | None, Place(Path(file)))
         if not Path(file).is_file():
-            raise SetupError(f"{header}: there is no file {os.path.relpath(file)}")
+            raise SetupError.about(header, f"there is no file {os.path.relpath(file)}")
     else:
         module, name = split_reference(header, reference)
         place = _find(header, module, folders)
@@ -79,17 +79,17 @@ def check_reference(
     try:
         defined = names_in(place.source)
     except SyntaxError as error:
-        raise SetupError(
-            f"{header}: cannot import {module}: {error.msg} ({place.source.name}:{error.lineno})"
+        raise SetupError.about(
+            header, f"cannot import {module}: {error.msg} ({place.source.name}:{error.lineno})"
         ) from error
     if defined is None:
         return
     if name not in defined:
         public = [each for each in defined if not each.startswith("_")]
-        raise SetupError(f"{header}: {module} has no {name}; {did_you_mean(name, public)}")
+        raise SetupError.about(header, f"{module} has no {name}; {did_you_mean(name, public)}")
     problem = _problem_with(header, defined[name], parameters)
     if problem is not None:
-        raise SetupError(f"{header}: {reference} {problem}")
+        raise SetupError.about(header, f"{reference} {problem}")
 
 
 def _problem_with(header: str, definition: ast.AST | None, parameters: ParameterCheck | None) -> str | None:
@@ -114,7 +114,7 @@ def _find(header: str, module: str, folders: Sequence[Path]) -> Place | None:
     place = _in_folders(top, [*map(str, folders), *sys.path]) or _by_finders(top)
     if place is None:
         looked = " or ".join(map(_shown, folders))
-        raise SetupError(f"{header}: there is no module {top} in {looked}, and none is installed")
+        raise SetupError.about(header, f"there is no module {top} in {looked}, and none is installed")
     name = top
     for part in parts:
         name += f".{part}"
@@ -122,7 +122,7 @@ def _find(header: str, module: str, folders: Sequence[Path]) -> Place | None:
         if below is None and (_changes_its_path(place.source) or not all(map(os.path.isdir, place.inside))):
             return None  # it may be in another folder, or in an archive
         if below is None:
-            raise SetupError(f"{header}: there is no module {name}")
+            raise SetupError.about(header, f"there is no module {name}")
         place = below
     return place
 

@@ -73,11 +73,13 @@ def errors_in_header(instance: Instance, *, state_map: str | None = None) -> Ite
     folders = code_folders(instance, state_map)
     if instance.header.system is None:
         if instance.header.settings:
-            yield SetupError("settings: --setting is for a system of your own; the built-in Raft has `options:`")
+            yield SetupError.about(
+                "settings", "--setting is for a system of your own; the built-in Raft has `options:`"
+            )
         yield from imported(STANDARD_DIALECT).errors_in_header(instance, folders, state_map)
         return
     if state_map is not None:
-        yield SetupError("system: --mutant and --state-map do not change a system of your own; leave them out")
+        yield SetupError.about("system", "--mutant and --state-map do not change a system of your own; leave them out")
     for key, reference in _references(instance.header, instance.path):
         try:
             check_reference(key, reference, folders)
@@ -245,7 +247,7 @@ def _about(key: str) -> Iterator[None]:
     try:
         yield
     except UsageError as error:
-        raise SetupError(f"{key}: {error}") from error
+        raise SetupError.about(key, f"{error}") from error
 
 
 def diagnostic_of(error: SetupError, instance: Instance, severity: Severity = Severity.ERROR) -> Diagnostic:

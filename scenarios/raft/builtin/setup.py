@@ -136,7 +136,7 @@ def check_application(name: str | None, folders: Sequence[Path]) -> None:
     """Raise SetupError if the application *name* cannot exist."""
     if name is not None and name != "bank":
         if ":" not in name:
-            raise SetupError(f"app: {name!r} is not a dotted path; write bank, or package.module:Class")
+            raise SetupError.about("app", f"{name!r} is not a dotted path; write bank, or package.module:Class")
         check_reference("app", name, folders)
 
 
@@ -157,7 +157,7 @@ def _options_of(instance: Instance) -> tuple[Options, dict[str, Options]]:
     joining = _joining(header, instance.statements)
     if joining and not common.membership:
         names = ", ".join(joining)
-        raise SetupError(f"servers: {names} can only join later: add `requires: membership`")
+        raise SetupError.about("servers", f"{names} can only join later: add `requires: membership`")
     return common, {server: parse_options(options, instance.needs, server) for server in header.servers}
 
 
@@ -276,14 +276,16 @@ def find_application(name: str | None, statements: tuple[Statement, ...] = ()) -
     named = load_named(path, "app")
     if isinstance(named, type) and not issubclass(named, AppAPI):
         lacking = "; and ".join(form for form in _APP_METHODS if getattr(named, form.partition("(")[0], None) is None)
-        raise SetupError(f"app: {path} is {show(named):.100}, which lacks {lacking}")
+        raise SetupError.about("app", f"{path} is {show(named):.100}, which lacks {lacking}")
     if not isinstance(named, AppAPI):
-        raise SetupError(f"app: {path} is {show(named):.100}; name a class with initial_state, problem_with and apply")
+        raise SetupError.about(
+            "app", f"{path} is {show(named):.100}; name a class with initial_state, problem_with and apply"
+        )
     try:
         app = checked(named() if isinstance(named, type) else named)
         app.initial_state()
     except (Exception, SystemExit) as error:
-        raise SetupError(f"app: {path} cannot be made: it raised {describe_error(error)}") from error
+        raise SetupError.about("app", f"{path} cannot be made: it raised {describe_error(error)}") from error
     module = importlib.import_module(split_reference("app", path)[0])
     return app, getattr(module, "parse_operation", str)
 
@@ -301,7 +303,7 @@ def load_named(path: str, what: str) -> Any:  # Any: the user's object
     try:
         return load_name(f"{module}:{name}", f"the header `{what}`")
     except UsageError as error:
-        raise SetupError(f"{what}: {error}") from error
+        raise SetupError.about(what, f"{error}") from error
 
 
 def rules_option(state_map: str) -> str:
@@ -321,7 +323,7 @@ def codec_of(app: AppAPI) -> Codec:
         classes = [kind for name, kind in named if (kind.__module__, kind.__qualname__) == (module.__name__, name)]
         return Codec(kind for kind in classes if _has_bytes(kind))
     if not isinstance(codec, Codec):
-        raise SetupError(f"app: CODEC of {module.__name__} must be a raftframe.comms.wire.Codec, not {codec!r}")
+        raise SetupError.about("app", f"CODEC of {module.__name__} must be a raftframe.comms.wire.Codec, not {codec!r}")
     return codec
 
 
@@ -355,11 +357,11 @@ def find_states(name: str | None, app: AppAPI, options: Options) -> StandardStat
         return mutant(name)(app, options)
     named = load_named(name, "state_map")
     if not isinstance(named, type) or not issubclass(named, StandardStateMap):
-        raise SetupError(f"state_map: {name} is {show(named):.100}; name a class derived from StandardStateMap")
+        raise SetupError.about("state_map", f"{name} is {show(named):.100}; name a class derived from StandardStateMap")
     try:
         return named(app, options)
     except (Exception, SystemExit) as error:
-        raise SetupError(f"state_map: {name} cannot be made: it raised {describe_error(error)}") from error
+        raise SetupError.about("state_map", f"{name} cannot be made: it raised {describe_error(error)}") from error
 
 
 def mutant(name: str) -> Callable[[AppAPI, Options], StandardStateMap]:
@@ -367,7 +369,7 @@ def mutant(name: str) -> Callable[[AppAPI, Options], StandardStateMap]:
     try:
         return find_mutant(name).states
     except UsageError as error:
-        raise SetupError(f"state_map: {error}") from error
+        raise SetupError.about("state_map", f"{error}") from error
 
 
 # --- properties ------------------------------------------------------------------------------------------------------
@@ -379,11 +381,11 @@ def own_property(given: object, reference: str) -> Property:
     if isinstance(given, Invariant | StepRule | Monitor):
         return evolve(given, name=name)
     if not inspect.isfunction(given):
-        raise SetupError(f"invariant: {reference} is {show(given):.100}; name a function")
+        raise SetupError.about("invariant", f"{reference} is {show(given):.100}; name a function")
     try:
         return application_property(given, name)
     except UsageError as error:
-        raise SetupError(f"invariant: {error}") from error
+        raise SetupError.about("invariant", f"{error}") from error
 
 
 # --- the options -----------------------------------------------------------------------------------------------------
@@ -409,14 +411,14 @@ def parse_options(options: Mapping[str, str], needs: Collection[str] = (), serve
     try:
         return Options(**chosen).for_scenarios()
     except ValueError as error:
-        raise SetupError(f"options: {error}") from error
+        raise SetupError.about("options", f"{error}") from error
 
 
 def _timing(options: Mapping[str, str]) -> ScenarioTiming:
     standard = ScenarioTiming()
     network = options.get("network", "steady")
     if network not in ("steady", "jitter"):
-        raise SetupError(f"options: network={network} is neither steady (5 ms) nor jitter (1 to 10 ms)")
+        raise SetupError.about("options", f"network={network} is neither steady (5 ms) nor jitter (1 to 10 ms)")
     election = options.get("election_timeout")
     heartbeat = options.get("heartbeat_interval")
     low = standard.election_ms[0] if election is None else _milliseconds("election_timeout", election)
@@ -434,13 +436,13 @@ def _switch(options: Mapping[str, str], name: str, default: bool, server: str | 
     if text.startswith("s"):
         return server is None or server in text.split()
     if text not in _SWITCH:
-        raise SetupError(f"options: {name}={text} is neither on nor off")
+        raise SetupError.about("options", f"{name}={text} is neither on nor off")
     return _SWITCH[text]
 
 
 def _number(name: str, text: str) -> int:
     if not text.isdigit() or int(text) < 1:
-        raise SetupError(f"options: {name}={text} is not a number of 1 or more")
+        raise SetupError.about("options", f"{name}={text} is not a number of 1 or more")
     return int(text)
 
 
