@@ -9,6 +9,7 @@ from raftframe.exports import lazy_getattr
 if TYPE_CHECKING:  # imported when they are first used
     from scenarios.fixtures import pausing_cluster, simulated_cluster
     from scenarios.machine import ClusterMachine
+    from scenarios.runner.files import check_scenario
     from scenarios.session import LineError, ScenarioSession
 else:
     __getattr__ = lazy_getattr(__name__)
@@ -20,6 +21,7 @@ __all__ = [
     "ClusterMachine",
     "LineError",
     "ScenarioSession",
+    "check_scenario",
     "pausing_cluster",
     "simulated_cluster",
 ]

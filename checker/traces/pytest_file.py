@@ -37,6 +37,16 @@ def test_{function}() -> None:
     """{reason}"""
     check_schedule({arguments})
 '''
+_SCENARIO_TEMPLATE: Final = '''"""{header}"""
+
+from scenarios import check_scenario
+
+SCENARIO = {scenario}
+
+
+def test_{function}() -> None:
+    check_scenario(SCENARIO, beside=__file__)
+'''
 
 
 @frozen
@@ -121,15 +131,25 @@ def render_pytest(
     arguments += [f"{option}={_as_dict(value)}" for option, value in options.items() if value]
     arguments += ["test_every_step=True"] if name in (DETERMINISTIC_STEP, UNCHANGED_INPUT) else []
     reason = textwrap.fill(one_line(trace.title), _WIDTH, subsequent_indent="    ")
-    header = f"A run that violates {name}. raftframe wrote it; keep it as a regression test."
     return _TEMPLATE.format(
-        header=_in_quotes(f"{header}\n\nFound by: {one_line(found_by)}\n" if found_by else header),
+        header=_header(name, found_by),
         imports=_imports(names, path),
         schedule=_as_literal("\n".join(["", *_schedule_lines(trace), ""])),
         function=re.sub(r"\W", "_", name),
         reason=_in_quotes(reason),
         arguments=", ".join(arguments),
     )
+
+
+def render_scenario_test(scenario: str, name: str) -> str:
+    """Return the text of a test that runs *scenario*, which violates the property *name*."""
+    function = re.sub(r"\W", "_", name)
+    return _SCENARIO_TEMPLATE.format(header=_header(name, ""), scenario=_as_literal(scenario), function=function)
+
+
+def _header(name: str, found_by: str) -> str:
+    header = f"A run that violates {name}. raftframe wrote it; keep it as a regression test."
+    return _in_quotes(f"{header}\n\nFound by: {one_line(found_by)}\n" if found_by else header)
 
 
 def _schedule_lines(trace: Trace) -> Iterator[str]:

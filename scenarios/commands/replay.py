@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -22,6 +23,7 @@ from scenarios.commands.loading import is_scenario_name, one_instance
 
 if TYPE_CHECKING:
     from checker.model.system import System
+    from checker.traces.replay import Execution
     from checker.traces.trace import Trace
     from scenarios.commands.check.subject import Subject
     from scenarios.language.loaded import Binding
@@ -131,8 +133,11 @@ def _replay_trace(
             verdict = "unknown"
             reason = f"the trace no longer fits the code: step {done + 1} is impossible now: {schedule.lines[done]}"
         elif trace.violation is not None and trace.violation.property == RECOVERS:
-            verdict, reason = "unknown", "a trace ends before the cluster could recover: use the scenario of --write"
+            verdict, reason = _recovery_after(run, trace, subject, source)
+            run = evolve(run, violation=trace.violation if verdict == "fail" else None)
         again = run.trace(reason or trace.title, trace.about)
+        if run.violation is not None and run.violation.property == RECOVERS:
+            again = evolve(again, loop=trace.loop)
         for one in temporal if verdict == "pass" else ():
             about: dict[str, Any] = {
                 "network": network,
@@ -144,6 +149,25 @@ def _replay_trace(
                 again = evolve(endless.trace(), about=trace.about)
                 verdict, reason = "fail", again.title
     _end_with(source, again, verdict, reason, as_json=as_json, debugs=debugs)
+
+
+def _recovery_after(run: Execution, trace: Trace, subject: Subject, source: str) -> tuple[str, str]:
+    """Return the verdict and its reason for *run*, which repeats the *trace* of a cluster that did not recover."""
+    from checker.model.state_space import StateSpace
+    from checker.model.system import Bounds
+    from checker.search.report import Counterexample
+    from checker.traces.schedule import Schedule
+
+    assert trace.violation is not None, "the caller has looked"
+    name, reason = trace.violation.property, trace.violation.reason
+    bounds = Bounds(Schedule.parse(run.system, "\n".join(trace.schedule)).budgets())
+    space = StateSpace(system=run.system, bounds=bounds, network=subject.network)
+    failure = Counterexample(name, reason, run.schedule, trace, space, None, original=subject.system)
+    try:
+        subject.write(failure, Path("replay.scenario"), source)  # it returns only a scenario that has failed
+    except ValueError as error:
+        return "unknown", f"the trace still fits the code, but {error}: search again"
+    return "fail", f"{name}: {reason}"
 
 
 def _end_with(source: str, trace: Trace, verdict: str, reason: str, *, as_json: bool, debugs: bool) -> None:

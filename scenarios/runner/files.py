@@ -10,6 +10,7 @@ from typing import Any
 from attrs import evolve
 
 from checker.traces.files import write_file
+from scenarios.language.diagnostics import render_all
 from scenarios.language.files import read_text
 from scenarios.language.layout import split_lines
 from scenarios.language.loaded import Instance, LoadedFile
@@ -131,6 +132,21 @@ def run_instance(
     sources = Sources({} if text is None else {instance.path: split_lines(text)})
     result, _ = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map), to_line=to_line)
     return result
+
+
+def check_scenario(text: str, *, beside: str | Path) -> None:
+    """Run the scenario *text*, and raise AssertionError unless it passes.
+
+    Its paths are relative to the folder of the file *beside*, which is usually `__file__`.
+    """
+    __tracebackhide__ = True  # pytest then shows the test, not this function
+    loaded = load_to_run(Path(beside).with_suffix(".scenario"), text=text)
+    if loaded.errors:
+        raise AssertionError(render_all(loaded.errors))
+    for instance in loaded.instances:
+        result = run_instance(instance, text=text)
+        if result.verdict not in (Verdict.PASS, Verdict.KNOWN_BUG):
+            raise AssertionError("\n".join(result.failure_texts()) or f"{result.verdict}: {result.reason}")
 
 
 def differs_when_repeated(instance: Instance, **options: object) -> str | None:

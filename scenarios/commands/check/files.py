@@ -11,8 +11,10 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from checker.model.temporal import TemporalProperty
+from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample, Report
 from checker.traces.files import write_file
+from checker.traces.pytest_file import render_scenario_test
 from checker.traces.variants import TraceVariant
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.subject import Subject
@@ -85,6 +87,8 @@ def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexam
 def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path: Path) -> str:
     """Return the counterexample as a file for pytest."""
     assert options.reference is not None, "the built-in Raft has scenarios"
+    if failure.property == RECOVERS:  # only a scenario lets the cluster run on by its own timers
+        return render_scenario_test(subject.write(failure, path, options.command_line()), RECOVERS)
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
     is_resized = system.arguments is None and hasattr(subject.system, "with_servers")  # else a function has the size
     system = evolve(system, calls=TraceVariant(options.servers if is_resized else None, subject.pinned).calls)

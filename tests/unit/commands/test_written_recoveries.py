@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import runpy
 from pathlib import Path
 
 import pytest
@@ -52,3 +53,36 @@ def test_the_scenario_fails_until_the_rules_are_mended(call, mixin, options, dem
     assert call("run", "stuck.scenario")[0] == 1
     code, out, _errors = call("run", "stuck.scenario", "--mutant", "none")
     assert code == 0, out
+
+
+ADAPTER = """
+from checker import RaftAdapter
+from examples.small_raft import Server, cluster, server
+
+class CommitsInPairs(Server):
+    is_mended = False
+
+    def advance_commit(self):
+        if self.is_mended or len(self.log) > 1:
+            super().advance_commit()
+
+raft = RaftAdapter(lambda names: cluster(names, CommitsInPairs), server=server, servers=3, trial=False)
+"""
+
+
+@pytest.mark.slow
+def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
+    Path("pairs.py").write_text(ADAPTER, encoding="utf-8")
+    Path("mended_pairs.py").write_text(ADAPTER.replace("is_mended = False", "is_mended = True"), encoding="utf-8")
+    files = "--write", "test_stuck.py", "--trace", "stuck.json"
+
+    assert call("check", "--system", "pairs.py:raft", "--workers", "1", "--runs", "30", *files)[0] == 1
+
+    code, out, _errors = call("replay", "stuck.json")
+    assert (code, "fail: stuck.json (recovers: " in out) == (1, True), out
+    assert call("replay", "stuck.json", "--system", "mended_pairs.py:raft")[0] == 3
+    test = Path("test_stuck.py")
+    with pytest.raises(AssertionError, match="FAILED eventually"):
+        runpy.run_path(str(test))["test_recovers"]()
+    test.write_text(test.read_text(encoding="utf-8").replace("pairs.py", "mended_pairs.py"), encoding="utf-8")
+    runpy.run_path(str(test))["test_recovers"]()
