@@ -71,8 +71,6 @@ class ObjectSystem:
     service's own code, or between "all" turns of the loop, and before all data of all connections. With
     "none", a step runs until all tasks wait for a message or a timer.
 
-    `make` and the events may start threads. They run one at a time, each until it waits.
-
     The event `time_jump` spends the budget `time_jumps`: it advances the clock of a node.
 
     With *explore_random*, random numbers are chosen as by `node.choose`, and each is tried. Otherwise they are the
@@ -139,7 +137,6 @@ class ObjectSystem:
     def _forget(self) -> None:
         """Forget all states, because the user's code was changed."""
         self._started_runner: ObjectRunner | None = None
-        self._made_with: object = None  # the runtime of the initial states
         self._initial: dict[ActorId, NodeState] = {}
         self._states: dict[ActorId, dict[tuple[Any, ...], NodeState]] = {actor: {} for actor in self.actors}
         self.read_names: set[str] = set()
@@ -159,7 +156,9 @@ class ObjectSystem:
     @property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """Return the user's events, restarts, and what her code makes possible: timers, and messages at the start."""
-        self._make_all()
+        for actor in self.actors:
+            with suppress(Exception):  # the search calls `initial` too, and reports it
+                self.initial(actor)
         driver, budgets = self.runner.driver, {TIMER: self._timer_budget}
         start = [EventKind(START)] if driver.sends_at_start else []
         waiting = [EventKind(kind, budgets.get(kind), is_expected=False) for kind in driver.runtime.kinds]
@@ -178,21 +177,8 @@ class ObjectSystem:
 
     def initial(self, actor: ActorId) -> NodeState:
         """Return the state in which *actor* begins: `make` has returned, and nothing has happened yet."""
-        self._make_all()
-        return self._made(actor)
-
-    def _make_all(self) -> None:
-        """Make the objects of all nodes, once. If one of them starts a thread, all need that runtime."""
         if self._started_runner is not None and self._started_runner.control.is_outdated:
             self._forget()
-        while self._made_with is not self.runner.driver.runtime:
-            self._made_with, self._initial = self.runner.driver.runtime, {}
-            for actor in self.actors:
-                self._states[actor].clear()
-                with suppress(Exception):  # `initial` makes it again, and raises
-                    self._made(actor)
-
-    def _made(self, actor: ActorId) -> NodeState:
         if actor not in self._initial:
             runner = self.runner
             self._judge.try_to_make(actor)

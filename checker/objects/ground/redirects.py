@@ -38,12 +38,11 @@ class Running:
     @property
     def is_here(self) -> bool:
         """Check whether the caller is part of a step."""
-        return self.thread == real_thread()
+        return self.thread == get_ident()
 
 
 RUNNING: Final = Running()
 _ORIGINALS: Final[dict[int, tuple[Function, Function]]] = {}  # the redirected function and its original, by address
-_REPLACEMENTS: Final[dict[int, Function]] = {}  # by the same addresses
 _VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
 _TUPLE_HEADER, _TUPLE_ITEM = tuple.__basicsize__, tuple.__itemsize__
 _WORD: Final = ctypes.c_void_p
@@ -59,7 +58,7 @@ def expect_cpython() -> None:
 def outside() -> Iterator[None]:
     """Give the caller the real world, in the middle of a step."""
     thread = RUNNING.thread
-    is_here = thread == real_thread()
+    is_here = thread == get_ident()
     if is_here:
         RUNNING.thread = None
     try:
@@ -74,11 +73,6 @@ def original(function: Function) -> Function:
     return _ORIGINALS.get(id(function), (function, function))[1]
 
 
-def replacement_of(function: Function) -> Function | None:
-    """Return what steps call in place of *function*, or None if it is not redirected."""
-    return _REPLACEMENTS.get(id(function))
-
-
 def redirect(function: Any, replacement: Function) -> Function:
     """Make steps call *replacement* in place of *function*, which is written in C or in Python. Return the original.
 
@@ -89,7 +83,7 @@ def redirect(function: Any, replacement: Function) -> Function:
         real = _redirect_builtin(function, real, replacement)
     else:
         real = _redirect_python(function, real, replacement)
-    _ORIGINALS[id(function)], _REPLACEMENTS[id(function)] = (function, real), replacement
+    _ORIGINALS[id(function)] = function, real
     return real
 
 
@@ -102,13 +96,8 @@ def redirect_method(kind: type, name: str, replacement: Function) -> Function:
 
 def redirect_class_method(kind: type, name: str, replacement: Function) -> None:
     """Redirect a class method of a C class. *replacement* gets the class first."""
-    redirect_c_method(kind, name, replacement, classmethod)
-
-
-def redirect_c_method(kind: type, name: str, replacement: Function, wrap: Function = lambda method: method) -> None:
-    """Redirect a method of a C class. Special methods that have a slot, such as `__len__`, would not follow."""
     namespace = namespace_of(kind)
-    namespace[name] = wrap(_switch(namespace[name], replacement))
+    namespace[name] = classmethod(_switch(namespace[name], replacement))
     _c_function("PyType_Modified", None, ctypes.py_object)(kind)
 
 
@@ -139,7 +128,7 @@ def rehash_tables() -> None:
 
 
 def _switch(real: Function, replacement: Function) -> Function:
-    running, thread = RUNNING, real_thread  # while Python ends, it clears the globals of modules
+    running, thread = RUNNING, get_ident  # while Python ends, it clears the globals of modules
 
     def switch(*given: Any, **named: Any) -> Any:
         if running.thread is not None and running.thread == thread():
@@ -147,7 +136,6 @@ def _switch(real: Function, replacement: Function) -> Function:
         return real(*given, **named)
 
     switch.__name__ = switch.__qualname__ = getattr(real, "__name__", "function")
-    switch.__code__ = switch.__code__.replace(co_name=switch.__name__)  # a stack shows which function was called
     return switch
 
 
@@ -207,7 +195,8 @@ def _redirect_builtin(function: types.BuiltinFunctionType, real: Function, repla
     """
     fields = _Builtin.from_address(id(function) + object.__basicsize__)
     if real is function:
-        real = _copy_of(function)
+        copy = _c_function("PyCMethod_New", ctypes.py_object, _WORD, _WORD, _WORD, _WORD)
+        real = copy(fields.definition, fields.owner, fields.module, None)
     methods = {"__call__": staticmethod(_switch(real, replacement))}
     owner = type("module", (types.ModuleType,), methods)(function.__module__ or "builtins")
     old = _Definition.from_address(fields.definition)
@@ -221,14 +210,6 @@ def _redirect_builtin(function: types.BuiltinFunctionType, real: Function, repla
     return real
 
 
-def _copy_of(function: Any) -> Function:
-    """Return a C function that stays as *function* is now."""
-    fields = _Builtin.from_address(id(function) + object.__basicsize__)
-    copy = _c_function("PyCMethod_New", ctypes.py_object, _WORD, _WORD, _WORD, _WORD)
-    copied: Function = copy(fields.definition, fields.owner, fields.module, None)
-    return copied
-
-
 def _c_function(name: str, result: Any, *arguments: Any) -> Any:
     """Return a function of CPython's C API."""
     return ctypes.PYFUNCTYPE(result, *arguments)((name, ctypes.pythonapi))
@@ -236,10 +217,7 @@ def _c_function(name: str, result: Any, *arguments: Any) -> Any:
 
 # --- other services of the C API --------------------------------------------------------------------------------------
 
-# Return the identity of the calling thread. Within a step, `get_ident` may give that of one of the node's threads.
-real_thread: Callable[[], int] = get_ident
 if sys.implementation.name == "cpython":
-    real_thread = _copy_of(get_ident)
     _read_memory: Final = _c_function("PyBytes_FromStringAndSize", ctypes.py_object, _WORD, ctypes.c_ssize_t)
     _raise_in: Final = _c_function("PyThreadState_SetAsyncExc", ctypes.c_int, ctypes.c_ulong, _WORD)
     set_handled_exception: Final = _c_function("PyErr_SetHandledException", None, ctypes.py_object)

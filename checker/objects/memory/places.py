@@ -10,7 +10,6 @@ from __future__ import annotations
 import collections
 import contextvars
 import ctypes
-import dis
 import enum
 import functools
 import gc
@@ -28,7 +27,6 @@ from typing import Any, Final
 from attrs import define, evolve, frozen
 
 from checker.model.description import show
-from checker.model.real_types import codes_in
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.redirects import body_of, namespace_of
@@ -103,8 +101,6 @@ class PlaceFinder:
         self.foreign: set[str] = set()  # the packages at which the walk has stopped
         self.names: set[str] = set()  # that the code has
         self.has_finalizers = False
-        self.names_threads = False  # the user's own code names `Thread`, or has a subclass of it
-        self.has_thread_locals = False
         self._visited: dict[int, Any] = {}
         self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
@@ -233,8 +229,6 @@ class PlaceFinder:
         module = str(kind.__module__)
         source = sys.modules.get(module)
         file = getattr(source, "__file__", None) if module != "__main__" and source is not None else "<string>"
-        self.has_thread_locals |= kind is threading.local
-        self.names_threads |= threading.Thread in kind.__bases__ and is_user_file(file)
         if not self.is_tracked(module, file) or getattr(kind, "IS_ENVIRONMENT", False):
             self.foreign.add("Timer" if kind is threading.Timer else module.partition(".")[0])
             return
@@ -288,8 +282,6 @@ class PlaceFinder:
             for value, way in self._waiting.pop(name, ()):
                 self._push(value, way)
         self.names |= names
-        self.names_threads |= "Thread" in names and is_user_file(code.co_filename) and _loads(code, "Thread")
-        self.has_thread_locals |= {"threading", "local"} <= names
 
     # --- data ---------------------------------------------------------------------------------------------------------
 
@@ -391,12 +383,6 @@ def _names_in(code: types.CodeType) -> Iterator[str]:
             yield from _names_in(constant)
         elif isinstance(constant, str) and constant.replace(".", "_").isidentifier():
             yield constant
-
-
-def _loads(code: types.CodeType, name: str) -> bool:
-    """Check whether *code* reads a variable or an attribute. Code that only replaces it does not."""
-    steps = (step for one in codes_in(code) for step in dis.get_instructions(one))
-    return any(step.argval == name and step.opname.startswith("LOAD_") and "CONST" not in step.opname for step in steps)
 
 
 def _read_iterator(iterator: Any) -> Items:

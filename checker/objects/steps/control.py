@@ -13,6 +13,7 @@ import io
 import mmap
 import pickle
 import sys
+import threading
 import types
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
@@ -22,7 +23,7 @@ from typing import Any, Final
 from checker.errors import UsageError, did_you_mean
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
-from checker.objects.ground.redirects import RUNNING, Function, original, outside, real_thread, redirect
+from checker.objects.ground.redirects import RUNNING, Function, original, outside, redirect
 from checker.objects.memory import lifetimes
 from checker.objects.memory.holders import Holder
 from checker.objects.memory.places import C_FUNCTION, PlaceFinder, Way
@@ -36,7 +37,7 @@ from checker.objects.world.output import OUTPUT
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.refusals import REPLACE, refusal
 
-_ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
+_ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio", "Timer"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
 _NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, draw them with node.choose"
@@ -89,25 +90,12 @@ class Control:
         self._outer: list[Any] = []
 
     @property
-    def _packages(self) -> set[str]:
+    def names_asyncio(self) -> bool:
+        """Check whether the code refers to asyncio, to a library on top of it, or to `threading.Timer`."""
         values = [value for module in self._named or self._own for value in vars(module).values()]
         names = {getattr(one, "__name__" if isinstance(one, types.ModuleType) else "__module__", "") for one in values}
-        return self.finder.foreign | {str(name).partition(".")[0] for name in names}
-
-    @property
-    def names_asyncio(self) -> bool:
-        """Check whether the code refers to asyncio, or to a library on top of it."""
-        return not _ASYNCHRONOUS.isdisjoint(self._packages)
-
-    @property
-    def uses_asyncio(self) -> bool:
-        """Check whether a function that the handlers can reach does so, and not only its module."""
-        return not _ASYNCHRONOUS.isdisjoint(self.finder.foreign)
-
-    @property
-    def names_timers(self) -> bool:
-        """Check whether the code refers to `threading.Timer`."""
-        return "Timer" in self._packages or ("threading" in self._packages and "Timer" in self.finder.names)
+        packages = self.finder.foreign | {str(name).partition(".")[0] for name in names}
+        return not _ASYNCHRONOUS.isdisjoint(packages) or ("threading" in packages and "Timer" in self.finder.names)
 
     @property
     def is_outdated(self) -> bool:
@@ -152,7 +140,7 @@ class Control:
         for way, resource in self.finder.resources:
             _fence(resource, way)
         OUTPUT.begin_step()
-        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, real_thread()
+        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, threading.get_ident()
 
     def leave(self) -> None:
         """End the step. Call `save` before: here the global variables get their first values."""
@@ -173,7 +161,7 @@ class Control:
         """
         _ENTERED.append(self)
         OUTPUT.begin_step()
-        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, real_thread()
+        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, threading.get_ident()
         try:
             return question(node.memory.object)
         except StepInterrupted as interruption:

@@ -18,7 +18,6 @@ from attrs import evolve, frozen
 from checker.errors import CheckerError
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
-from checker.objects.ground.redirects import outside
 from checker.objects.runtimes.aio.runtime import AsyncioRuntime
 from checker.objects.runtimes.aio.stand_ins import redirect_loops
 from checker.objects.runtimes.base import Action, Runtime
@@ -79,10 +78,6 @@ class UserProgram:
         )
 
 
-class _MakeStartsThread(BaseException):
-    """Ends a `make` that needs another runtime."""
-
-
 class NodeDriver:
     """Runs the program of one system on any of its nodes. `begin` and `handle` must be called within `controlled`."""
 
@@ -96,38 +91,15 @@ class NodeDriver:
         handlers = program.on_message, program.on_disconnect, program.on_command, *program.events.values()
         functions = [one for one in (program.make, *handlers) if one]
         self.control = Control(functions, program.packages, program.ignore, self._order)
+        self.runtime: Runtime = PlainRuntime()
+        if self.control.names_asyncio or any(map(inspect.iscoroutinefunction, functions)):
+            self.runtime = AsyncioRuntime(timers_in_order=program.timers_in_order)
         redirect_loops()
-        self._has_coroutines = any(map(inspect.iscoroutinefunction, functions))
-        self.runtime = self._first_runtime()
         self.addresses = AddressBook(self._order)
-        self.makes_threads = self.sends_at_start = self.listens_at_start = self.has_read_clock = False
+        self.hears_of_connections = program.on_disconnect is not None or self.runtime.has_sockets
+        self.sends_at_start = self.listens_at_start = self.has_read_clock = False
         self.gaps: set[str] = set()  # what the steps of all nodes have left out
         self.crashes = frozenset({RESTART, POWER_FAILURE} - program.events.keys())
-
-    def _first_runtime(self) -> Runtime:
-        """Return the runtime that the names in the code suggest. A `make` that starts a thread replaces it."""
-        control = self.control
-        if control.finder.names_threads and not (self._has_coroutines or control.uses_asyncio):
-            return self._thread_runtime(is_threaded=False)
-        if self._has_coroutines or control.names_asyncio or control.names_timers:
-            return AsyncioRuntime(timers_in_order=self.program.timers_in_order)
-        return PlainRuntime()
-
-    def _thread_runtime(self, *, is_threaded: bool) -> Runtime:
-        with outside():
-            from checker.objects.runtimes.threads.runtime import ThreadRuntime  # it changes the methods of all locks
-
-            in_order, has_locals = self.program.timers_in_order, self.control.finder.has_thread_locals
-            return ThreadRuntime(timers_in_order=in_order, is_threaded=is_threaded, has_locals=has_locals)
-
-    def use_threads(self) -> None:
-        """Run every process from now on with threads from its start, because a `make` starts one."""
-        self.runtime, self.makes_threads = self._thread_runtime(is_threaded=True), True
-
-    @property
-    def hears_of_connections(self) -> bool:
-        """Check whether nodes are told that a connection was lost."""
-        return self.program.on_disconnect is not None or self.runtime.has_sockets
 
     def new_node(self, actor: ActorId) -> Node:
         """Return a machine for *actor*, on which nothing runs yet."""
@@ -191,26 +163,11 @@ class NodeDriver:
         self.control.variables.reset()
         self.control.begin_process()
         FIXED.begin_step()
-        runtime, node.on_thread = self.runtime, None if self.makes_threads else partial(self._interrupt_make, node)
-        try:
-            with suppress(_MakeStartsThread):
-                self._start(node)
-        finally:
-            node.on_thread = None
-        if runtime is not self.runtime:
-            runtime.crash(node)
-            node.begin_step()
-            self.begin(node)
-        elif node.sends:
+        self._start(node)
+        if node.sends:
             node.memory.unsent = node.sends
             self.sends_at_start = True
         node.begin_step()
-
-    def _interrupt_make(self, node: Node) -> None:
-        """Make the object again with threads, unless it has begun to use an event loop."""
-        if not self._has_coroutines and not getattr(node.memory.runtime, "tasks", None):
-            self.use_threads()
-            raise _MakeStartsThread
 
     def _start(self, node: Node) -> None:
         memory = node.memory

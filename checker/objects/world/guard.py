@@ -27,7 +27,7 @@ from typing import Any, Final, NoReturn
 from checker.errors import CheckerError
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
-from checker.objects.ground.redirects import original, outside, raise_in_thread, real_thread, set_handled_exception
+from checker.objects.ground.redirects import original, outside, raise_in_thread, set_handled_exception
 
 _PLACE: Final = ": it stands in "
 _SIGNAL: Final[int | None] = signal.SIGVTALRM if hasattr(signal, "setitimer") else None  # Windows has no timer
@@ -98,7 +98,7 @@ class StepGuard:
         """Watch the step that begins now."""
         self._steps += 1
         self.interruption, self.caller = None, sys._getframe(1)
-        self._thread, self._handled = real_thread(), sys.exception()
+        self._thread, self._handled = threading.get_ident(), sys.exception()
         if self._watchdog is None or not self._has_timer:
             self._start()
 
@@ -122,18 +122,6 @@ class StepGuard:
             if self.on_pause is not None:
                 self.on_pause(was_paused)
 
-    @contextmanager
-    def unwinding(self) -> Iterator[None]:
-        """Let an interruption end the code within this context, and not the whole step."""
-        outer, outer_tracer, place, tracer = self.interruption, self._tracer, self._place, sys.gettrace()
-        self.interruption = None
-        try:
-            yield
-        finally:
-            self.interruption, self._tracer, self._place = outer, outer_tracer, place
-            if sys.gettrace() is not tracer:
-                sys.settrace(tracer)
-
     def error_for(self, interruption: BaseException) -> BlockingCallError:
         """Return the error for a step that was interrupted, with the place in the user's code.
 
@@ -145,7 +133,7 @@ class StepGuard:
 
     def note(self, interruption: StepInterrupted) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
-        if self.interruption is None and self._thread == real_thread():
+        if self.interruption is None and self._thread == threading.get_ident():
             self.interruption, self._tracer = interruption, sys.gettrace()
             sys.settrace(_trace_call)
             frame: types.FrameType | None = sys._getframe(1)
@@ -212,7 +200,7 @@ class StepGuard:
     def _on_signal(self, _number: int, frame: types.FrameType | None) -> None:
         """Interrupt a step that is overdue. Stop the timer if there are no more steps."""
         count = self._processor_ticks.count(-1 if self.is_paused else self._steps)
-        if self._thread != real_thread():
+        if self._thread != threading.get_ident():
             if count and self._has_timer:
                 self._has_timer = False
                 signal.setitimer(signal.ITIMER_VIRTUAL, 0)
@@ -263,7 +251,6 @@ def _release_locks(frame: types.FrameType | None) -> None:
     if frame is None:
         return
     values = [*frame.f_locals.values(), *(frame.f_globals.get(name) for name in frame.f_code.co_names)]
-    values += [one for given in values if type(given) is tuple for one in given]  # the arguments of a redirected method
     for value in [*values, *(one for owner in values for one in getattr(owner, "__dict__", {}).values())]:
         if isinstance(value, _thread.LockType):
             with suppress(RuntimeError):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Callable, Hashable, Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import Context
 from typing import Any, TypeVar
@@ -37,8 +37,6 @@ class Node:
         self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
         self.interleave = "awaits"  # see ObjectSystem
         self.has_read_clock = False
-        self.on_clock: Callable[[Node], None] | None = None  # a thread that only reads the clock has to wait
-        self.on_thread: Callable[[], None] | None = None  # the first `make` may ask for a runtime with threads
         self._first_lead_s = START - monotonic_start(name)
         self.explores_random = False
         self.is_in_thread = False  # the running code would have a thread of its own
@@ -51,7 +49,9 @@ class Node:
         """Become a new machine, with an empty disk."""
         self.memory = NodeMemory()
         self.now = START
-        self.context: Context | None = None  # of a node that stays alive: a token is valid in only one context
+        self.context: Context | None = (
+            None  # of a node that stays alive; a token of a variable is valid in only one context
+        )
 
     def begin_step(self) -> None:
         """Forget what the step before has sent, marked and replied."""
@@ -78,14 +78,9 @@ class Node:
 
     def time(self) -> float:
         """Return the time of this node's wall clock, in seconds."""
-        self._read_clock()
-        return Instant(self.now)
-
-    def _read_clock(self) -> None:
         if not self.has_read_clock:
             self.has_read_clock = is_called_by_service()
-        if self.on_clock is not None:
-            self.on_clock(self)
+        return Instant(self.now)
 
     @property
     def lead_s(self) -> float:
@@ -94,11 +89,8 @@ class Node:
 
     def monotonic(self) -> float:
         """Return the time of this node's monotonic clock, which says nothing about that of any other clock."""
-        self._read_clock()
-        return self.monotonic_now()
-
-    def monotonic_now(self) -> float:
-        """Return the same for a runtime, whose look at the clock is none of the service's."""
+        if not self.has_read_clock:
+            self.has_read_clock = is_called_by_service()
         return Instant(self.now - self.lead_s)
 
     def sleep(self, seconds: float) -> None:

@@ -22,10 +22,7 @@ from checker.objects.world.guard import refuse
 REPLACE: Final = "replace the call while the class is checked"
 _SEND: Final = "let the object send through node.send(target, message), and hand what arrives to on_message"
 _NO_ANSWER: Final = "and nobody would answer during a search"
-THREAD: Final = (
-    "starts a thread where none can run: use threading.Thread, start the first one in make=, and let no coroutine "
-    "start it; in an asyncio service, await asyncio.to_thread"
-)
+THREAD: Final = "starts a thread, which no search controls: let an event (events=) do what the thread does"
 _PROCESSES: Final = ("exec", "fork", "posix_spawn", "spawn", "startfile", "system")
 _EVENTS: Final = {
     "builtins.input": ("waits for input", REPLACE),
@@ -74,9 +71,8 @@ def install() -> None:
 
     sys.addaudithook(on_audit_event)
     starts = [one for name, one in vars(sys.modules["_thread"]).items() if name.startswith("start_")]
-    for start in starts:
+    for start in (threading.Thread.start, *starts):
         redirect(start, refusal(THREAD))
-    redirect(threading.Thread.start, _start_thread)
     for name in _SOCKET_METHODS:
         if hasattr(socket.socket, name):
             redirect_method(socket.socket, name, refusal(f"uses a real socket ({name}), {_NO_ANSWER}: {_SEND}"))
@@ -85,13 +81,6 @@ def install() -> None:
 def allow(event: str, is_modelled: Callable[..., bool]) -> None:
     """Let an audit event pass if is_modelled(its arguments)."""
     _EXCEPTIONS[event] = is_modelled
-
-
-def _start_thread(_thread: threading.Thread) -> NoReturn:
-    """Refuse a thread in a runtime that has none, unless the node can still begin again in one that has."""
-    if RUNNING.node.on_thread is not None:
-        RUNNING.node.on_thread()
-    refuse(THREAD)
 
 
 def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> None:

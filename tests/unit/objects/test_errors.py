@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import _thread
 import asyncio
 import inspect
 import queue
@@ -39,7 +38,7 @@ def failure_of(kind: type[Toy]) -> str:
 class StartsThread(Toy):
     def go(self) -> None:
         with suppress(Exception):  # careful code must not hide the reason
-            _thread.start_new_thread(print, ())
+            threading.Thread(target=print).start()
 
 
 class Connects(Toy):
@@ -78,7 +77,7 @@ class HidesInTask(Toy):
     [
         (Hides, "starts a process (subprocess.Popen)", "replace the call"),
         (HidesInTask, "opens a connection (socket.connect)", "node.send(target, message)"),
-        (StartsThread, "starts a thread", "use threading.Thread"),
+        (StartsThread, "starts a thread", "let an event (events=)"),
         (Connects, "opens a connection (socket.connect)", "node.send(target, message)"),
         (RunsCommand, "starts a process (subprocess.Popen)", "replace the call"),
         (Asks, "waits for input (builtins.input)", "replace the call"),
