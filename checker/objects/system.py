@@ -263,6 +263,14 @@ class ObjectSystem:
         """Return all states of *actor* that are known so far."""
         return tuple(self._states[actor].values())
 
+    def forget_states(self) -> None:
+        """Keep only the initial states. One that the caller holds stays valid, but equals no state that comes later."""
+        for actor, states in self._states.items():
+            for state in states.values():
+                record_of(state).outcomes.clear()
+                record_of(state).options.clear()
+            self._states[actor] = {key: state for key, state in states.items() if state is self._initial.get(actor)}
+
     def not_explored(self) -> str | None:
         """Return what the steps so far have left out, one line for each gap."""
         gaps = [*sorted({*self.runner.control.gaps, *self.runner.driver.gaps}), *self._judge.gaps]

@@ -355,6 +355,12 @@ class RaftAdapter:
         """Return what the user's system has left out."""
         return self.system.not_explored() if isinstance(self.system, SupportsGaps) else None
 
+    def forget_states(self) -> None:
+        """Let the user's system forget its states, if it keeps them, and forget their views."""
+        getattr(self.system, "forget_states", lambda: None)()
+        self.stepper.reader.forget_states()
+        self.stepper._stored.clear()
+
     def advice(self) -> tuple[str, ...]:
         """Return the advice of the user's system."""
         return self.system.advice() if isinstance(self.system, SupportsAdvice) else ()

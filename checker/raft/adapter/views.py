@@ -250,6 +250,10 @@ class Reader:
         self._entries: _ByContent[Entry] = _ByContent()
         self._message_views: _ByContent[MessageView] = _ByContent()
 
+    def forget_states(self) -> None:
+        """Forget the views of all states."""
+        self._servers.clear()
+
     def server(self, state: State) -> ServerView:
         """Return the view of *state*."""
         view = self._servers.get(state)

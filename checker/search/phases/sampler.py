@@ -34,6 +34,7 @@ FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
 It is slow and keeps its states, so it gets ever rarer. Its cost can grow with the square of the moves, so the early
 ones are short."""
+MOST_KEPT_MOVES: Final = 20_000  # without live nodes; a system that keeps every state then forgets them
 MOST_FALSE_ALARMS: Final = 3  # of the fast twins of properties; each costs a run, so they are then left out
 
 
@@ -93,7 +94,7 @@ class Sampler:
         self._audits: list[tuple[Variant, tuple[Move, ...]]] = []
         self._lanes: Lanes | None = None
         self._block = -1, Variation()  # of runs that share a variant, and so the lines of its pipe
-        self._begun = self._recovery_moves = self._false_alarms = 0
+        self._begun = self._kept_moves = self._recovery_moves = self._false_alarms = 0
         self._has_ended = False
         self.on_suspect: Callable[[], None] = lambda: None
 
@@ -215,6 +216,10 @@ class Sampler:
         own.progressed += variant.guide.has_progress(run)
         own.sizes[len(run.states)] += 1
         self._note_network(run, has_types=number < TYPES_EVERY or number % TYPES_EVERY == 0)
+        self._kept_moves += 0 if variant.is_live else len(run.moves)
+        if self._kept_moves >= MOST_KEPT_MOVES:
+            self._kept_moves = 0
+            self._variants.forget_states()
         if variant.is_live and _is_audited(number):
             self._audits.append((variant, tuple(run.moves[: min(MOST_AUDITED, FIRST_AUDITED + number)])))
         return True

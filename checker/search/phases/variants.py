@@ -192,6 +192,11 @@ class Variants:
     def _make(self, variation: Variation) -> Variant:
         return Variant(self._question, variation, may_be_live=self._may_be_live)
 
+    def forget_states(self) -> None:
+        """Let each system that keeps its states forget them. No run may be under way."""
+        for variant in (self.given, *self._open.values()):
+            getattr(variant.question.space.system, "forget_states", lambda: None)()
+
     def close(self) -> None:
         """End the live nodes of all variants."""
         for variant in (self.given, *self._open.values()):

@@ -13,13 +13,15 @@ from collections import defaultdict
 from contextlib import closing
 from dataclasses import dataclass
 from functools import lru_cache
+from operator import methodcaller
 from pathlib import Path
 
 import pytest
 
-from checker import Deliver, Local, ObjectSystem, UsageError
+from checker import Deliver, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.objects.memory.messages import unpack
 from checker.objects.world.guard import BlockingCallError
+from checker.search.phases import sampler
 
 total = 0
 
@@ -241,3 +243,27 @@ def test_memory_stays_flat_over_many_runs(kind):
         tracemalloc.stop()
 
     assert sizes[2] - sizes[1] < 500 * 16
+
+
+class Diary:
+    def __init__(self):
+        self.text = ""
+
+    def write(self, letter):
+        self.text += letter
+
+
+def states_kept_by_sampled_runs():
+    events = {letter: methodcaller("write", letter) for letter in "abc"}
+    system = ObjectSystem(["it"], lambda _name, _node: Diary(), events=events)
+    system.live = lambda: None
+    report = check(system, properties=[lambda _nodes: True], strategy=Unbounded(runs=8))
+    assert report.verdict == "pass" and report.sampling.events > 40
+    return len(system.states("it"))
+
+
+def test_sampled_runs_without_live_nodes_forget_their_states(monkeypatch):
+    kept = states_kept_by_sampled_runs()
+    monkeypatch.setattr(sampler, "MOST_KEPT_MOVES", 1)
+
+    assert states_kept_by_sampled_runs() < kept / 2
