@@ -276,6 +276,15 @@ class PipeSystem:
         """Return all states that were reached so far."""
         return list(self._states.values())
 
+    def forget_states(self) -> None:
+        """Let go of the states that were reached so far. Later ones are never the same as these."""
+        self._states.clear()
+        self._texts.clear()
+        self._newest = None
+        for waiting in self._unsent.values():
+            if waiting.unsent is not None:
+                _state(waiting.unsent).steps.clear()
+
     def state(self, actor: ActorId, text: str, history: str, details: str = "") -> PipeState:
         """Return the state of *actor* with the contents *text*. *history* leads to it, if it is new."""
         known = self._states.get((actor, text, details))

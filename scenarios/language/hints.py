@@ -102,7 +102,7 @@ def _plain(word: str) -> str:
 def suggest_word(kind: str, word: str, choices: Collection[str], vocabulary: Vocabulary) -> str:
     """Return what to write instead of *word*, which is none of *choices*: by its meaning, else by its spelling."""
     ours = _our_word(word, WORDS.get(kind, {}), vocabulary.synonyms.get(kind, {}))
-    return suggestion_of(ours) if ours in choices else suggest(word, choices)
+    return suggestion_of(ours) if ours is not None and ours in choices else suggest(word, choices)
 
 
 def has_similar(kind: str, word: str, choices: Collection[str], vocabulary: Vocabulary) -> bool:

@@ -152,3 +152,13 @@ def test_a_violation_in_one_of_several_runs_is_minimised():
     report = check(WideLedger(), properties=[no_more_than_paid], strategy=Unbounded(runs=50))
 
     assert len(report.violations[0].schedule) == 4
+
+
+def test_a_reader_remembers_a_limited_number_of_messages(monkeypatch):
+    monkeypatch.setattr("checker.raft.adapter.views._MOST_CONTENTS", 5)
+    reader = Reader(RaftAdapter(small_raft.cluster).system, None, None, None, 1)
+
+    terms = [reader.live_message({"type": "append", "term": term}).term for term in range(40)]
+
+    assert terms == [*range(40)]
+    assert len(reader._message_views) <= 7

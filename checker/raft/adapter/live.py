@@ -175,4 +175,5 @@ class LiveRaft:
     def close(self) -> None:
         """End all runs."""
         self._runs.clear()
+        self._reader.forget_states()  # other settings share it, and its states would keep this system alive
         self._nodes.close()

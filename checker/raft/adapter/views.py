@@ -218,7 +218,7 @@ class _ByContent(dict[bytes, T]):
             return compute(*arguments)
         found = self.get(key)
         if found is None:
-            if len(self) == _MOST_CONTENTS:
+            if len(self) >= _MOST_CONTENTS:
                 self.clear()
             found = self[key] = compute(*arguments)
         return found

@@ -189,7 +189,7 @@ class Shrinker:
 
     def _remove_each(self, numbers: Sequence[int], *, in_chunks: bool = False) -> None:
         """Try to remove each of the moves *numbers* with all that it causes, the last first; or all, then halves."""
-        chunks = [numbers] if in_chunks else [[number] for number in numbers]
+        chunks: list[Sequence[int]] = [numbers] if in_chunks else [[number] for number in numbers]
         while chunks and not self._is_over():
             chunk = chunks.pop()
             rest = _without_effects(self._best, chunk)

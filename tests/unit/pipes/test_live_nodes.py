@@ -224,3 +224,14 @@ def test_a_state_travels_with_its_settings_its_nodes_and_its_history(lines):
 
     assert state.system.step("x", state, Local("tick")).state["is_late"]
     assert [send.target for send in first.system.step("x", first, Local("start")).sends] == ["y"]
+
+
+def test_a_system_that_has_forgotten_its_states_searches_the_same_space(lines):
+    system = _gossip(lines)
+    bounds = Bounds({system.local_kinds[0].budget: 1})
+    first = check(system, bounds=bounds)
+
+    system.forget_states()
+
+    assert system.states() == []
+    assert check(system, bounds=bounds).states == first.states > 1
