@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 from checker.model.properties import Monitor, Property
-from checker.model.system import EventKind, Local, State
+from checker.model.system import Deliver, EventKind, Local, State, as_steps
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import Confirmation
 from checker.raft.unbounded.guide import RaftGuide
@@ -18,6 +18,7 @@ from checker.raft.unbounded.watch import TWINS, RaftWatch
 from checker.raft.view import LEADER, ServerView, has_majority, view_of
 from checker.search.phases.checks import Watch
 from checker.search.phases.guide import Inconclusive
+from checker.search.phases.phase import COSTLY_RATE
 from checker.search.phases.run import SampledRun
 
 
@@ -72,9 +73,25 @@ class AdapterGuide(RaftGuide):
         """Let the voters forget their leader before a timeout."""
         return (("expire", False),) if kind.name == "timeout" and self._forgets else ()
 
+    @cached_property
+    def _answers_at_once(self) -> bool:
+        """True if a server answers a candidate in the step of its request, and not with a later timer."""
+        raft, first = self._raft, self._raft.actors[0]
+        try:
+            request = as_steps(raft.step(first, raft.initial(first), Local("timeout")))[0].sends[0]
+            delivery = Deliver(first, request.message)
+            return bool(as_steps(raft.step(request.target, raft.initial(request.target), delivery))[0].sends)
+        except Exception:  # it has sent nothing, or a run will show the error
+            return False
+
     def is_worth_trying(self, name: str, state: State, random: Random) -> bool:
-        """Try a timer only now and then. If it has no work, the adapter has looked ahead in vain."""
-        return name != "timer" or random.random() < 0.5
+        """Try a timer mostly where it is likely to have work. Without any, a live server has to go back."""
+        if name != "timer" or not self._answers_at_once:
+            return True
+        view = self.view(state)
+        may_commit = view.role == LEADER and view.commit < view.log.last_index
+        may_apply = view.applied is not None and view.applied < view.commit
+        return may_commit or may_apply or random.random() < COSTLY_RATE
 
     def is_success(self, output: object) -> bool:
         """Check whether *output* confirms a command."""

@@ -82,7 +82,7 @@ class Calm:
         self._gone = self._find_gone()
         self._servers = [server for server in range(len(run.states)) if server not in self._gone]
         self._heard: set[int] = set()
-        self._turn = 0
+        self._turn, self._is_idle = 0, False
         self._unrest: tuple[int, int] | None = None  # the first moves of messages that have not ceased since
         self._served = -1  # the term in which a command was answered
         self._requests: dict[object, _Request] = {}
@@ -158,6 +158,7 @@ class Calm:
             if is_quiet:
                 self._fire_timers(idle_rounds=len(rounds) - 1)
             rounds = [*rounds, len(run.moves)] if progress == (progress := self._progress()) else [len(run.moves)]
+            self._is_idle = len(rounds) > 1
             is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
             if len(rounds) > self._turns * count + 2 or is_busy:
                 raise _IsStuck(lack, rounds)
@@ -187,7 +188,13 @@ class Calm:
         return False
 
     def _work(self) -> bool:
-        return sum(self._run.happen(server, name) for server in self._servers for name in self._guide.background) > 0
+        """Let background events happen: those that are likely to have work, and all after a round without progress."""
+        run, guide = self._run, self._guide
+        pairs = ((server, name) for server in self._servers for name in guide.background)
+        tried = (
+            pair for pair in pairs if self._is_idle or guide.is_worth_trying(pair[1], run.states[pair[0]], run.random)
+        )
+        return sum(run.happen(*pair) for pair in tried) > 0
 
     def _beat(self) -> bool:
         self._heard.clear()

@@ -276,3 +276,31 @@ def test_a_raft_that_confirms_no_command_does_not_pass(monkeypatch):
 
     assert (report.verdict, report.sampling.shortfall) == ("unknown", Shortfall.NO_SUCCESS)
     assert "no command was ever committed" in str(report)
+
+
+class CommitsOnItsTimer(Server):
+    def on_append_reply(self, sender, index, grant):
+        commit = self.commit
+        super().on_append_reply(sender, index, grant)
+        self.commit = commit
+
+    def tick(self):
+        commit = self.commit
+        if self.role == "leader":
+            self.advance_commit()
+        if self.commit == commit:
+            super().tick()
+
+    def replicate(self):
+        commit = self.commit
+        super().replicate()
+        self.commit = commit
+
+
+def test_a_raft_that_works_on_its_timer_recovers():
+    raft = adapted(CommitsOnItsTimer, servers=3)
+
+    report = search(raft, runs=6)
+
+    assert raft.background_kinds == ("timer",)
+    assert (report.verdict, report.sampling.recoveries > 0, report.events["timer"] > 0) == ("pass", True, True)
