@@ -14,8 +14,8 @@ from checker.model.system import Deliver, Disconnected, Event, Local, Send, Stat
 from checker.raft.adapter.events import adapted_events, find_timer, number_of
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
+    MOST_IDLE_TIMEOUTS,
     MOST_TICKS,
-    MOST_TIMEOUTS,
     TIMEOUTS_OF_SILENCE,
     Test,
     joined,
@@ -132,8 +132,8 @@ class Stepper:
     def _first_elections(self) -> list[tuple[int, Step, Step]]:
         """The sequences of timer events with which a new server stands."""
         actor, kind = self.system.actors[0], self.events["timeout"]
-        most = MOST_TIMEOUTS if kind in ("timeout", "election_timeout") and kind != self.timer else MOST_TICKS
-        return list(sequences(self.system, actor, self.system.initial(actor), kind, self._campaigns, most))
+        idle = MOST_IDLE_TIMEOUTS if kind in ("timeout", "election_timeout") and kind != self.timer else MOST_TICKS
+        return list(sequences(self.system, actor, self.system.initial(actor), kind, self._campaigns, MOST_TICKS, idle))
 
     @cached_property
     def _patience(self) -> int:
@@ -142,8 +142,8 @@ class Stepper:
         return min(MOST_TICKS, max(LEAST_TICKS, TIMEOUTS_OF_SILENCE * ticks))
 
     @cached_property
-    def _most_timeouts(self) -> int:
-        """The number of events `timeout` after which a server is taken never to stand, as one that is no voter."""
+    def _most_idle_timeouts(self) -> int:
+        """The number of events `timeout` without a visible effect after which a server is taken never to stand."""
         if self.events["timeout"] == self.timer:
             return MOST_TICKS
         is_whole_timeout = any(length == 1 for length, _, _ in self._first_elections)
@@ -203,8 +203,11 @@ class Stepper:
             return is_over or (self._asks_for_votes(state, step) and self.asks_in_turn)
 
         kind = self.events["timeout"]
-        elections = self._until(name, server.state, kind, goes_on, self._most_timeouts)
-        most = min(self._most_timeouts, self._patience)
+        found = sequences(
+            self.system, self._actors[name], server.state, kind, goes_on, MOST_TICKS, self._most_idle_timeouts
+        )
+        elections = tuple(joined(idle, last) for _, idle, last in found)
+        most = min(self._most_idle_timeouts, self._patience)
         return elections or self._until(name, server.state, kind, self._asks_for_votes, most)
 
     def _asks_for_votes(self, _state: State, step: Step) -> bool:

@@ -11,9 +11,10 @@ from typing import Final
 
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
+from checker.pipes.system import PipeState
 
 MOST_TICKS: Final = 1_000  # until an election
-MOST_TIMEOUTS: Final = 200  # the same for an event whose name says that it is a whole timeout
+MOST_IDLE_TIMEOUTS: Final = 200  # in a row that change nothing visible, of an event that is named as a whole timeout
 LEAST_TICKS: Final = 50  # until anything else; a leader may have a timer for each follower
 TIMEOUTS_OF_SILENCE: Final = 4  # a leader that has not sent for so long is taken to have nothing to send
 
@@ -32,19 +33,29 @@ def joined(first: Step, second: Step) -> Step:
     )
 
 
+def _visible(state: State) -> object:
+    """Return what *state* shows. The states of a `partial` program differ even if they show the same."""
+    return (state.text, state.details) if isinstance(state, PipeState) else state
+
+
 def sequences(
-    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int
+    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int, most_idle: int = MOST_TICKS
 ) -> Iterator[tuple[int, Step, Step]]:
     """Yield the shortest sequences of at *most* so many events *kind* whose last step passes *happens*.
 
-    Each comes as its length, all steps before the last one as one step, and the last step.
+    Each comes as its length, all steps before the last one as one step, and the last step. Give up after *most_idle*
+    events in a row that change nothing visible.
     """
-    waiting, seen = [Step(state)], {state}
+    waiting, seen, last_change = [Step(state)], {state}, 0
     for length in range(1, most + 1):
         pairs = [(idle, step) for idle in waiting for step in as_steps(system.step(actor, idle.state, Local(kind)))]
         found = [(length, idle, step) for idle, step in pairs if happens(idle.state, step)]
         if found or not pairs:
             yield from found[:MAX_OUTCOMES]
+            return
+        if any(_visible(step.state) != _visible(idle.state) for idle, step in pairs):
+            last_change = length
+        elif length - last_change >= most_idle:
             return
         fresh = {step.state: joined(idle, step) for idle, step in reversed(pairs) if step.state not in seen}
         seen.update(fresh)

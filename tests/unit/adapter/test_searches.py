@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import inspect
 import pickle
+import sys
 from importlib import import_module
 from unittest import mock
 
 import pytest
 
-from checker import Bounds, Deliver, Local, ObjectSystem, RaftAdapter, check, replay
+from checker import Bounds, Deliver, Local, ObjectSystem, PipeSystem, RaftAdapter, check, replay
 from checker.model.state_space import Delivery, LocalEvent
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.timers import LEAST_TICKS, MOST_TICKS
@@ -26,6 +27,49 @@ def test_idle_ticks_are_part_of_the_timeout():
 
     assert (step.state.role, step.state.term) == ("candidate", 1)
     assert [raft.describe_message(send.message) for send in step.sends] == ["RequestVote term=1 index=0 log_term=0"] * 2
+
+
+class CountsTimeouts(small_raft.Server):
+    """s1 stands after *first* events, and the others after 300."""
+
+    first, count = 300, 0
+
+    def count_down(self):
+        self.count += 1
+        if self.count == (self.first if self.name == "s1" else 300):
+            self.count, self.ticks = 0, small_raft.ELECTION_TICKS
+            self.tick()
+
+
+@pytest.mark.parametrize(("first", "name"), [(300, "s1"), (1, "s2")])
+def test_an_event_named_timeout_is_repeated_while_it_changes_the_server(first, name, monkeypatch):
+    monkeypatch.setattr(CountsTimeouts, "first", first)
+    program = CountsTimeouts
+    events = {"timeout": program.count_down, "heartbeat": program.replicate, "command": program.propose}
+    names = ("s1", "s2")
+    system = ObjectSystem(names, lambda me, node: program(me, names, node.send), program.receive, events=events)
+    raft = RaftAdapter(system, server=small_raft.server)
+
+    assert raft.step(name, raft.initial(name), Local("timeout")).state.role == "candidate"
+
+
+COUNTING_PROGRAM = """
+import json, sys
+events = [{"name": "timeout"}, {"name": "heartbeat"}, {"name": "command", "numbered": True}]
+print(json.dumps({"nodes": ["s1"], "partial": True, "events": events}), flush=True)
+for line in sys.stdin:
+    count = len(json.loads(line)["events"]) - 1
+    state = {"role": "candidate" if count >= 300 else "follower", "term": count // 300, "commit": 0, "log": []}
+    print(json.dumps({"state": {**state, "count": count if sys.argv[1] == "shown" else 0}}), flush=True)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("counter", "stands"), [("shown", True), ("hidden", False)])
+def test_a_partial_program_gets_further_timeouts_only_while_it_prints_a_change(counter, stands):
+    raft = RaftAdapter(PipeSystem([sys.executable, "-c", COUNTING_PROGRAM, counter]))
+
+    assert (raft.step("s1", raft.initial("s1"), Local("timeout")) is not None) == stands
 
 
 def test_a_candidate_that_gives_up_does_so_in_its_next_timeout():
