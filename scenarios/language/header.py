@@ -30,7 +30,7 @@ KEYS: Mapping[str, str] = {
     "covers": "ids of the scenarios of other projects that it covers",
     "system": "your own system, as FILE.py:NAME",
     "network": "the network of your system: unordered, fifo, ever-sent or tcp",
-    "settings": "values for the settings that your system declares, as NAME=VALUE",
+    "settings": "values for the settings that your system declares, as NAME=VALUE; `each` tries every value",
     "servers": "the number of servers",
     "app": "the application, by name or dotted path",
     "options": "settings of the cluster",
@@ -279,9 +279,11 @@ def _read_fairness(header: HeaderText, _context: _Context) -> dict[str, Any]:
 
 
 def _read_settings(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    if header.text.strip() == "each":
+        return {"tries_each_setting": True}
     pairs = [[unquoted(part.strip()) for part in split_at(item, "=")] for item in split_at(header.text, ",")]
     if any(len(pair) != 2 for pair in pairs):
-        header.error("`settings:` has a wrong form", "write: NAME=VALUE, NAME=VALUE")
+        header.error("`settings:` has a wrong form", "write: NAME=VALUE, NAME=VALUE, or only: each")
         return {}
     names = [name for name, _value in pairs]
     for name in dict.fromkeys(name for name in names if names.count(name) > 1):

@@ -47,6 +47,7 @@ class Header:
     fairness: tuple[tuple[str, str], ...] = ()
     settings: tuple[tuple[str, str], ...] = ()  # of the system, with their values as text
     replaced_settings: tuple[tuple[str, str], ...] = ()  # those of them that `--setting` has given
+    tries_each_setting: bool = False  # `settings: each`
     tags: tuple[str, ...] = ()
     covers: tuple[str, ...] = ()
     requires: tuple[str, ...] = ()

@@ -26,7 +26,14 @@ from scenarios.runner.importing import Folders, importing_from
 from scenarios.runner.reporting import Reporter, Sources
 from scenarios.runner.results import EXPECTATIONS, Failure, InstanceResult, RunInterrupt, Verdict, cause_of
 from scenarios.runner.run import AnyRun, Run
-from scenarios.runner.setting_up import NO_OVERRIDES, code_folders, diagnostic_of, dialect_of, title_of
+from scenarios.runner.setting_up import (
+    NO_OVERRIDES,
+    code_folders,
+    diagnostic_of,
+    dialect_of,
+    title_of,
+    with_other_settings,
+)
 from scenarios.runner.typos import typos_in
 
 
@@ -40,14 +47,22 @@ def execute_instance(
 ) -> tuple[InstanceResult, AnyRun | None]:
     """Run *instance* on a new cluster. Return its result, and the run, or None if no statement could be executed.
 
-    *handlers* execute the statements that work for every system. *to_line* ends the run after that line.
+    *handlers* execute the statements that work for every system. *to_line* ends the run after that line. With
+    `settings: each`, the result is that of the first settings with which it does not pass, or else of the defaults.
     """
     reason = instance.skip_reason
     if reason is not None:
         return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
     # User code may import more modules during the run.
     with importing_from(code_folders(instance, overrides.state_map)), programs_of(instance.path):
-        return _execute(instance, sources, handlers, overrides, to_line)
+        result, run = _execute(instance, sources, handlers, overrides, to_line)
+        if run is None or result.verdict is not Verdict.PASS or not instance.header.tries_each_setting:
+            return result, run
+        for variant in with_other_settings(instance, run.setup.system):
+            other, other_run = _execute(variant, sources, handlers, overrides, to_line)
+            if other.verdict not in (Verdict.PASS, Verdict.SKIP):
+                return other, other_run
+        return result, run
 
 
 def begin_run(

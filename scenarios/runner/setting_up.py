@@ -225,6 +225,19 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
     return values
 
 
+def with_other_settings(instance: Instance, system: System) -> Iterator[Instance]:
+    """Yield *instance* with each value but the default of each setting of *system*, as `--setting` would choose it.
+
+    One setting changes at a time. Of a range, such as one of seeds, only the last value is taken.
+    """
+    header = instance.header
+    for name, values in system.settings.items() if isinstance(system, SupportsSettings) else ():
+        for value in values[1:][-1:] if isinstance(values, range) else values[1:]:
+            pair = name, text_of_setting(value)
+            settings, replaced = (*header.settings, pair), (*header.replaced_settings, pair)
+            yield evolve(instance, header=evolve(header, settings=settings, replaced_settings=replaced))
+
+
 def _value_of(name: str, text: str, values: Sequence[Any]) -> Any:
     if isinstance(values, range):  # of seeds, and too long to go through
         if re.fullmatch("-?[0-9]{1,18}", text) and int(text) in values:
