@@ -34,4 +34,5 @@ HABITS: Final[Mapping[str, Habit]] = {
     ),
     "no_single_server": Habit("a cluster has two voters or more", "single_server"),
     "calls": Habit("a response belongs to its request, and is taken once", "repeated_responses"),
+    "unguarded_commands": Habit("the event `command` relies on being given only to a leader", "guarded_commands"),
 }

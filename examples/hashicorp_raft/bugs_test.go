@@ -128,3 +128,42 @@ func TestCompactingAnEmptyInmemStoreOverflows(t *testing.T) {
 		t.Errorf("the last index is %d", last)
 	}
 }
+
+// A leader that has no snapshot goes back to the first entry, which s1 refuses too.
+func TestFollowerRefusesEntriesThatBeginAtItsOwnSnapshot(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		config := p.s1.ReloadableConfig()
+		config.TrailingLogs = 0
+		must(0, p.s1.ReloadConfig(config))
+		p.sendEntry(2, 2, 1, 2)
+		p.sendEntry(2, 3, 2, 2)
+		before := p.sendEntry(2, 3, 2, 2)
+
+		must(0, p.s1.Snapshot().Error())
+
+		if !before || p.sendEntry(2, 3, 2, 2) || p.sendEntry(2, 2, 1, 2) {
+			t.Error("s1 refuses an entry before its snapshot, or takes one after it")
+		}
+	})
+}
+
+// s2 lacks the change, so it needs the vote of s1. Nobody can lead.
+func TestServerWithItsOwnRemovalOpenNeitherStandsNorVotes(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		removal := &raft.Log{
+			Index: 2, Term: 2, Type: raft.LogConfiguration,
+			Data: raft.EncodeConfiguration(raft.Configuration{Servers: voters.Servers[1:]}),
+		}
+		entries := raft.AppendEntriesRequest{RPCHeader: fromS2, Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: []*raft.Log{removal}}
+		must(0, p.s2.AppendEntries("s1", "s1", &entries, &raft.AppendEntriesResponse{}))
+
+		time.Sleep(time.Minute)
+		term := p.s1.CurrentTerm()
+		var vote raft.RequestVoteResponse
+		must(0, p.s2.RequestVote("s1", "s1", &raft.RequestVoteRequest{RPCHeader: fromS2, Term: 3, LastLogIndex: 1, LastLogTerm: 1}, &vote))
+
+		if term != 2 || len(p.s2.Consumer()) > 0 || vote.Granted {
+			t.Errorf("s1 has stood or voted: term %d, vote %v", term, vote.Granted)
+		}
+	})
+}

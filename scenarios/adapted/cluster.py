@@ -220,7 +220,7 @@ class AdaptedCluster(RaftCluster):
         Their requests are lost.
         """
         for name in servers:
-            sticks = self.system.trial.sticks and name in self._led and self.can(name, "timeout")
+            sticks = name in self._led and self.system.sticks and self.can(name, "timeout")
             if sticks and (may_stand or self.keeps_term(name, "timeout")):
                 known = {envelope.number for envelope in self.messages.live}
                 self.fire(name, Timer.ELECTION)
@@ -269,6 +269,14 @@ class AdaptedCluster(RaftCluster):
     def accepts(self, name: str, operation: object) -> bool:
         """Check whether *name* would take a read, or a command."""
         return bool(self.outcomes(name, self.local_event(READ if operation == READ else "command")))
+
+    def appends_commands(self, name: str) -> bool:
+        """Check whether *name* would append a command. Unlike a client, this asks a server of any role."""
+        if not self.is_running(name) or self.leads(name):
+            return self.is_running(name) and self.accepts(name, "write")
+        number = self.local_event("command").number
+        with OUTPUT.discarded():
+            return self.system.stepper.appends_at_once(name, server_of(self.servers[name]), number)
 
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
         if not self.accepts(name, operation.operation):

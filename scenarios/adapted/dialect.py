@@ -21,7 +21,7 @@ from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
 from scenarios.adapted.portable import short_name
 from scenarios.adapted.replay import AdaptedReplayer
-from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has
+from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has, TakesCommands
 from scenarios.language import terms, tree
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
@@ -34,7 +34,7 @@ from scenarios.runner.dialect import Handlers
 
 @frozen
 class AdaptedConditions(RaftConditions):
-    """Evaluates `has` and `lacks` too."""
+    """Evaluates `has`, `lacks` and `takes commands` too."""
 
     @property
     def _cluster(self) -> AdaptedCluster:
@@ -60,6 +60,10 @@ class AdaptedConditions(RaftConditions):
                 if index is not None and field is not None and (last := self.state.read(name, field)) < index:
                     return f"{name} has {operation} at index {index}, and has {atom.stage} only up to {last}"
         return None
+
+    def _on_TakesCommands(self, atom: TakesCommands) -> str | None:
+        names = self.resolver.servers(atom.servers)
+        return next((f"{name} takes no command" for name in names if not self._cluster.appends_commands(name)), None)
 
     def _contains(self, atom: terms.Contains, actual: Plain, value: Plain) -> bool:
         if not isinstance(actual, Log) or not isinstance(value, Command):
@@ -113,6 +117,8 @@ class AdaptedRaft(RaftDialect):
             return "requires slow_disks, and this system writes nothing in the background"
         if "confirmed_reads" in needs and self.system.trial.has_lease:
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
+        if "ticks" in needs and not self.system.stepper.counts_ticks:
+            return "requires ticks, and no event of this system lets a part of an election timeout pass"
         return None
 
     def is_of_type(self, message: Message, text: str, wanted: str) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
@@ -81,6 +82,17 @@ def declared_habits(instances: Iterable[Instance]) -> list[str]:
     return [f"declared habit {name}: {habit}" for name, habit in HABITS.items() if name in words]
 
 
+def _merged(reasons: Counter[str]) -> Counter[str]:
+    """Count a file that lacks several features with those that lack only some of them. That is reason enough."""
+    matches = {reason: re.fullmatch("requires (.*), which this system lacks", reason) for reason in reasons}
+    lacking = {reason: set(match[1].split(", ")) for reason, match in matches.items() if match}
+    merged: Counter[str] = Counter()
+    for reason, number in reasons.items():
+        within = (other for other in lacking if lacking[other] <= lacking.get(reason, set()))
+        merged[min(within, key=len, default=reason)] += number
+    return merged
+
+
 def table_of(results: Iterable[FileResult]) -> list[str]:
     """Return the lines of a table of those *results* that belong to the suite, with the reason for each skip.
 
@@ -101,7 +113,7 @@ def table_of(results: Iterable[FileResult]) -> list[str]:
     columns = [one for one in _COLUMNS if one != "known-bug" or any(count[one] for count in rows.values())]
     lines = [f"{'topic':12}" + "".join(f"{_COLUMNS[verdict]:>9}" for verdict in columns)]
     for topic, count in (rows | {"all": sum(rows.values(), Counter())}).items():
-        why = "; ".join(f"{reason} ({number})" for reason, number in reasons.get(topic, Counter()).items())
+        why = "; ".join(f"{reason} ({number})" for reason, number in _merged(reasons.get(topic, Counter())).items())
         lines.append(f"{topic:12}{''.join(f'{count[verdict]:9}' for verdict in columns)}  {why}".rstrip())
     failed = ", ".join(f"{check} ({number})" for check, number in causes.most_common())
     return [*lines, f"failed first: {failed}"] if causes else lines

@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 from checker.model.system import Disconnected
 from checker.raft.adapter.events import FAIL_WRITE
-from checker.raft.view import CANDIDATE, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
+from checker.raft.view import CANDIDATE, FOLLOWER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
 from raftframe.effects import Timer
 from scenarios.adapted import vocabulary as adapted
 from scenarios.adapted.cluster import PATIENCE, READ, AdaptedCluster
@@ -164,7 +164,12 @@ def expire(run: AdaptedRun, statement: raft.Expire) -> None:
     """Let a follower forget its leader, or a leader miss its quorum."""
 
     def objection(name: str) -> str | None:
-        return None if run.cluster.can(name, "expire") else f"{name} has no lease that could expire"
+        cluster = run.cluster
+        if cluster.can(name, "expire"):
+            return None
+        if cluster.system.stepper.counts_ticks and cluster.view(name).role == FOLLOWER and cluster.can(name, "timeout"):
+            return f"the election timer of {name} has run out: it stands with its next tick"
+        return f"{name} has no lease that could expire"
 
     run.cluster.expire(acting(run, statement, statement.servers, objection))
 

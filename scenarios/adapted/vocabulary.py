@@ -37,16 +37,19 @@ FEATURES: Final[Mapping[str, str]] = {
 CONDITIONS: Final[Mapping[str, str]] = {
     "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
     "confirmed_reads": "a leader asks its followers before it answers a read, and relies on no lease",
+    "ticks": "one event lets time pass, and a follower needs several of them for an election timeout",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
     "single_server": "a single voter can lead and commit",
     "repeated_responses": "a second copy of a response reaches the Raft",
+    "guarded_commands": "the event `command` checks the role of its server",
 }
-"""Further words for `requires:`. An adapter's trial shows the first two, and its habits deny the others."""
+"""Further words for `requires:`. An adapter's trial shows the first three, and its habits deny the others."""
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
      | selector+ "lacks" NAME+        -> lacks
+     | selector+ "takes" "commands"   -> takes
 
 elect_by: selector* [voters] [outcome]
 campaign: selector [voters]
@@ -101,6 +104,13 @@ class Has(Condition):
     operations: tuple[str, ...]
 
 
+@frozen
+class TakesCommands(Condition):
+    """`s1 takes commands`: it would append a client's command to its log, whatever its role."""
+
+    servers: Selectors
+
+
 class AdaptedReader(RaftLineReader):
     """Reads one line of a scenario about an adapted Raft."""
 
@@ -130,6 +140,9 @@ class AdaptedReader(RaftLineReader):
         return Has(
             self._servers_only([part for part in parts if isinstance(part, Selector)]), stage, (*names,), span=span
         )
+
+    def _takes(self, span: Span, *servers: Selector) -> TakesCommands:
+        return TakesCommands(self._servers_only(servers), span=span)
 
     def _lacks(self, span: Span, *parts: Any) -> Has:
         found = self._has(span, *parts)
@@ -248,5 +261,6 @@ ADAPTED_RAFT: Final = evolve(
     conditions={
         **ANY_RAFT.conditions,
         ("s1 has x y", "s1 has committed x", "s1 has applied x", "s1 lacks x"): "where the commands of clients are",
+        ("s1 takes commands",): "it would append a command to its log, even if it does not lead",
     },
 )

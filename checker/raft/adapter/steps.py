@@ -168,6 +168,20 @@ class Stepper:
         steps = [self._checked(servers[leader], Local("heartbeat"), beat) for beat in beats]
         return len(self.spread(servers, leader, steps) - {leader}) > len(at_once)
 
+    @cached_property
+    def counts_ticks(self) -> bool:
+        """True if `expire` is made of timer events, and the follower of a first leader takes several before it stands.
+
+        An election timer that fires by one event, perhaps after that of a lease, shows nothing of its restart.
+        """
+        if self.timer is None or "expire" in self.events or len(self.names) < 2:
+            return False
+        servers, (leader, follower) = {name: self.initial(name) for name in self.names}, self.names[:2]
+        self.spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
+        actor, state = self._actors[follower], servers[follower].state
+        found = sequences(self.system, actor, state, self.timer, self._campaigns, MOST_TICKS)
+        return any(length > 2 for length, _, _ in found)
+
     def spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
         """Take the first of *steps* at *name*, and deliver all that follows. Return the servers that got a message."""
         wire: deque[tuple[str, Send]] = deque()
@@ -268,6 +282,14 @@ class Stepper:
                 )
                 found += [joined(step, one) for one in later if appends(one)]
         return tuple(found)
+
+    def appends_at_once(self, name: str, server: AdaptedServer, number: int) -> bool:
+        """Check whether the command *number* would change the log of *server*, whatever its role."""
+        try:
+            steps = self._own(name, server.state, Local(self.events["command"], number))
+        except Exception:  # many Rafts refuse a command so
+            return False
+        return any(self.reader.server(step.state).log != server.view.log for step in steps)
 
     def _expire(self, name: str, server: AdaptedServer) -> Steps:
         """Let an election timeout pass, but start no election: a follower forgets its leader, a leader its quorum."""

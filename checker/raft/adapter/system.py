@@ -281,6 +281,15 @@ class RaftAdapter:
         return original._trial
 
     @cached_property
+    def sticks(self) -> bool:
+        """True if a follower ignores candidates until it stands itself. Settings, as of pre-votes, can change that."""
+        if not self.chosen_settings:
+            return self.trial.sticks
+        with OUTPUT.discarded():
+            result = run_trial(self.with_servers(3).stepper, self.features - {"prevote"})
+        return result.sticks if result.is_whole else self.trial.sticks
+
+    @cached_property
     def background_kinds(self) -> tuple[str, ...]:
         """The events in which a server does its own work. Few Rafts need `timer` for that, and trying it is slow."""
         self.validate()

@@ -25,6 +25,7 @@ from tests.unit.adapter import unusual_rafts
 
 ROOT = Path(__file__).parents[3]
 FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
+SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks"}
 under_test = None
 
 
@@ -51,7 +52,7 @@ def skipped_in(results):
 
 def files_that_need_more(features):
     """Return the files that a usual Raft with only *features* skips. Every other file must run on it."""
-    having = {*features.split(), *CONDITIONS.keys() - {"slow_disks", "confirmed_reads"}}
+    having = {*features.split(), *CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM}
     return {
         f"{path.parent.name}/{path.stem}"
         for path in FILES
@@ -128,7 +129,7 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     )
 
     assert failures_of(results) == {}
-    assert skipped_in(results) == files_that_need_more("persistence" if network == "tcp" else "persistence reordering")
+    assert skipped_in(results) == files_that_need_more(f"persistence ticks {'reordering' * (network != 'tcp')}")
 
 
 SKIPPED_FOR_A_HABIT = {
@@ -195,7 +196,7 @@ def test_each_file_that_repeats_only_responses_or_holds_a_disk_requires_that():
 
 
 def test_the_language_knows_the_opposite_of_each_habit():
-    assert {habit.usual for habit in HABITS.values()} == CONDITIONS.keys() - {"slow_disks", "confirmed_reads"}
+    assert {habit.usual for habit in HABITS.values()} == CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM
 
 
 def fetch_or_skip(example, fetch):
@@ -221,12 +222,12 @@ def test_noraft_only_forgets_the_vote_of_a_leader_that_leaves(run):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["raft", "without_prevote"])
 @pytest.mark.parametrize(("example", "fetch"), [("etcd_raft", "go mod download"), ("raft_rs", "cargo fetch")])
-def test_a_library_in_another_language_passes(run, example, fetch, name):
+def test_a_library_in_another_language_has_only_the_stale_read(run, example, fetch, name):
     fetch_or_skip(example, fetch)
 
     results = run(getattr(pytest.importorskip(f"examples.{example}.adapter"), name))
 
-    assert failures_of(results) == {}
+    assert failures_of(results) == {"reads/repeated_request_confirms_no_read": ["linearizable", "expect"]}
     optional = {"prevote": name == "raft", "joint": example == "etcd_raft"}
     features = " ".join(feature for feature, is_there in optional.items() if is_there)
     features += " reports" * (example == "etcd_raft")
@@ -351,15 +352,15 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
     done = command("raftframe", "run", "portable/clients", "portable/reads", "--system", system, cwd=tmp_path)
 
     assert done.returncode == 0, done.stderr
-    assert re.search(r"^clients +7 +0 +0$", done.stdout, re.M)
-    assert re.search(r"^reads +0 +0 +8  requires reads, which this system lacks \(8\)$", done.stdout, re.M)
+    assert re.search(r"^clients +8 +0 +0$", done.stdout, re.M)
+    assert re.search(r"^reads +0 +0 +16  requires reads, which this system lacks \(16\)$", done.stdout, re.M)
 
 
 @pytest.mark.slow
 def test_pytest_runs_the_suite_by_its_name(tmp_path):
     done = command("pytest", "-q", "portable/clients", f"--scenario-system={small_raft.__file__}:raft", cwd=tmp_path)
 
-    assert "7 passed" in done.stdout, done.stdout + done.stderr
+    assert "8 passed" in done.stdout, done.stdout + done.stderr
 
 
 @pytest.mark.slow

@@ -74,8 +74,13 @@ def test_the_suite_fails_only_for_the_bugs_that_go_test_shows(run):  # noqa: F81
     results = run(adapter.raft)
 
     assert sorted(failures_of(results)) == [
+        "membership/leader_restarts_while_it_leaves",
+        "membership/open_change_stays_out_of_a_snapshot",
+        "reads/round_of_one_read_confirms_no_later_one",
         "reads/slow_heartbeat_confirms_no_read",
+        "snapshots/deposed_leader_has_compacted",
         "snapshots/entries_behind_a_conflicting_snapshot",
+        "snapshots/follower_compacts_unacknowledged_entries",
         "snapshots/late_snapshot",
         "snapshots/snapshot_replaces_a_conflict",
     ]

@@ -1,0 +1,178 @@
+"""The files about timers, settings and pairs of features each fail on a bug, and pass without it."""
+
+from __future__ import annotations
+
+import pytest
+from attrs import evolve
+
+from checker import RaftAdapter
+from checker.raft.adapter.builtin import adapt
+from checker.raft.mutants import find_mutant
+from examples import small_raft
+from raftframe import Options
+from raftframe import effects as fx
+from raftframe.states.base_state import BaseState
+from raftframe.states.follower import FollowerState
+from raftframe.states.leader import LeaderState
+from raftframe.states.pre_candidate import PreCandidateState
+from scenarios.adapted.portable import FOLDER
+from tests.unit.adapter import unusual_rafts
+from tests.unit.adapter.test_portable_suite import run  # noqa: F401  # a fixture
+
+
+@pytest.fixture
+def result_of(run):  # noqa: F811  # the fixture
+    return lambda adapter, name: run(adapter, [FOLDER / f"{name}.scenario"])[name]
+
+
+class ReadsAsAPreCandidate(PreCandidateState):
+    def on_client_read(self, step, command):
+        applied = self.states.app.apply(step.state.app_state, command.operation)
+        return self.reply(step, command, fx.Done(applied.answer))
+
+
+class IgnoresASnapshotThatOmitsIt(FollowerState):
+    def on_install_snapshot(self, step, message):
+        is_listed = message.configuration.is_voter(step.state.identity)
+        return super().on_install_snapshot(step, message) if is_listed else step
+
+
+class NeverGivesATransferUp(LeaderState):
+    def call_off_transfer(self, step):
+        return step
+
+
+class TransfersToAnybody(BaseState):
+    def may_succeed(self, state, server):
+        return True
+
+    def may_campaign(self, state):
+        return True
+
+    def steps_down_when_removed(self, state):
+        return False
+
+
+class StandsAtOnceAndIsHeard(find_mutant("listens_to_the_removed").rules):
+    """Only the first election of a server has pre-votes."""
+
+    def start_pre_vote(self, step):
+        return self.campaign(self.states.become_candidate(step)) if step.state.term else super().start_pre_vote(step)
+
+
+KILLED = {
+    "reads/round_of_one_read_confirms_no_later_one": "counts_earlier_rounds",
+    "reads/leader_deposed_by_a_follower": "reads_at_any_follower",
+    "reads/follower_reads_behind_a_snapshot": "answers_before_it_is_applied",
+    "reads/read_after_a_transfer": "keeps_its_lease_in_a_transfer",
+    "reads/removed_server_confirms_no_read": "reads_without_a_quorum",
+    "reads/learner_confirms_no_read": "reads_without_a_quorum",
+    "reads/precandidate_serves_no_old_data": ReadsAsAPreCandidate,
+    "snapshots/deposed_leader_has_compacted": "snapshots_what_is_not_applied",
+    "membership/added_again_behind_a_snapshot": IgnoresASnapshotThatOmitsIt,
+    "membership/change_behind_a_snapshot_survives": "takes_the_members_of_its_snapshot",
+    "membership/open_change_stays_out_of_a_snapshot": "snapshots_with_uncommitted_members",
+    "membership/leader_restarts_while_it_leaves": "retires_too_early",
+    "membership/removed_server_does_not_disrupt": StandsAtOnceAndIsHeard,
+    "learners/learner_gets_a_snapshot": "sends_entries_it_has_no_more",
+    "learners/learner_does_not_disrupt": "campaigns_as_a_learner",
+    "learners/learner_that_missed_its_promotion_votes": "refuses_to_vote_as_a_learner",
+    "transfer/deposed_during_a_transfer": "keeps_its_transfer_flag",
+    "transfer/successor_crashes": NeverGivesATransferUp,
+    "transfer/successor_needs_a_snapshot": "sends_entries_it_has_no_more",
+    "transfer/transfer_to_a_learner": TransfersToAnybody,
+    "transfer/transfer_to_an_added_server": "never_hands_over",
+    "prevote/precandidates_elect_one_of_them": "refuses_among_pre_candidates",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", KILLED)
+def test_a_file_about_two_features_fails_on_a_mutant(result_of, name):
+    mutant = find_mutant(KILLED[name]) if isinstance(KILLED[name], str) else None
+    needs = (FOLDER / f"{name}.scenario").read_text(encoding="utf-8").partition("requires:")[2].partition("\n")[0]
+    wanted = {option: True for option in ("snapshots", "transfer", "membership", "prevote") if option in needs}
+    wanted |= {"linearizable_reads": True} if "reads" in needs else {}
+    options = evolve(mutant.options if mutant else Options(), **wanted)
+
+    correct = result_of(adapt(options), name)
+    mutated = result_of(adapt(options, mixin=mutant.rules if mutant else KILLED[name]), name)
+
+    assert (correct.verdict, mutated.verdict) == ("pass", "fail")
+    assert mutated.failures[0].check != "setup"
+
+
+class KeepsItsTimerRunning(small_raft.Server):
+    def on_append(self, sender, **message):
+        ticks = self.ticks
+        super().on_append(sender, **message)
+        self.ticks = ticks
+
+
+class TakesCommandsInAnyRole(small_raft.Server):
+    def propose(self, command):
+        if self.role == "leader":
+            return super().propose(command)
+        self.log.append([self.term, command])
+        return self.save()
+
+
+class RaisesUnlessItLeads(small_raft.Server):
+    def propose(self, command):
+        if self.role != "leader":
+            raise RuntimeError("not the leader")
+        super().propose(command)
+
+
+def test_a_follower_that_never_restarts_its_timer_fails(result_of):
+    name = "elections/heartbeat_restarts_the_timer"
+
+    correct, wrong = (result_of(raft, name) for raft in (small_raft.raft, unusual_rafts.adapt(KeepsItsTimerRunning)))
+
+    assert (correct.verdict, wrong.verdict) == ("pass", "fail")
+    assert "the election timer of s2 has run out" in repr(wrong.failures[0].diagnostic)
+
+
+def test_the_file_about_the_timer_is_skipped_if_one_event_is_a_whole_timeout(result_of):
+    assert result_of(adapt(), "elections/heartbeat_restarts_the_timer").reason.startswith("requires ticks")
+
+
+@pytest.mark.parametrize(
+    ("program", "habits", "verdict"),
+    [
+        (RaisesUnlessItLeads, [], "pass"),
+        (TakesCommandsInAnyRole, [], "fail"),
+        (TakesCommandsInAnyRole, ["unguarded_commands"], "skip"),
+    ],
+)
+def test_a_follower_may_refuse_a_command_in_any_way_but_not_append_it(result_of, program, habits, verdict):
+    raft = unusual_rafts.adapt(program, habits=habits)
+
+    assert result_of(raft, "clients/only_a_leader_takes_commands").verdict == verdict
+
+
+class SendsNothingBeyondItsLimit(small_raft.Server):
+    limit = 100
+
+    def entries_behind(self, index):
+        entries = super().entries_behind(index)
+        return entries if len(entries) <= self.limit else []
+
+
+class SendsNothingBeyondTwo(SendsNothingBeyondItsLimit):
+    limit = 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("limits", "verdict"), [([100], "pass"), ([100, 2], "fail")])
+def test_a_file_for_each_setting_names_the_value_with_which_it_fails(result_of, limits, verdict):
+    programs = {100: SendsNothingBeyondItsLimit, 2: SendsNothingBeyondTwo}
+    raft = RaftAdapter(
+        lambda names, limit: small_raft.cluster(names, programs[limit]),
+        server=small_raft.server,
+        settings={"limit": limits},
+    )
+
+    result = result_of(raft, "replication/backlog_under_each_setting")
+
+    assert (result.verdict, "--setting limit=2" in repr(result.failures)) == (verdict, verdict == "fail")
