@@ -9,7 +9,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.errors import UsageError
-from checker.model.live import SupportsSettings
+from checker.model.live import SupportsSettings, SupportsSizes
 from checker.model.system import System
 from checker.traces.trace import Trace
 
@@ -38,7 +38,8 @@ class TraceVariant:
         if len(" ".join(f"{name}={value}" for name, value in settings.items())) != len(text):
             raise UsageError(f"the run has the settings {text}, which the system no longer offers")
         is_resized = len(trace.actors) != len(system.actors) and hasattr(system, "with_servers")
-        return cls(len(trace.actors) if is_resized else None, settings)
+        spares = len(system.actors) - system.sizes[0] if isinstance(system, SupportsSizes) and system.sizes else 0
+        return cls(len(trace.actors) - spares if is_resized else None, settings)
 
     def applied_to(self, system: Any) -> Any:  # Any: a system with the optional methods that the variant needs
         """Return this variant of *system*."""

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable, Sequence
 from random import Random
 
+from checker.model.properties import Property
 from checker.model.system import EventKind, State
 from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
 from checker.raft.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSystem
+from checker.raft.unbounded.cluster import ResizableCluster
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.marks import OPTIONS_OF_MARKS
 from checker.raft.view import LEADER, ServerView, has_majority
@@ -35,6 +37,10 @@ class BuiltinGuide(RaftGuide):
             first_of_budget.setdefault(system.requests[kind].budget if system.requests else "", kind)
         self.demands = [*first_of_budget.values()]
         self.tests_recovery = bool(self.demands)
+
+    def own_properties(self) -> Sequence[Property]:
+        """Return the promised properties, if the cluster has other sizes."""
+        return self._system.promised if isinstance(self._system, ResizableCluster) else ()
 
     def is_serving(self, server: int, view: ServerView) -> bool:
         """A removed leader must step down, unless the option lets it stay."""

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from importlib import import_module
+from typing import Any
 
+from checker.errors import UsageError
 from checker.model.properties import Property, Reason, StepRule
 from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as standard
 from checker.raft.client_history import linearizable
+from checker.raft.features import SIZES
 from checker.raft.mutants.elections import leads_by_a_majority
 from checker.raft.mutants.liveness import leader_gives_no_pre_vote, transfer_is_quiet
 from checker.raft.mutants.membership import (
@@ -31,24 +34,60 @@ _LEADER = frozenset({Role.LEADER})
 
 
 def open_cluster(
-    states: StandardStateMap, *, servers: int = 3, operations: Mapping[str, Hashable], lost_disks: bool = False
+    states: StandardStateMap, *, servers: int | None = 3, operations: Mapping[str, Hashable], lost_disks: bool = False
 ) -> RaftSystem:
     """Return a cluster of *servers* with the rules in *states*, in which everything can happen that its options allow.
 
     *operations* are those of its clients, by their text. With the option `membership`, two spare servers wait to be
-    added. With *lost_disks*, a server can come back with an empty disk.
+    added. With *lost_disks*, a server can come back with an empty disk. If *servers* is None, the cluster has three,
+    and each sampled run draws its own number.
     """
+    if servers is None:
+        return ResizableCluster(states, operations, lost_disks=lost_disks)
+    return RaftSystem(states, lost_disks=lost_disks, **_open_arguments(states, servers, operations))
+
+
+def _open_arguments(states: StandardStateMap, servers: int, operations: Mapping[str, Hashable]) -> dict[str, Any]:
     members = [f"s{number}" for number in range(1, servers + 1)]
     spares = [f"s{servers + number}" for number in range(1, SPARES + 1)] if states.options.membership else []
-    return RaftSystem(
-        states,
-        servers=servers,
-        operations=tuple(operations.values()),
-        requests=tuple(open_requests(states, operations)),
-        orders=tuple(open_orders(states.options, members, spares)),
-        joining=spares,
-        lost_disks=lost_disks,
-    )
+    return {
+        "servers": servers,
+        "operations": tuple(operations.values()),
+        "requests": tuple(open_requests(states, operations)),
+        "orders": tuple(open_orders(states.options, members, spares)),
+        "joining": spares,
+    }
+
+
+class ResizableCluster(RaftSystem):
+    """An open cluster that can be made in other sizes. Without *servers*, sampled runs draw them. Spares are extra."""
+
+    def __init__(
+        self,
+        states: StandardStateMap,
+        operations: Mapping[str, Hashable],
+        *,
+        servers: int | None = None,
+        lost_disks: bool,
+    ) -> None:
+        super().__init__(states, lost_disks=lost_disks, **_open_arguments(states, servers or SIZES[0], operations))
+        self.sizes: Sequence[int] = SIZES if servers is None else ()
+        self._operations_by_text = dict(operations)
+
+    def with_servers(self, count: int) -> ResizableCluster:
+        """Return the same cluster with *count* servers. Raise UsageError if it would have none."""
+        if count < 1:
+            raise UsageError(f"a cluster has at least one server, not {count}")
+        return ResizableCluster(self.states, self._operations_by_text, servers=count, lost_disks=self.lost_disks)
+
+    def with_fixed_size(self) -> ResizableCluster:
+        """Return the same cluster, for which sampled runs draw no other number of servers."""
+        return self.with_servers(len(self.configuration.voters))
+
+    @cached_property
+    def promised(self) -> tuple[Property, ...]:
+        """The promised properties. Some read this cluster, so a search replaces these very objects in another size."""
+        return _promised_by(self)
 
 
 def open_requests(
@@ -102,6 +141,10 @@ def _changes(members: Sequence[str], spares: Sequence[str]) -> Iterator[Change]:
 
 def promised_properties(system: RaftSystem) -> tuple[Property, ...]:
     """Return the default properties, and those that hold with the options of *system* and show a bug earlier."""
+    return system.promised if isinstance(system, ResizableCluster) else _promised_by(system)
+
+
+def _promised_by(system: RaftSystem) -> tuple[Property, ...]:
     options = system.states.options
     further: list[tuple[object, Property]] = [
         (True, leads_by_a_majority),

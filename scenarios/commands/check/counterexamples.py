@@ -113,7 +113,9 @@ def scenario_of_raft(
 
     *properties* is None for a run that never ends. Raise ValueError if no scenario can show the run.
     """
-    parts = plain_parts(len(system.actors), system.states, find_application(headers["app"])[1], headers)
+    drawn = failure.space.system
+    servers = len(drawn.configuration.voters if isinstance(drawn, RaftSystem) else system.actors)
+    parts = plain_parts(servers, system.states, find_application(headers["app"])[1], headers)
     spares = tuple(str(actor) for actor in failure.space.system.actors if actor not in parts.servers)
     parts = evolve(parts, joining=spares, are_spares_running=True)
     setup = BuiltInRaft(evolve(parts, commands=tuple(commands), delivers_twice=network == "ever-sent"))

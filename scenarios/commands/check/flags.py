@@ -128,7 +128,8 @@ class CheckOptions:
         (), "--limit NAME=N", SIZE, "Stop early: time (seconds; without --bound 30), memory (MiB), states or depth.",
         searches=BOUNDED, only_if=_ends_at_a_count, is_common=True)
     servers: int | None = _flag(
-        None, "--servers N", RUNS, "Number of servers (default 3).", type=_COUNT, sources=NO_SCENARIO, is_common=True)
+        None, "--servers N", RUNS, "Number of servers (default 3; without --bound, each run draws 2 to 5).",
+        type=_COUNT, sources=NO_SCENARIO, is_common=True)
     network: str | None = _flag(
         None, "--network KIND", RUNS, "Order of messages: unordered (default), fifo, ever-sent or tcp.", type=NETWORK,
         searches=NO_RECOVERY, only_if=lambda kind: kind != "unordered", sources=NO_SCENARIO, is_common=True)

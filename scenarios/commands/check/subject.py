@@ -225,7 +225,8 @@ def _with_clients(options: CheckOptions, plain: Any) -> Any:  # Any: a RaftSyste
 
         operations |= default_read(plain.states, find_application(app)[1], operations)
         lost_disks = options.lost_disks or "wipes" in named
-        return open_cluster(plain.states, servers=servers, operations=operations, lost_disks=lost_disks)
+        size = options.servers if options.searches & SearchKind.SAMPLED else servers
+        return open_cluster(plain.states, servers=size, operations=operations, lost_disks=lost_disks)
     if not options.operations:
         return plain
     requests = [Request("c1", operation, text) for text, operation in operations.items()]

@@ -151,3 +151,33 @@ def test_a_named_size_of_three_stays_also_in_another_process():
 
     assert small_raft.raft.sizes
     assert pinned.sizes == pinned.with_settings({}).sizes == pickle.loads(pickle.dumps(pinned)).sizes == ()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("flags", "sizes"),
+    [((), [2, 3, 4, 5]), (("--servers", "3"), [3]), (("--invariant", "own.py:anything"), [3, 4, 5])],
+)
+def test_the_built_in_raft_draws_its_size_unless_it_is_named(call, flags, sizes):
+    Path("own.py").write_text("def anything(servers):\n    return True\n", encoding="utf-8")
+
+    code, out, _errors = call("check", "--runs", "20", "--json", *flags)
+
+    assert (code, json.loads(out)["sampling"]["sizes"]) == (0, sizes)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("flags", "spares"), [((), 0), (("--option", "membership=on"), 2)])
+def test_the_files_of_the_built_in_raft_have_the_size_of_the_failure(call, flags, spares):
+    text = f"def last_is_empty(states):\n    return not states.get('s{4 + spares}')\n"
+    Path("few.py").write_text(text, encoding="utf-8")
+    files = "--write", "found.scenario", "--trace", "found.json"
+
+    code, _out, errors = call("check", "--runs", "200", "--invariant", "few.py:last_is_empty", *flags, *files)
+
+    servers = len(json.loads(Path("found.json").read_text(encoding="utf-8"))["actors"]) - spares
+    assert (code, servers > 3) == (1, True), errors
+    assert f"servers: {servers}\n" in Path("found.scenario").read_text(encoding="utf-8")
+    for words in (("run", "found.scenario"), ("replay", "found.json")):
+        code, out, _errors = call(*words)
+        assert (code, "last_is_empty" in out) == (1, True)
