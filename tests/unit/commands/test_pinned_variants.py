@@ -103,7 +103,7 @@ def test_the_explorer_takes_the_settings_of_the_flag():
         (("run", "case.scenario", "--setting", "checks=flase"), "did you mean 'false'"),
         (("run", ".", "--setting", "check=false"), "did you mean 'checks'"),
         (("run", "case.scenario", "--setting", "checks"), "is not NAME=VALUE"),
-        (("replay", "plain.scenario", "--setting", "checks=false"), "the built-in Raft has `options:`"),
+        (("replay", "plain.scenario", "--setting", "checks=false"), "this file takes `options:`"),
         (("explore", "--setting", "checks=false"), "--setting needs a system of your own"),
         (("explore", *SYSTEM, "--setting", "check=false"), "did you mean 'checks'"),
     ],
