@@ -17,6 +17,7 @@ import sysconfig
 import types
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from threading import get_ident
 from typing import Any, Final
 
@@ -92,6 +93,13 @@ def redirect_method(kind: type, name: str, replacement: Function) -> Function:
     real: Function = getattr(kind, name)
     setattr(kind, name, _switch(real, replacement))
     return real
+
+
+def redirect_c_method(kind: type, name: str, replacement: Function) -> None:
+    """Redirect a method of a C class. *replacement* gets the original method first, and then the object."""
+    namespace = namespace_of(kind)
+    namespace[name] = _switch(namespace[name], partial(replacement, namespace[name]))
+    _c_function("PyType_Modified", None, ctypes.py_object)(kind)
 
 
 def redirect_class_method(kind: type, name: str, replacement: Function) -> None:

@@ -9,6 +9,7 @@ import datetime
 import errno
 import math
 import operator
+import queue
 import select
 import threading
 import time
@@ -17,7 +18,15 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
-from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_class_method, referrers
+from checker.objects.ground.redirects import (
+    RUNNING,
+    Function,
+    original,
+    redirect,
+    redirect_c_method,
+    redirect_class_method,
+    referrers,
+)
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.disk import fail
 from checker.objects.world.refusals import REPLACE, refusal
@@ -78,6 +87,8 @@ def install() -> None:
     redirect(time.sleep, _sleep)
     redirect(select.select, _select)
     redirect(threading.Condition.wait, _wait)
+    redirect_c_method(type(threading.Lock()), "acquire", _acquire)
+    redirect_c_method(queue.SimpleQueue, "get", _get)
     methods = {"now": _now, "utcnow": _utcnow, "today": _today}
     for found in referrers(datetime.datetime, datetime.date):  # such as `default_factory=datetime.now`
         if type(found) is types.BuiltinFunctionType and found.__name__ in methods:
@@ -129,3 +140,17 @@ def _wait(condition: threading.Condition, timeout: float | None = None) -> Any:
     if timeout is not None:
         RUNNING.node.sleep(timeout)
     return original(threading.Condition.wait)(condition, None if timeout is None else 0)
+
+
+def _acquire(real: Function, lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
+    if blocking and 0 < timeout <= threading.TIMEOUT_MAX and lock.locked():
+        RUNNING.node.sleep(timeout)
+        return False
+    return real(lock, blocking, timeout)
+
+
+def _get(real: Function, items: Any, block: bool = True, timeout: float | None = None) -> Any:
+    if block and timeout is not None and timeout > 0 and items.empty():
+        RUNNING.node.sleep(timeout)
+        raise queue.Empty
+    return real(items, block, timeout)
