@@ -7,9 +7,11 @@ TypeError. `thaw` makes an ordinary, mutable copy again.
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import isnan
 from typing import Any, Final, NoReturn
 
 ATOMS: Final = frozenset({int, str, bytes, bool, float, type(None), complex, type(Ellipsis), range})
+_SELF_EQUAL: Final = ATOMS - {float}
 
 
 def _refuse(self: Any, *_given: Any, **_named: Any) -> NoReturn:
@@ -70,18 +72,23 @@ class FrozenSet(frozenset[Any]):
 
 
 def freeze(thing: Any, other: Callable[[Any], Any]) -> Any:
-    """Return an immutable copy of *thing*. Parts that are no collections of Python become `other(part)`."""
+    """Return an immutable copy of *thing*. Parts that are no collections of Python become `other(part)`.
+
+    So does a NaN, which would differ from its own copy.
+    """
     kind = type(thing)
-    if kind in ATOMS:
+    if kind in _SELF_EQUAL or (kind is float and not isnan(thing)):
         return thing
     if kind is tuple:
         return tuple([freeze(one, other) for one in thing])
     if kind is list:
-        return FrozenList([one if type(one) in ATOMS else freeze(one, other) for one in thing] if thing else ())
+        return FrozenList([one if type(one) in _SELF_EQUAL else freeze(one, other) for one in thing] if thing else ())
     if kind is dict:
         if not ATOMS.issuperset(map(type, thing)):
             return FrozenDict({freeze(name, other): freeze(value, other) for name, value in thing.items()})
-        return FrozenDict({name: one if type(one) in ATOMS else freeze(one, other) for name, one in thing.items()})
+        return FrozenDict(
+            {name: one if type(one) in _SELF_EQUAL else freeze(one, other) for name, one in thing.items()}
+        )
     if kind is set or kind is frozenset:
         return (FrozenSet if kind is set else frozenset)([freeze(one, other) for one in thing])
     return other(thing)

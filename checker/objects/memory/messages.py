@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import pickle
 from collections.abc import Callable
 from enum import Enum
@@ -115,7 +116,7 @@ class Deliveries:
 
 
 def _pack_object(thing: Any, *, is_lazy: bool = False) -> Any:
-    if isinstance(thing, float):
+    if isinstance(thing, float) and not math.isnan(thing):
         return float(thing)  # another node's clock says nothing about this one's
     if isinstance(thing, type) or (_may_be_constant(type(thing)) and is_constant(thing)):
         return thing
