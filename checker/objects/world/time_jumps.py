@@ -10,8 +10,10 @@ file, or in a message that will come back.
 
 from __future__ import annotations
 
+import math
 import types
 from collections.abc import Iterable, Iterator
+from datetime import timedelta
 from typing import Any, Final
 
 from attrs import frozen
@@ -33,11 +35,13 @@ PLAIN_TIME_GAP: Final = (
     "the code keeps a time as a date, a rounded number or a text, or in a file, so states that differ only in how long "
     "ago it was counted as one: the budget time_jumps tries a later time, and so do timers and events with a budget"
 )
+_FAR_GAP: Final = "the code has a deadline that is more than a year away, and no time jump is so long"
 MARGIN_S: Final = 0.001  # beyond a deadline, so that both `>` and `>=` see it
 LONG_S: Final = 366 * DAY_S
 MAX_AMOUNTS: Final = 32
 MAX_FREE_SLEEPS: Final = 4  # of a node with a plain time: each later one would make new states for ever
 _SET_BACK_S: Final = 5 * DAY_S  # before the earliest time that a node has kept from before a power failure
+_FACTORS: Final = (10**3, 10**6, 10**9)  # between seconds and smaller units
 _CLOCK_NAMES: Final = frozenset(
     {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "perf_counter_ns", "now", "utcnow"}
 )
@@ -60,6 +64,10 @@ def jump(node: Node) -> None:
     distances = {time - node.now for time in _of_clock(node, times, 0)}
     distances |= {time + node.lead_s - node.now for time in _of_clock(node, times, node.lead_s)}
     durations = {number for thing in things for number in _durations_of(thing)}
+    instants = [PlainTime(float(thing)) for thing in things if isinstance(thing, Instant) and thing < math.inf]
+    near = {*_of_clock(node, instants, 0), *_of_clock(node, instants, node.lead_s)}
+    if any(one.seconds not in near for one in instants) or any(length >= LONG_S for length in distances | durations):
+        node.gaps.add(_FAR_GAP)
     deadlines = distances | {start + length for start in (0.0, *distances) for length in durations}
     amounts = sorted({round(deadline + MARGIN_S, 6) for deadline in deadlines if 0 <= deadline < LONG_S - 1})
     if len(amounts) > MAX_AMOUNTS:
@@ -122,11 +130,17 @@ def _durations_of(thing: Any) -> Iterator[float]:
             if not _CLOCK_NAMES.isdisjoint(names):
                 spaces = [function.__globals__, attributes(thing), *map(vars, classes)]
                 values = [space[name] for space in spaces for name in names if name in space]
-                yield from _seconds([*values, *(value for code in codes for value in code.co_consts)])
+                values += [value for code in codes for value in code.co_consts]
+                yield from _seconds(values, counts_nanoseconds=any(name.endswith("_ns") for name in names))
 
 
-def _seconds(values: list[Any]) -> Iterator[float]:
-    for value in values:
-        seconds = value.total_seconds() if type(value).__name__ == "timedelta" else value
-        if type(seconds) in (int, float) and 0 < seconds < LONG_S:
-            yield float(seconds)
+def _seconds(values: list[Any], *, counts_nanoseconds: bool) -> Iterator[float]:
+    """Yield the durations that *values* may mean. If 1000 is among them, the others may be milliseconds."""
+    yield from (value.total_seconds() for value in values if type(value) is timedelta and value > timedelta())
+    numbers = [value for value in values if type(value) in (int, float) and 0 < value < math.inf]
+    factors = [factor for factor in _FACTORS if factor in numbers]
+    units = [10**9 / factor for factor in (1, *factors)] if counts_nanoseconds else []
+    for number in numbers:
+        if number < (LONG_S if factors or units else START / 2):  # a larger one is a moment, or has another unit
+            yield float(number)
+        yield from (number / unit for unit in (*factors, *units) if MARGIN_S <= number / unit < LONG_S)

@@ -239,3 +239,50 @@ def test_a_jump_ends_a_lease_that_only_sql_knows():
 
     assert "time_jumps=1" in search(Lease).not_explored
     assert search(Lease, time_jumps=1).violations[0].trace.schedule[0] == "time_jump it (90.001 s)"
+
+
+class WindowInMilliseconds:
+    def __init__(self):
+        self.heard, self.is_late = int(time.time() * 1000), False
+
+    def look(self):
+        self.is_late = 30_000 < time.time() * 1000 - self.heard < 60_000
+
+
+class WindowInNanoseconds:
+    def __init__(self):
+        self.heard, self.is_late = time.monotonic_ns(), False
+
+    def look(self):
+        self.is_late = 5_000_000_000 < time.monotonic_ns() - self.heard < 6_000_000_000
+
+
+class StoredCertificate:
+    def __init__(self):
+        self.until, self.is_late = time.time() + timedelta(days=800).total_seconds(), False
+
+    def look(self):
+        self.is_late = time.time() > self.until
+
+
+class NamedCertificate:
+    def __init__(self):
+        self.issued, self.is_late = time.time(), False
+
+    def look(self):
+        self.is_late = time.time() - self.issued > 800 * 86_400
+
+
+def search_with_a_jump(kind):
+    system = ObjectSystem(["a"], lambda name, node: kind(), events={"look": kind.look})
+    return check(system, properties=[lambda nodes: not nodes["a"].is_late], bounds=Bounds({"look": 1, "time_jumps": 1}))
+
+
+@pytest.mark.parametrize("kind", [WindowInMilliseconds, WindowInNanoseconds])
+def test_a_jump_ends_in_a_window_that_has_a_smaller_unit(kind):
+    assert search_with_a_jump(kind).verdict == "fail"
+
+
+@pytest.mark.parametrize("kind", [StoredCertificate, NamedCertificate])
+def test_a_pass_names_a_deadline_that_no_jump_reaches(kind):
+    assert "more than a year away" in search_with_a_jump(kind).not_explored
