@@ -173,8 +173,10 @@ class Assembler:
             found = re.compile(rf"{re.escape(kind)}( +at(?= ))?(?= |$)").match(text, start)
             if found is None:
                 continue
-            first = unquoted(next((one[0] for one in words_in(text, found.end())), ""))
+            written = next((one[0] for one in words_in(text, found.end())), "")
+            first = unquoted(written)
             has_servers = words.is_open or first.startswith("$") or words.selector_kind(first) in ("server", "role")
+            has_servers |= first != written and first in words.actors  # in quotes, `"all"` is an actor
             if (verb is None and not words.is_open) or (has_servers and reader.fits("actors", found.end())):
                 return kind, found.end()
         return None

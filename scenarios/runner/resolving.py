@@ -207,4 +207,4 @@ def selector_text(selector: terms.Selector) -> str:
     """Return *selector* as a scenario writes it."""
     if selector.kind == "variable":
         return f"${selector.name}"
-    return "*" if selector.name == "all" else selector.name
+    return "*" if (selector.name, selector.kind) == ("all", "group") else selector.name

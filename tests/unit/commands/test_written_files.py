@@ -439,3 +439,9 @@ def test_a_step_that_is_not_deterministic_is_written_as_a_search(call):
     sys.path.insert(0, str(Path.cwd()))
     with pytest.raises(AssertionError, match="deterministic_step"):
         runpy.run_path("test_impure.py")["test_deterministic_step"]()
+
+
+def test_an_event_with_the_name_of_a_verb_at_an_actor_with_the_name_of_a_group(call):
+    module = module_with(OBJECTS, ACTORS=("all", "others"), KIND="deliver", MESSAGES=["x"], CHOICES=["a", "b"])
+
+    assert_both_repeat(call, module, "--bound", "deliver=1")
