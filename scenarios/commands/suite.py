@@ -27,6 +27,7 @@ body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem; overflow-wrap: anyw
 h1 { font-size: 1.3rem } h2 { font-size: 1.1rem; margin: 2rem 0 .3rem; color: light-dark(#b3261e, #ff8a80) }
 pre { padding: .5rem .8rem; background: #8882; white-space: pre-wrap } summary { cursor: pointer; margin-top: .8rem }
 """
+_TITLES: Final = {"action": "a line cannot be carried out", "setup": "the system cannot be made"}
 
 
 @frozen
@@ -147,7 +148,7 @@ def _index_page(
     for group in groups_of(results):
         first, *others = group.instances
         assert first.cause is not None
-        body += [f"<h2>{escaped(group.check)} ({len(group.instances)})</h2>"]
+        body += [f"<h2>{escaped(_TITLES.get(group.check, group.check))} ({len(group.instances)})</h2>"]
         body += [
             f"<p>{escaped(without_states(first.cause.violation.reason))}</p>",
             f"<p>The shortest run: {link(first)}</p>",

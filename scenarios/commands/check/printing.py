@@ -97,7 +97,10 @@ def print_report(report: Report, options: CheckOptions, system: System) -> None:
         pace = f"{report.seconds:.2f} s; in an earlier run,"
     if options.seed is not None:
         pace = f"{report.seconds:.2f} s;"
-    click.echo(f"  {pace} the implementation ran {counted(report.distinct_steps, 'distinct step')}")
+    if options.seed is not None and not report.distinct_steps:  # only complete searches count them
+        click.echo(f"  {report.seconds:.2f} s")
+    else:
+        click.echo(f"  {pace} the implementation ran {counted(report.distinct_steps, 'distinct step')}")
     if report.reduced_by and options.seed is None:
         click.echo(f"  reduced by {', '.join(report.reduced_by)}: the counts are those of the reduced space")
     if not report.shortest and (report.violations or report.reached is not None):
