@@ -114,8 +114,9 @@ class Unhurried(small_raft.Server):
     """A legal Raft that sends one entry at a time, and only with its heartbeats."""
 
     def propose(self, command):
-        self.log.append([self.term, command])
-        self.save()
+        if self.role == "leader":
+            self.log.append([self.term, command])
+            self.save()
 
     def entries_behind(self, index):
         return self.log[index : index + 1]

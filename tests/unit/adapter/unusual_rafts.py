@@ -63,8 +63,9 @@ class AsksInTurn(Server):
         self.go_on()
 
     def propose(self, command):
-        self.log.append([self.term, command])
-        self.save()
+        if self.role == "leader":
+            self.log.append([self.term, command])
+            self.save()
 
     def receive(self, sender, message):
         super().receive(sender, message)
