@@ -140,11 +140,11 @@ def check_scenario(text: str, *, beside: str | Path) -> None:
     Its paths are relative to the folder of the file *beside*, which is usually `__file__`.
     """
     __tracebackhide__ = True  # pytest then shows the test, not this function
-    loaded = load_to_run(Path(beside).with_suffix(".scenario"), text=text)
+    loaded = load_to_run(f"{beside} (scenario)", text=text)
     if loaded.errors:
         raise AssertionError(render_all(loaded.errors))
     for instance in loaded.instances:
-        result = run_instance(instance, text=text)
+        result, _ = execute_instance(instance, Sources({loaded.path: split_lines(text)}, is_on_disk=False), HANDLERS)
         if result.verdict not in (Verdict.PASS, Verdict.KNOWN_BUG):
             raise AssertionError("\n".join(result.failure_texts()) or f"{result.verdict}: {result.reason}")
 

@@ -27,6 +27,7 @@ class Sources:
     """The lines of the files of a scenario."""
 
     texts: dict[str, list[str]] = field(factory=dict)
+    is_on_disk: bool = True  # else no command can run the scenario again
 
     def line(self, span: Span) -> str:
         """Return the line of *span*, or an empty text if the file cannot be read."""
@@ -74,7 +75,7 @@ class Reporter:
         notes += extra
         notes += self._changed_by(label)
         notes += self._last_steps(since, until)
-        notes.append(self.reproduce(chain[-1].span.line if chain else span.line))
+        notes += [self.reproduce(chain[-1].span.line if chain else span.line)] if self.sources.is_on_disk else []
         marked = mark if mark is not None and mark.line == span.line else span
         source = self.sources.line(marked)
         return Diagnostic(
