@@ -70,6 +70,14 @@ def test_the_index_page_links_to_the_page_of_each_failure(call, source, form):
     assert "election_restriction (2)" in page and "1 passed" in page and "<b>" not in page
 
 
+def test_the_index_page_says_in_words_that_a_line_could_not_run(call):
+    Path("a.scenario").write_text("scenario: a\n\ndeliver RequestVote\n")
+
+    call("run", "a.scenario", "--html", "index.html")
+
+    assert "<h2>a line cannot be carried out (1)</h2>" in Path("index.html").read_text()
+
+
 def test_a_terminal_shows_how_many_files_are_done(call, source, monkeypatch):
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
 
