@@ -68,7 +68,7 @@ def summary(report: ReportFacts, bounds: str) -> str:
         return f"found without bounds, after {sampling.runs:,} sampled runs; seed {sampling.seed} repeats it"
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
-        doubt = "this is no proof" if report.verdict == "pass" else _shortfall(sampling)
+        doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
         return f"nothing was found in {report.seconds:.0f} s without bounds{ending}; {doubt}"
     bounds = bounds or "its bounds"
     if report.decided_by is not None:
@@ -86,7 +86,8 @@ def summary(report: ReportFacts, bounds: str) -> str:
     return f"{space}, {size}, depth {report.depth}{searched}"
 
 
-def _shortfall(sampling: Sampling) -> str:
+def shortfall(sampling: Sampling) -> str:
+    """Return why the sampled runs are too little for a pass."""
     match sampling.shortfall:
         case Shortfall.FEW_RUNS:
             return f"{_counted(sampling.runs, 'run')} ended, and a pass needs {LEAST_RUNS}"
@@ -123,20 +124,21 @@ def next_step(report: ReportFacts) -> str | None:
     if report.verdict != "unknown":
         return None
     if report.sampling is not None:
-        return _next_without_bounds(report, report.sampling)
+        return next_without_bounds(report, report.sampling)
     return next(
         (_NEXT_STEPS[limit] for limit in reversed(report.limits_hit) if limit in _NEXT_STEPS), "lower a --bound"
     )
 
 
-def _next_without_bounds(report: ReportFacts, sampling: Sampling) -> str:
+def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str = "--limit time=SECONDS") -> str:
+    """Return what to try after too few sampled runs. *limit* is how the user asks for more."""
     if sampling.shortfall is Shortfall.NO_SUCCESS:
         return "see why a command fails, with `raftframe run portable/clients`"
     if sampling.shortfall is Shortfall.NO_EVENT:
         return "give the system an event that is possible in its initial state"
     if "max_memory_bytes" in report.limits_hit:
         return "raise --limit memory, or find what the checked code keeps from one run to the next"
-    more_time = "give it more time, with --limit time=SECONDS"
+    more_time = f"give it more time, with {limit}"
     if sampling.slowest is None or "interrupted" in report.limits_hit:
         return more_time
     rate, (place, share) = sampling.events / report.seconds, sampling.slowest

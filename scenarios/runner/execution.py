@@ -220,7 +220,8 @@ def _verdict(run: AnyRun) -> tuple[Verdict, str, tuple[Failure, ...]]:
 def _why_undecided(run: AnyRun) -> str:
     """Return which checks have reached a limit without an answer, or an empty text."""
     cut = [one for one in run.explorations if not one.complete and one.sampled_runs is None and not one.has_failed]
-    return ", ".join(f"`{one.name}` (line {one.line}) was cut by {one.cut_by}" for one in cut) or run.undecided
+    reasons = (f"`{one.name}` (line {one.line}) {one.doubt or f'was cut by {one.cut_by}'}" for one in cut)
+    return ", ".join(reasons) or run.undecided
 
 
 def _problem_with(known_bug: KnownBug, run: AnyRun) -> str | None:

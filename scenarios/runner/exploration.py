@@ -185,6 +185,10 @@ class Plan:
             "prune": self.prune,
         }
 
+    def runs(self) -> int | None:
+        """Return the number of `limit runs`. If the system has a budget of that name, the line is about the budget."""
+        return None if "runs" in self.run.instance.vocabulary.budgets.values() else self.limits.get("runs")
+
     def cuts(self) -> Limits:
         """Return the limits that stop the search early."""
         return Limits(
@@ -197,6 +201,8 @@ class Plan:
         self, goal: Predicate | None, progress: ProgressCallback | None = None, stop: Callable[[], bool] = never_stop
     ) -> Report:
         """Return the report of the search. Raise ActionError if no event is possible: one state proves nothing."""
+        if self.runs() is not None:
+            raise ActionError("`limit runs` is for an `explore` without `vary`, and this search is complete: remove it")
         arguments = self.arguments()
         if not arguments["initial"].channels and not self.local and "disconnect" not in self.kinds:
             example = name_in_line(next(iter(self.run.instance.vocabulary.budgets)))

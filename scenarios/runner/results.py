@@ -113,10 +113,11 @@ class Exploration:
     notes: tuple[str, ...] = ()
     sampled_runs: int | None = None  # of a search without bounds, which passes without being complete
     has_failed: bool = False  # it has found a violation, which may have ended it
+    doubt: str | None = None  # why a search without bounds has not passed, and what to try
 
     def as_json(self) -> _Json:
         """Return plain values for JSON."""
-        return asdict(self, filter=lambda attribute, _value: attribute.name != "has_failed")
+        return asdict(self, filter=lambda attribute, _value: attribute.name not in ("has_failed", "doubt"))
 
 
 @frozen(kw_only=True)

@@ -11,9 +11,11 @@ from checker.errors import UsageError
 from checker.explore import Counterexample, Unbounded, check
 from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, LocalEvent
 from checker.model.system import Bounds
+from checker.search import wording
 from checker.search.phases.report import SampledReport
 from scenarios.language import tree
 from scenarios.language.text import name_in_line
+from scenarios.language.vocabulary import SEARCH_LIMITS
 from scenarios.runner import exploration
 from scenarios.runner.errors import ActionError
 from scenarios.runner.run import AnyRun
@@ -33,7 +35,7 @@ def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     system, stopped = arguments["system"], plan.stopped()
     running = [actor for name, actor in run.setup.actors.items() if name not in stopped]
     local = [(kind.name, actor) for kind in system.local_kinds for actor in running] if stopped else None
-    others = ("time", "depth", "steps", "states", *run.instance.vocabulary.limits)
+    others = (*SEARCH_LIMITS, *run.instance.vocabulary.limits)
     budgets = {kind.budget for kind in system.local_kinds}
     bounds = {name: count for name, count in plan.limits.items() if name in budgets or name not in others}
     known = {*budgets, *FAULTS[run.setup.network]}  # the file may have another network than the settings
@@ -67,7 +69,9 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     plan.temporal.clear()
     milliseconds = plan.limits.get("time")
     limits = evolve(plan.cuts(), states=plan.limits.get("states"), time_s=milliseconds and milliseconds / 1000)
-    strategy = Unbounded(seed=run.setup.header.seed or 0)
+    if plan.runs() == 0:
+        raise ActionError("`limit runs 0` would check nothing: write a number above 0")
+    strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs())
     try:
         report = check(**open_arguments(plan), limits=limits, strategy=strategy)
     except UsageError as error:
@@ -77,6 +81,10 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     exploration.note_search(run, statement, statement.name or "explore", plan, report, complete=report.complete)
     if report.verdict != "unknown":
         run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)
+    elif report.sampling.shortfall is not None:
+        step = wording.next_without_bounds(report, report.sampling, "`limit time` or `limit runs`")
+        doubt = f"has not passed: {wording.shortfall(report.sampling)}; {step}"
+        run.explorations[-1] = evolve(run.explorations[-1], doubt=doubt)
     for violated in report.violations:
         exploration.fail_with(run, statement, plan, violated, *_ways_to_leave_out(plan, violated))
     for text in exploration.warnings_of(report):

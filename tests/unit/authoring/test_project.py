@@ -85,7 +85,7 @@ def test_pytest_and_a_search_pass_in_a_new_project(subject, has_pyproject):
 
     assert done.returncode == 0, done.stdout
     assert ("requires prevote" in done.stdout) == (subject == "raft" and not has_pyproject)
-    assert invoke("check", "--limit", "time=3")[0] == 0
+    assert invoke("check", "--runs", "10")[0] == 0
 
 
 def installed_by_the_workflow():
@@ -317,13 +317,13 @@ def nothing_is_lost(nodes):
 
 
 @pytest.mark.parametrize(("without", "code"), [('["drops"]', 1), ('["restarts", "power_failures"]', 0)])
-@pytest.mark.parametrize("way", ["check --limit time=1", "check a.scenario --limit time=1", "run b.scenario"])
+@pytest.mark.parametrize("way", ["check --runs 10", "check a.scenario --runs 10", "run b.scenario"])
 def test_searches_leave_out_the_faults_that_the_table_rules_out(without, code, way, monkeypatch):
     monkeypatch.setenv("RAFTFRAME_SECOND_PROCESS", "off")
     write_table(f'system = "forgetful.py:counters"\ninvariants = ["forgetful.py:nothing_is_lost"]\nwithout = {without}')
     Path("forgetful.py").write_text(FORGETFUL)
     Path("a.scenario").write_text("scenario: a\n\nadd ann\n")
-    Path("b.scenario").write_text("scenario: a\n\nadd ann\nexplore\n  limit time 1s\n")
+    Path("b.scenario").write_text("scenario: a\n\nadd ann\nexplore\n  limit runs 10\n")
 
     found, output = invoke(*way.split())
 

@@ -124,9 +124,32 @@ def test_explore_without_vary_lets_everything_happen(call):
 
 
 def test_explore_without_vary_keeps_its_limits_and_passes(call):
-    Path("open.scenario").write_text(BEGINNING + "explore\n  limit time 1s, timeouts 0\n  never s3.term == 2\n")
+    Path("open.scenario").write_text(BEGINNING + "explore\n  limit runs 10, timeouts 0\n  never s3.term == 2\n")
 
-    assert call("run", "open.scenario")[0] == 0
+    code, out, _errors = call("run", "open.scenario", "--json")
+
+    (search,) = json.loads(out)["results"][0]["instances"][0]["explorations"]
+    assert (code, search["sampled_runs"]) == (0, 10)
+
+
+@pytest.mark.parametrize(
+    ("block", "error"),
+    [("vary timeout\n  limit runs 5", "is for an `explore` without `vary`"), ("limit runs 0", "would check nothing")],
+)
+def test_a_limit_on_runs_that_cannot_hold_is_refused(call, block, error):
+    Path("open.scenario").write_text(f"{BEGINNING}explore\n  {block}\n")
+
+    code, out, _errors = call("run", "open.scenario")
+
+    assert (code, error in out) == (1, True)
+
+
+def test_an_explore_with_too_few_runs_says_so(call):
+    Path("open.scenario").write_text(BEGINNING + "explore\n  limit runs 100000, time 1ms\n")
+
+    code, out, _errors = call("run", "open.scenario")
+
+    assert (code, "and a pass needs 100; give it more time, with `limit time` or `limit runs`" in out) == (3, True), out
 
 
 @pytest.mark.parametrize(

@@ -53,7 +53,7 @@ def result_of(tmp_path):
 
 
 @pytest.mark.parametrize("invariant", ["gets_nothing", "never_counts", "sees_nothing"])
-@pytest.mark.parametrize("options", ["vary deliver, restart", "limit time 20s"])
+@pytest.mark.parametrize("options", ["vary deliver, restart", "limit runs 100"])
 def test_a_search_restarts_a_crashed_object(result_of, invariant, options):
     result = result_of(f"send a\nflush a\ncrash b\nexplore\n  {options}", invariant)
 

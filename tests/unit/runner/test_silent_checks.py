@@ -77,7 +77,7 @@ def warnings_of(result):
 
 SEARCHES = [
     "explore\n  vary start, deliver",
-    "explore\n  limit time 5s",
+    "explore\n  limit runs 20",
     "reach b.phase == committed\n  vary start, deliver",
 ]
 
@@ -157,7 +157,7 @@ def test_a_condition_that_never_had_a_meaning_is_named(run, lines):
     assert "`a.done[3] == 1` was never checked" in warnings_of(run(lines))
 
 
-@pytest.mark.parametrize("search", ["reach a.sent == 1\n  vary start", "explore\n  limit time 200ms"])
+@pytest.mark.parametrize("search", ["reach a.sent == 1\n  vary start", "explore\n  limit runs 5"])
 def test_a_search_that_leaves_out_the_header_eventually_does_not_stand_for_its_check(run, search):
     assert [failure.check for failure in run(search, "eventually: jobs.py:anything").failures] == ["vacuous"]
 
