@@ -376,6 +376,8 @@ def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Viol
     watcher, _ = plan.lines.get(violated.property, (None, 0))
     if watcher is not None and watcher in run.watchers:
         extra[0], statement = f"after these steps of the search in line {statement.span.line}:", watcher.statement
+    is_named = violated.property not in plan.lines and violated.property not in plan.endings  # else its line shows it
+    extra += [f"violated: {violated.property}"] if is_named else []
     run.fail(violated.property, violated.reason, statement, because=because, extra=extra, step=step, explored=explored)
 
 

@@ -78,6 +78,13 @@ def test_the_index_page_says_in_words_that_a_line_could_not_run(call):
     assert "<h2>a line cannot be carried out (1)</h2>" in Path("index.html").read_text()
 
 
+def test_a_failed_search_names_its_property(call):
+    Path("calm.py").write_text("def nothing_applied(states):\n    return False\n")
+    Path("a.scenario").write_text("scenario: a\ninvariant: calm.py:nothing_applied\n\nexplore\n  vary timeout\n")
+
+    assert "= violated: nothing_applied" in call("run", "a.scenario")[1]
+
+
 def test_a_terminal_shows_how_many_files_are_done(call, source, monkeypatch):
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
 
