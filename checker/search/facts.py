@@ -108,6 +108,7 @@ class Sampling:
     recoveries, inconclusive: the runs after which the faults ended, with and without a result.
     never_marked: the marks of rules that no step has made, if the system knows its marks.
     sizes, settings: the numbers of actors that the runs had, and the names of the settings that they drew.
+    never_drawn: the values of settings that no run had, as `name=value`.
     shortfall: why the runs are too little for a pass, or None.
     slowest: with too few runs, the code that took the most time, and its share of the time.
     lost_workers: why there was only one worker, although the machine has more cores.
@@ -125,6 +126,7 @@ class Sampling:
     machines: int = 1
     sizes: tuple[int, ...] = ()
     settings: tuple[str, ...] = ()
+    never_drawn: tuple[str, ...] = ()
     shortfall: Shortfall | None = None
     slowest: tuple[str, float] | None = None
     lost_workers: str | None = None

@@ -247,6 +247,8 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
     found = [*gaps(report, vacuous=False)]
     if report.verdict != "fail":
         found += [*never_happened(report), *gaps(report, vacuous=True), *unused(report)]
+        if report.sampling is not None and report.sampling.never_drawn:
+            found.append(f"no run had the settings {', '.join(report.sampling.never_drawn)}; allow more runs")
     found += (report.not_explored or "").splitlines()
     found += [
         f"no property has fallen, but a run of {len(one.trace.steps)} steps breaks {one.trace.title}"

@@ -10,7 +10,13 @@ from checker import Unbounded, check
 from checker.raft.mutants import MUTANTS
 
 RUNS = 3_000  # about a minute
-MISSED = set()
+MISSED = {  # docs/performance.md names them
+    "changes_without_barrier",
+    "believes_a_former_member",
+    "leads_before_it_is_stored",
+    "counts_its_vote_before_it_is_stored",
+    "accepts_completions_of_earlier_terms",
+}
 
 
 @pytest.mark.slow

@@ -34,6 +34,9 @@ FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
 It is slow and keeps its states, so it gets ever rarer. Its cost can grow with the square of the moves, so the early
 ones are short."""
+FIRST_RUNS, FIRST_BLOCK = 64, 4
+"""Runs that go on together share a variant, and so the lines of its pipe. The first runs do so in small blocks, or a
+short search would draw only once or twice."""
 MOST_KEPT_MOVES: Final = 20_000  # without live nodes; a system that keeps every state then forgets them
 MOST_FALSE_ALARMS: Final = 3  # of the fast twins of properties; each costs a run, so they are then left out
 
@@ -69,6 +72,7 @@ class Tally:
     delivered: Counter[str] = Factory(Counter)
     matches: Counter[str] = Factory(Counter)
     sizes: Counter[int] = Factory(Counter)
+    values: Counter[tuple[str, int]] = Factory(Counter)  # of settings, each by its place among those to draw from
     findings: list[Finding] = Factory(list)
 
     def __add__(self, other: Tally) -> Tally:
@@ -93,7 +97,7 @@ class Sampler:
         self._suspects: list[Suspect] = []
         self._audits: list[tuple[Variant, tuple[Move, ...]]] = []
         self._lanes: Lanes | None = None
-        self._block = -1, Variation()  # of runs that share a variant, and so the lines of its pipe
+        self._block = -1, Variation()  # the first of the runs that share a variant
         self._begun = self._kept_moves = self._recovery_moves = self._false_alarms = 0
         self._has_ended = False
         self.on_suspect: Callable[[], None] = lambda: None
@@ -215,6 +219,7 @@ class Sampler:
         own.runs, own.longest = own.runs + 1, max(own.longest, len(run.moves))
         own.progressed += variant.guide.has_progress(run)
         own.sizes[len(run.states)] += 1
+        own.values.update(self.choices.places(variant.variation))
         self._note_network(run, has_types=number < TYPES_EVERY or number % TYPES_EVERY == 0)
         self._kept_moves += 0 if variant.is_live else len(run.moves)
         if self._kept_moves >= MOST_KEPT_MOVES:
@@ -226,7 +231,8 @@ class Sampler:
 
     def _variant_of(self, number: int) -> Variant:
         """The first runs and the audited ones have the system as it was given."""
-        block = number // self._variants.given.width
+        width = self._variants.given.width
+        block = number - number % (min(width, FIRST_BLOCK) if number < FIRST_RUNS else width)
         if block != self._block[0]:
             self._block = block, self.choices.draw(Random(f"{self._seed} {block}"))
         return self._variants[self._block[1] if block and not _is_audited(number) else Variation()]

@@ -343,6 +343,7 @@ class _UnboundedSearch:
             machines=max(1, len(self._workers.machines)),
             sizes=tuple(sorted(tally.sizes)),
             settings=tuple(name for name, values in self._sampler.choices.settings.items() if len(values) > 1),
+            never_drawn=self._sampler.choices.never_drawn(tally.values),
             shortfall=shortfall,
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             lost_workers=self._workers.excuse,

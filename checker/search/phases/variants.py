@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from random import Random
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from attrs import evolve, frozen
 
@@ -20,6 +20,8 @@ from checker.search.phases.guide import guide_of
 from checker.search.phases.run import MoveCounts, RunRules, SampledRun
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
+
+MOST_LISTED_VALUES: Final = 16  # of one setting; a warning would otherwise list a hundred seeds
 
 
 class Variation(NamedTuple):
@@ -48,6 +50,21 @@ class VariationChoices(NamedTuple):
         places = {name: random.randrange(len(values)) for name, values in self.settings.items()}
         settings = tuple((name, self.settings[name][at]) for name, at in places.items() if at)
         return Variation(None if size in self.sizes[:1] else size, settings)
+
+    def places(self, variation: Variation) -> list[tuple[str, int]]:
+        """Return each setting with the place of the value that it has in *variation*."""
+        chosen = {name: repr(value) for name, value in variation.settings}  # 1 is not True
+        return [
+            (name, [*map(repr, values)].index(chosen[name]) if name in chosen else 0)
+            for name, values in self.settings.items()
+        ]
+
+    def never_drawn(self, places: Collection[tuple[str, int]]) -> tuple[str, ...]:
+        """Return `name=value` for each value that *places* lack. A range such as the seeds is only a sample anyway."""
+        listed = ((name, values) for name, values in self.settings.items() if 1 < len(values) <= MOST_LISTED_VALUES)
+        return tuple(
+            f"{name}={one}" for name, values in listed for at, one in enumerate(values) if (name, at) not in places
+        )
 
 
 @frozen(kw_only=True)

@@ -1,6 +1,7 @@
 """Sampled runs on live nodes: what they draw, what they notice, and what a pass needs."""
 
 import itertools
+import sys
 import time
 
 import pytest
@@ -9,6 +10,7 @@ from checker import (
     Bounds,
     Limits,
     ObjectSystem,
+    PipeSystem,
     RaftAdapter,
     StepRule,
     Unbounded,
@@ -26,6 +28,7 @@ from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from tests.differential.sampling import new_run, open_variant
 from tests.unit.exploration.ledgers import Ledger
+from tests.unit.pipes import gossip
 
 
 def adapted(program=Server, **arguments):
@@ -108,6 +111,24 @@ def test_a_bug_that_needs_a_setting_is_found_without_the_other_settings():
 def test_an_unknown_setting_is_refused(values, message):
     with pytest.raises(UsageError, match=message):
         with_settings().with_settings(values)
+
+
+def test_a_pass_names_the_values_that_no_run_had():
+    report = search(with_settings(), runs=1)
+
+    assert report.sampling.never_drawn == ("careless=True", "label=b")
+    assert "no run had the settings careless=True, label=b; allow more runs" in report.warnings
+
+
+def test_a_pass_names_no_value_that_a_run_had():
+    assert search(with_settings().with_settings({"careless": False}), runs=12).sampling.never_drawn == ()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_few_runs_on_a_pipe_have_each_value_of_a_setting(seed, tmp_path):
+    system = PipeSystem([sys.executable, gossip.__file__, str(tmp_path / "lines")])
+
+    assert check(system, strategy=Unbounded(runs=60, seed=seed)).sampling.never_drawn == ()
 
 
 @pytest.mark.parametrize("settings", [["prevote"], {"prevote": True}, {"prevote": []}, {"a b": [1]}, {"x": [object()]}])
