@@ -44,7 +44,7 @@ def processor_s() -> float:
 def measure(reference: str, seconds: float, seed: int) -> str:
     """Return a row about a search that takes *seconds* of the processor time of this process."""
     system: Any = load_system(reference, None)
-    given = {}
+    given: dict[str, Any] = {}
     if isinstance(system, RaftAdapter):
         system.validate()  # it builds the program
         given = {"properties": system.properties, "network": system.network}
