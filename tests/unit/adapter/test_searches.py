@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import pickle
 import sys
 from importlib import import_module
@@ -346,9 +345,3 @@ def test_a_report_is_about_a_peer_only_if_the_feature_is_declared():
 
     assert "unreachable" in {kind.name for kind in own.local_kinds} - {kind.name for kind in declared.local_kinds}
     assert declared.stepper.orders["unreachable s3"] == Local("unreachable", 2)
-
-
-def test_the_hooks_of_a_system_are_found_as_a_protocol_of_python_3_12_looks_for_them():
-    raft = small_raft.raft.with_servers(2)
-
-    assert raft.actors and inspect.getattr_static(raft, "states_per_step") == raft.system.states_per_step

@@ -22,4 +22,5 @@ def test_an_adapter_has_the_abilities_of_its_system_before_its_first_step():
     adapter = RaftAdapter(cluster, server=server)
 
     assert isinstance(adapter, SupportsStepCost)
+    assert adapter.states_per_step == adapter.system.states_per_step
     assert isinstance(adapter.with_servers(2), SupportsReading)
