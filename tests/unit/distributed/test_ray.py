@@ -15,12 +15,16 @@ from typing import Any
 import pytest
 
 from bank_app.app import BankingApp
+from benchmarks.planted_bugs import open_arguments
+from checker import Unbounded
 from checker.distributed import ray_pool
 from checker.distributed.ray_pool import LostWorkers, RayCluster, RayPool
 from checker.errors import UsageError
 from checker.explore import Distributed, Full, Limits, Report, check
 from checker.model.system import Bounds
+from checker.raft.mutants import find_mutant
 from checker.raft.system import RaftSystem
+from examples import small_raft
 from examples.raft_core import raft_core
 from raftframe import StandardStateMap
 from scenarios.cli import main
@@ -154,6 +158,29 @@ def test_raft_by_the_command(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Cap
     assert ended.value.code == 0
     assert f"{local.states:,} states, {local.transitions:,} transitions, depth {local.depth}" in out
     assert "2 workers on 1 machine" in out
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("cluster")
+def test_workers_share_the_sampled_runs_of_an_adapted_raft() -> None:
+    raft = small_raft.raft
+
+    report = check(raft, properties=raft.properties, strategy=Unbounded(runs=40, workers=2, ray=True))
+
+    assert (report.verdict, report.sampling.workers) == ("pass", 2)
+    assert report.sampling.runs >= 40
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("cluster")
+def test_the_seed_of_a_worker_repeats_its_finding_without_ray() -> None:
+    arguments = open_arguments(find_mutant("commits_unverified_entries"), is_planted=True)
+
+    found = check(**arguments, strategy=Unbounded(runs=3_000, workers=2, ray=True))
+    again = check(**arguments, strategy=Unbounded(runs=3_000, workers=1, seed=found.sampling.seed))
+
+    assert (found.verdict, again.verdict) == ("fail", "fail")
+    assert again.violations[0].property == found.violations[0].property
 
 
 @pytest.mark.slow
