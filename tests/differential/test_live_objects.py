@@ -56,7 +56,8 @@ class Run:
 
 def data_of(system, state):
     """The number of a task depends on the step that has made it, and tells no states apart."""
-    return system.read(state, partial(contents, ignore=(*system.ignored, "_number"), stops_at=LIBRARIES | {"asyncio"}))
+    ignore = (*system.ignored, "NumberedFuture._number")
+    return system.read(state, partial(contents, ignore=ignore, stops_at=LIBRARIES | {"asyncio"}))
 
 
 def without_date(message):
