@@ -17,7 +17,7 @@ import sysconfig
 import types
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial
+from functools import cache, partial
 from threading import get_ident
 from typing import Any, Final
 
@@ -218,6 +218,7 @@ def _redirect_builtin(function: types.BuiltinFunctionType, real: Function, repla
     return real
 
 
+@cache
 def _c_function(name: str, result: Any, *arguments: Any) -> Any:
     """Return a function of CPython's C API."""
     return ctypes.PYFUNCTYPE(result, *arguments)((name, ctypes.pythonapi))
