@@ -53,7 +53,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.model.renaming import rename_actors
     from checker.model.state_space import Action, EventFilter, GlobalState, make_state
     from checker.objects import Node, ObjectSystem
-    from checker.pipes import PipeSystem
+    from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
     from checker.raft.mutants import MUTANTS, find_mutant
     from checker.raft.system import RaftSystem
@@ -123,6 +123,7 @@ __all__ = [
     "UsageError",
     "WhenQuiet",
     "Witness",
+    "build_program",
     "check",
     "check_deepening",
     "check_schedule",

@@ -7,11 +7,13 @@
 
 docs/pipes.md defines the lines, and `protocol.py` reads and writes them. `program.py` runs the program, and
 `connection.py` starts it again. `system.py` takes steps from any state, and `live.py` steps that only go forward.
+`build.py` compiles a program.
 """
 
 from __future__ import annotations
 
+from checker.pipes.build import build_program
 from checker.pipes.program import ProgramError
 from checker.pipes.system import PipeSystem
 
-__all__ = ["PipeSystem", "ProgramError"]
+__all__ = ["PipeSystem", "ProgramError", "build_program"]

@@ -1,0 +1,162 @@
+"""Builds the program of a `PipeSystem` with the toolchain of its language.
+
+Go and Cargo know best whether a source has changed, so they are asked once in each process. Maven takes seconds to
+say so, and runs only if a digest of the sources differs. The program is then copied to a path that its contents name.
+So a search that starts it again gets the same one, even if another process has built a newer one meanwhile.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from checker.errors import UsageError
+from checker.machine import require_unix
+
+KEPT_PROGRAMS: Final = 4  # of one folder; an older one may still be in use
+INSTALLATIONS: Final = {
+    "go": "Go 1.26 from https://go.dev/dl",
+    "cargo": "Rust from https://rustup.rs",
+    "javac": "a JDK of Java 17 or later, such as with `apt install default-jdk`",
+    "mvn": "Maven, such as with `apt install maven`",
+}
+
+
+def build_program(source: str | Path, *flags: str) -> Path:
+    """Build the program in Go, Rust or Java unless it is up to date, and return the path of its executable.
+
+    *source* is the folder with `go.mod`, `Cargo.toml` or `pom.xml`, or a file in it. *flags* go to `go build`,
+    `cargo build` or `mvn`. Raise UsageError if the toolchain is missing, or with its text if the build fails.
+    """
+    path = Path(source).resolve()
+    return _build_once(path.parent if path.is_file() else path, flags)
+
+
+@cache
+def _build_once(folder: Path, flags: tuple[str, ...]) -> Path:
+    manifest = next((name for name in _BUILDERS if (folder / name).is_file()), None)
+    if manifest is None:
+        raise UsageError(f"{folder} has no go.mod, Cargo.toml or pom.xml; name the folder of your program")
+    with work_folder(folder.name, folder, *flags) as work:
+        return _keep(_BUILDERS[manifest](folder, work, flags), work / "programs", folder.name)
+
+
+@contextmanager
+def work_folder(name: str, *key: object) -> Iterator[Path]:
+    """Yield the folder of the user's cache that belongs to *key*. Other processes wait for it until the block ends."""
+    require_unix("a system of programs")
+    import fcntl
+
+    caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
+    folder = caches / "raftframe" / "builds" / f"{name}-{_digest(repr(key).encode())}"
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        lock = (folder / "lock").open("w")
+    except OSError as error:
+        raise UsageError(f"{folder} cannot be written: {error.strerror}; set XDG_CACHE_HOME to a folder") from error
+    with lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield folder
+
+
+def missing_tool(*tools: str) -> str | None:
+    """Return what to install, if one of the *tools* is not on the PATH."""
+    missing = [tool for tool in tools if shutil.which(tool) is None]
+    ways = ", and ".join(INSTALLATIONS[tool] for tool in missing)
+    return f"the PATH has no {' and no '.join(missing)}; install {ways}" if missing else None
+
+
+def run_tool(folder: Path, *command: str | Path) -> str:
+    """Run a tool in *folder*, and return what it prints. Raise UsageError if it is missing or fails."""
+    if (way_out := missing_tool(str(command[0]))) is not None:
+        raise UsageError(f"{folder} cannot be built: {way_out}")
+    done = subprocess.run(
+        command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False
+    )
+    if done.returncode:
+        text = done.stdout + done.stderr if command[0] == "mvn" else done.stderr  # Maven has its errors on stdout
+        raise UsageError(f"`{command[0]} {command[1]}` fails in {folder}:\n{text.rstrip()}")
+    return done.stdout
+
+
+def overlay_flags(folder: Path, work: Path, *listed: str) -> list[str]:
+    """Return the flags that Go needs if the packages that `go list` finds with *listed* run goroutines."""
+    if "raftframe/goroutines" not in run_tool(folder, "go", "list", "-buildvcs=false", "-deps", *listed).split():
+        return []
+    return ["-overlay", run_tool(folder, "go", "run", "raftframe/goroutines/overlay", work / "overlay").strip()]
+
+
+def _go(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
+    overlay = overlay_flags(folder, work, *flags, ".")
+    run_tool(folder, "go", "build", "-buildvcs=false", *overlay, *flags, "-o", work / "program", ".")
+    return work / "program"
+
+
+def _rust(folder: Path, _work: Path, flags: tuple[str, ...]) -> Path:
+    printed = run_tool(folder, "cargo", "build", "--quiet", "--message-format=json-render-diagnostics", *flags)
+    messages = [json.loads(line) for line in printed.splitlines() if line.startswith("{")]
+    programs = [message["executable"] for message in messages if message.get("executable")]
+    if len(programs) != 1:
+        raise UsageError(f'{folder} has {len(programs)} binaries; name one with build_program(..., "--bin=NAME")')
+    return Path(programs[0])
+
+
+def _java(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
+    """Return a script that starts the main class."""
+    if (way_out := missing_tool("javac", "mvn")) is not None:
+        raise UsageError(f"{folder} cannot be built: {way_out}")
+    pom = (folder / "pom.xml").read_text(encoding="utf-8", errors="replace")
+    main = re.search(r"<exec\.mainClass>\s*(\S+?)\s*<", pom)
+    if main is None:
+        raise UsageError(f"{folder / 'pom.xml'} names no main class; add <exec.mainClass> to its <properties>")
+    named = re.findall(r"<(?:source|sourceDirectory)>\s*(?:\$\{(?:project\.)?basedir\}/)?(.+?)\s*<", pom)
+    files = sorted(path for root in ("src", *named) for path in (folder / root).rglob("*") if path.is_file())
+    classes = work / _digest(pom.encode() + b"".join(bytes(path) + path.read_bytes() for path in files))
+    script = classes / "start"
+    if not script.exists():
+        shutil.rmtree(folder / "target" / "classes", ignore_errors=True)  # Maven keeps the classes of deleted files
+        listing = ("dependency:build-classpath", "-DincludeScope=runtime", f"-Dmdep.outputFile={work / 'libraries'}")
+        run_tool(folder, "mvn", "compile", "--quiet", "--batch-mode", "-Dstyle.color=never", *listing, *flags)
+        shutil.copytree(folder / "target" / "classes", classes, dirs_exist_ok=True)
+        path = f"{classes}:{(work / 'libraries').read_text()}".rstrip(":")
+        script.write_text(
+            f'#!/bin/sh\nexec java -XX:+UseSerialGC -cp {shlex.quote(path)} {shlex.quote(main[1])} "$@"\n'
+        )
+    return script
+
+
+_BUILDERS: Final[dict[str, Callable[[Path, Path, tuple[str, ...]], Path]]] = {
+    "go.mod": _go,
+    "Cargo.toml": _rust,
+    "pom.xml": _java,
+}
+
+
+def _keep(built: Path, folder: Path, name: str) -> Path:
+    """Return a copy of the program in *folder* that no build changes, and delete the oldest ones."""
+    content = built.read_bytes()
+    program = folder / f"{name}-{_digest(content)}"
+    if not program.exists():
+        folder.mkdir(exist_ok=True)
+        partial = folder / "partial"
+        partial.write_bytes(content)
+        partial.chmod(0o755)
+        partial.replace(program)
+    program.touch()
+    for old in sorted(folder.iterdir(), key=lambda path: path.stat().st_mtime_ns)[:-KEPT_PROGRAMS]:
+        old.unlink()
+    return program
+
+
+def _digest(content: bytes) -> str:
+    return hashlib.sha256(content).hexdigest()[:12]
