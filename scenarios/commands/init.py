@@ -3,22 +3,49 @@
 from __future__ import annotations
 
 import re
+import textwrap
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
 import click
+from attrs import frozen
 
 from checker.errors import UsageError
+from checker.pipes.build import missing_tool
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.installation import source_url, wheel, wheel_name
+from scenarios.commands.installation import sdk_folder, source_files, source_url, wheel, wheel_name
 
 TEMPLATES: Final = Path(__file__).resolve().parents[1] / "templates"
 _SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
 _WORKFLOW: Final = ".github/workflows/raftframe.yml"
 _REPEATED_SETTING: Final = re.compile(r"(?m)^    (app|system|properties) = .*\n")  # a test needs it without the table
 _COPIES: Final = ".github/wheels"
+_LIBRARY: Final = "raftframe_sdk"
+_NO_PART_OF_A_LIBRARY: Final = re.compile(r"(lab|internal/tally|tests|examples|src/test)/.*|.*_test\.go")
+
+
+@frozen
+class _Language:
+    """A language with a library in `sdk`, and a project in `scenarios/templates/raft_NAME`."""
+
+    manifest: str
+    tools: tuple[str, ...]
+    workflow_steps: str
+
+
+_LANGUAGES: Final = {
+    "go": _Language(
+        "go.mod", ("go",), '- uses: actions/setup-go@v6\n  with:\n    go-version: "1.26"\n    cache: false\n'
+    ),
+    "rust": _Language("Cargo.toml", ("cargo",), "- run: rustup toolchain install stable --profile minimal\n"),
+    "java": _Language(
+        "pom.xml",
+        ("javac", "mvn"),
+        '- uses: actions/setup-java@v5\n  with:\n    distribution: temurin\n    java-version: "17"\n    cache: maven\n',
+    ),
+}
 
 
 @click.command("init")
@@ -29,22 +56,35 @@ _COPIES: Final = ".github/wheels"
     default="app",
     help="What you test: an application on the built-in Raft (default), a class, or a Raft of your own.",
 )
+@click.option(
+    "--language",
+    type=click.Choice(["python", *(name for name in _LANGUAGES if (TEMPLATES / f"raft_{name}").exists())]),
+    default="python",
+    help="The language of your Raft (default python).",
+)
 @json_option
-def command(subject: str, as_json: bool) -> None:
+def command(subject: str, language: str, as_json: bool) -> None:
     """Write a small project into the current folder: code, scenarios, a test and a CI workflow.
 
     A file that exists is never changed.
     """
-    files = dict(_files(subject))
+    if language in _LANGUAGES:
+        _refuse_misfit(subject, language)
+    files = dict(_files(subject, language))
     written = [name for name, text in files.items() if _write(Path(name), text.encode())]
     kept, copy = [name for name in files if name not in written], f"{_COPIES}/{wheel_name()}"
     if _WORKFLOW in written and source_url() is None and _write(Path(copy), wheel()):
         written.append(copy)
+    if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
+        click.echo(f"warning: the project cannot be built yet: {way_out}", err=True)
     if as_json:
         print_json({"format": 1, "written": written, "kept": kept})
         return
-    for name in files:
+    library = [name for name in written if name.startswith(f"{_LIBRARY}/")]
+    for name in (name for name in files if name not in library):
         click.echo(f"wrote {name}" if name in written else f"kept  {name}, which exists")
+    if library:
+        click.echo(f"wrote {_LIBRARY}/, raftframe's library for {language.title()}")
     if copy in written:
         click.echo(
             f"wrote {copy}\n\nCommit this copy of raftframe too. The workflow installs it, for lack of a public URL."
@@ -56,13 +96,37 @@ def command(subject: str, as_json: bool) -> None:
     click.echo(f"\nNext: pytest, raftframe run, {suite}raftframe check")
 
 
-def _files(subject: str) -> Iterator[tuple[str, str]]:
-    """Yield the name and the text of each file of the project."""
-    folder = TEMPLATES / subject
-    texts = {
-        path.relative_to(folder).as_posix().removesuffix(_SUFFIX): path.read_text(encoding="utf-8")
-        for path in sorted(folder.rglob(f"*{_SUFFIX}"))
+def _refuse_misfit(subject: str, language: str) -> None:
+    """Raise UsageError if there is no such project, or if its files would break the build of another one."""
+    if subject != "raft":
+        raise UsageError(f"only a project for a Raft can be in {language.title()}; add --for raft")
+    manifest = Path(_LANGUAGES[language].manifest)
+    if manifest.is_file() and _LIBRARY.encode() not in manifest.read_bytes():
+        raise UsageError(
+            f"this folder has a {manifest} of its own, and the new program needs another one; "
+            "run this in a new subfolder, and let that program depend on your Raft"
+        )
+
+
+def _templates(name: str) -> dict[str, str]:
+    """Return the texts in a folder of `TEMPLATES` by the names that they get."""
+    return {
+        file.removesuffix(_SUFFIX).replace("gitignore", ".gitignore"): path.read_text(encoding="utf-8")
+        for file, path in source_files(TEMPLATES / name)
+        if file.endswith(_SUFFIX)
     }
+
+
+def _files(subject: str, language: str) -> Iterator[tuple[str, str]]:
+    """Yield the name and the text of each file of the project."""
+    texts, steps = _templates(subject), ""
+    if language in _LANGUAGES:
+        del texts["my_raft.py"]
+        texts |= _templates(f"raft_{language}")
+        for name, path in source_files(sdk_folder() / language):
+            if not _NO_PART_OF_A_LIBRARY.fullmatch(name):
+                texts[f"{_LIBRARY}/{name}"] = path.read_text(encoding="utf-8")
+        steps = textwrap.indent(_LANGUAGES[language].workflow_steps, " " * 6)
     table = tomllib.loads(texts["pyproject.toml"])["tool"]["raftframe"]
     has_table = not Path("pyproject.toml").exists()
     for name, text in texts.items():
@@ -71,6 +135,7 @@ def _files(subject: str) -> Iterator[tuple[str, str]]:
         else:
             yield name, _with_headers(text, table) if name.endswith(".scenario") else text
     workflow = (TEMPLATES / f"workflow.yml{_SUFFIX}").read_text(encoding="utf-8")
+    workflow = workflow.replace("      STEPS_OF_THE_TOOLCHAIN\n", steps)
     url, copy = source_url(), f"{_COPIES}/{wheel_name()}"
     yield _WORKFLOW, workflow.replace("SOURCE_OF_RAFTFRAME", f'"raftframe @ {url}"' if url else f"./{copy}")
 

@@ -17,12 +17,30 @@ from typing import Final
 HOME: Final = Path(__file__).resolve().parents[2]
 _PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
 _MANUAL: Final = "raftframe_manual"
+_SDK: Final = "raftframe_sdk"
+_BUILT: Final = ("__pycache__", "target", "Cargo.lock")
 _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret
 
 
 def manual_folder() -> Path:
     """Return the folder of the manual: that of a clone, or else the one that the wheel has installed."""
     return HOME / ("docs" if (HOME / "pyproject.toml").exists() else _MANUAL)
+
+
+def sdk_folder() -> Path:
+    """Return the folder of the libraries for Go, Rust and Java: that of a clone, or the one of the wheel."""
+    return HOME / ("sdk" if (HOME / "pyproject.toml").exists() else _SDK)
+
+
+def source_files(folder: Path) -> Iterator[tuple[str, Path]]:
+    """Yield each file below *folder* with its name there, but for hidden ones and those that a build has made."""
+    for path in sorted(folder.iterdir()):
+        if path.name in _BUILT or path.name.startswith("."):
+            continue
+        if path.is_dir():
+            yield from ((f"{path.name}/{name}", file) for name, file in source_files(path))
+        elif path.is_file():
+            yield path.name, path
 
 
 def source_url() -> str | None:
@@ -63,11 +81,9 @@ def wheel() -> bytes:
 
 def _installed_files() -> Iterator[tuple[str, Path]]:
     yield "raftframe_entry.py", HOME / "raftframe_entry.py"
-    for name, folder in (*((package, HOME / package) for package in _PACKAGES), (_MANUAL, manual_folder())):
-        for path in sorted(folder.rglob("*")):
-            parts = path.relative_to(folder).parts
-            if path.is_file() and not any(part == "__pycache__" or part.startswith(".") for part in parts):
-                yield "/".join((name, *parts)), path
+    folders = {package: HOME / package for package in _PACKAGES} | {_MANUAL: manual_folder(), _SDK: sdk_folder()}
+    for top, folder in folders.items():
+        yield from ((f"{top}/{name}", path) for name, path in source_files(folder))
 
 
 def _digest(data: bytes) -> str:

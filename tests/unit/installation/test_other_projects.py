@@ -28,8 +28,9 @@ def python(tmp_path_factory: pytest.TempPathFactory) -> Python:
     venv.create(place, symlinks=True)
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
     site = next(place.glob("lib/python*/site-packages"))
-    for name in settings["tool"]["hatch"]["build"]["targets"]["wheel"]["packages"]:
-        (site / name).symlink_to(ROOT / name)
+    wheel = settings["tool"]["hatch"]["build"]["targets"]["wheel"]
+    for name in wheel["only-include"]:
+        (site / wheel["sources"].get(name, name)).symlink_to(ROOT / name)
     about = site / "raftframe-0.1.0.dist-info"
     about.mkdir()
     (about / "METADATA").write_text("Metadata-Version: 2.1\nName: raftframe\nVersion: 0.1.0\n", encoding="utf-8")
