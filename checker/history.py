@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeAlias
 from attrs import evolve, field, frozen
 
 from checker.errors import CheckerError, UsageError, did_you_mean
+from checker.model.debugging import DEBUGGING
 from checker.model.description import show
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.step_runner import describe_error
@@ -153,7 +154,8 @@ class ApplicationSpecification:
 
     def apply(self, state: ApplicationState, operation: Any) -> tuple[ApplicationState, object]:
         """Return the next state and the answer."""
-        applied = self.application.apply(copy_of(state.data), copy_of(operation))
+        with DEBUGGING.quietly():
+            applied = self.application.apply(copy_of(state.data), copy_of(operation))
         return ApplicationState(applied.state), applied.answer
 
     def describe(self, operation: Any) -> str:

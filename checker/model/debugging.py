@@ -7,8 +7,11 @@ notes each `HandlerCall` of the user's code. The recorder then repeats those tha
 
 from __future__ import annotations
 
+import io
+import logging
+import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any, Final, NamedTuple
 
 from checker.errors import CheckerError
@@ -35,7 +38,12 @@ class Debugging:
 
     def __init__(self) -> None:
         self.is_on = self.stops_at_exceptions = False
+        self.is_showing = False  # a step of the built-in Raft is being repeated for the user
         self.calls: list[HandlerCall] | None = None  # systems add to it
+
+    def quietly(self) -> AbstractContextManager[None]:
+        """Return a context for the user's code outside of a node. It is silent unless it is the call that she sees."""
+        return silenced() if self.is_on and not self.is_showing else nullcontext()
 
     @contextmanager
     def session(self, *, stops_at_exceptions: bool = False) -> Iterator[None]:
@@ -58,6 +66,20 @@ class Debugging:
         finally:
             self.calls = None
         return _path_to(result, calls)
+
+
+@contextmanager
+def silenced() -> Iterator[None]:
+    """Discard what is printed and logged, and ignore breakpoints, until the context ends."""
+    before, level = (sys.stdout, sys.stderr, sys.breakpointhook), logging.root.manager.disable
+    sys.stdout = sys.stderr = io.StringIO()
+    sys.breakpointhook = lambda *_given, **_named: None
+    logging.disable()
+    try:
+        yield
+    finally:
+        sys.stdout, sys.stderr, sys.breakpointhook = before
+        logging.disable(level)
 
 
 def _path_to(result: Step | str, calls: list[HandlerCall]) -> list[HandlerCall]:

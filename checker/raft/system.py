@@ -19,6 +19,7 @@ from typing import Final
 from attrs import evolve, field, frozen
 
 import raftframe
+from checker.model.debugging import DEBUGGING
 from checker.model.properties import Property
 from checker.model.renaming import rename_actors
 from checker.model.system import (
@@ -35,6 +36,7 @@ from checker.model.system import (
     State,
     Step,
 )
+from checker.raft.application_steps import commands_between, shown, unchecked
 from checker.raft.builtin_reader import BuiltinReader, read_server
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.features import (
@@ -47,7 +49,7 @@ from checker.raft.features import (
 )
 from checker.raft.logs import describe_log, describe_terms
 from checker.raft.view import EventView, ServerView
-from checker.traces.trace import ActorLog
+from checker.traces.trace import ActorLog, AppliedCommand
 from raftframe import Command, Configuration, DurableState, Options, Role, ServerState, StandardStateMap
 from raftframe import effects as fx
 from raftframe import events as ev
@@ -474,7 +476,8 @@ class RaftSystem:
         step.
         """
         assert server.state is not None, "a server that is down takes no step"
-        step = raftframe.step(server.state, event, self.states_of(server.state.identity))
+        with DEBUGGING.quietly():
+            step = raftframe.step(server.state, event, self.states_of(server.state.identity))
         disk = server.disk.after(*step.effects)
         if step.state.stable is not None:
             return add_deferred_effects(evolve(server, state=step.state, disk=disk), step), step
@@ -572,6 +575,23 @@ class RaftSystem:
         """Return the log that traces and pages show."""
         assert isinstance(state, RaftServer)
         return describe_log(state.durable.log, state.commit_index)
+
+    def commands_between(self, actor: ActorId, was: State, now: State | None) -> Sequence[AppliedCommand]:
+        """Return the commands that *actor* has applied in one step. Other rules are the subject of their traces."""
+        assert isinstance(was, RaftServer) and isinstance(now, RaftServer | None)
+        after = None if now is None else now.state
+        if was.state is None or (now is not None and (after is None or after.applied_index <= was.state.applied_index)):
+            return ()
+        return commands_between(self.states, was.state, after) if self.reference() is None else ()
+
+    def show_step(self, actor: ActorId, state: State, event: Event | ev.Event, stops: bool) -> list[str]:
+        """Take a step again for the user, and return what the application and the rules print and log."""
+        assert isinstance(state, RaftServer)
+        once = copy.copy(self)
+        once.states, once.own_states = unchecked(self.states_of(str(actor))), {}
+        return shown(
+            lambda: once.step(actor, state, event) if isinstance(event, Event) else once.take(state, event), stops
+        )
 
     def describe_message(self, message: Message) -> str:
         """Return the message's type, term and most important fields."""

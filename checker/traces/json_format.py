@@ -1,7 +1,8 @@
 """Traces as JSON, so that a trace outlives the process that found it.
 
-This is version 2 of the schema. A trace without `printed` and `details` is written as version 1. The reader refuses
-other versions. It also refuses unknown keys, because they come from a newer writer, and it would drop them silently.
+This is version 2 of the schema. A trace without `printed`, `applied` and `details` is written as version 1. The
+reader refuses other versions. It also refuses unknown keys, because they come from a newer writer, and it would drop
+them silently.
 
     {"format": "raftframe trace", "version": 1 or 2,
      "title": TEXT,
@@ -20,10 +21,13 @@ other versions. It also refuses unknown keys, because they come from a newer wri
                 "sent": [MESSAGE, ...], "lost": [N, ...], "marks": [TEXT, ...], "outputs": [TEXT, ...],
                 "printed": [TEXT, ...],
                 "after": {ACTOR: {FIELD: TEXT}},
-                "changes": [{"actor": TEXT, "field": TEXT, "before": TEXT, "after": TEXT}, ...],
+                "changes": [CHANGE, ...],
+                "applied": [{"index": N, "client": TEXT, "command": TEXT, "answer": TEXT,
+                             "changes": [CHANGE, ...]}, ...],
                 "logs": {ACTOR: LOG},
                 "departure": {"reference": TEXT,
                               "differences": [{"name": TEXT, "here": TEXT, "reference": TEXT}, ...]}}, ...]}
+    CHANGE = {"actor": TEXT, "field": TEXT, "before": TEXT, "after": TEXT}
     MESSAGE = {"number": N, "source": TEXT, "target": TEXT, "text": TEXT}
     VIOLATION = {"property": TEXT, "reason": TEXT, "step": N,
                  "details": [TEXT, ...]}                           optional: a traceback, and the values in an assert
@@ -45,7 +49,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from attrs import asdict, evolve
+from attrs import asdict, evolve, fields_dict
 
 from checker.deprecated.traces import with_old_keys, without_old_keys
 from checker.errors import UsageError
@@ -55,6 +59,7 @@ from checker.model.tracebacks import details_of, with_details
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import (
     ActorLog,
+    AppliedCommand,
     Departure,
     FieldChange,
     LogEntry,
@@ -70,9 +75,7 @@ FORMAT = "raftframe trace"
 VERSION = 2
 PLAIN_VERSION: Final = 1
 LONGEST_TRACE: Final = 1 << 27  # characters
-_OPTIONAL_IN_STEP: Final = frozenset(
-    ("actor", "message", "line", "sent", "lost", "marks", "outputs", "printed", "after", "changes", "logs", "departure")
-)
+_OPTIONAL_IN_STEP: Final = frozenset(fields_dict(TraceStep)) - {"kind", "name", "calls"}
 
 _T = TypeVar("_T")
 _Json = Any  # the boundary: what json.loads returns
@@ -88,7 +91,7 @@ class TraceFileError(UsageError):
 def to_json(trace: Trace) -> str:
     """Return *trace* as indented JSON that ends with a newline. Equal traces give equal bytes."""
     logs: dict[str, ActorLog] = {}
-    is_plain = not any(step.printed for step in trace.steps) and not any(
+    is_plain = not any(step.printed or step.applied for step in trace.steps) and not any(
         _optional_facts(one) for one in trace.violations
     )
     document = {
@@ -167,6 +170,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "printed": list(step.printed),
         "after": {actor: dict(fields) for actor, fields in step.after.items()},
         "changes": [asdict(change) for change in step.changes],
+        "applied": [asdict(command) for command in step.applied],
         "logs": _logs_out(step.logs, logs),
         "departure": None if step.departure is None else asdict(step.departure),
     }
@@ -237,6 +241,11 @@ def _change_in(value: _Json, where: str) -> FieldChange:
     return FieldChange(**_parts(value, where, actor=_text, field=_text, before=_text, after=_text))
 
 
+def _applied_in(value: _Json, where: str) -> AppliedCommand:
+    texts = dict.fromkeys(("client", "command", "answer"), _text)
+    return AppliedCommand(**_parts(value, where, index=_number, changes=partial(_list, read=_change_in), **texts))
+
+
 def _violation_out(violation: Violation) -> dict[str, _Json]:
     return asdict(violation) | _optional_facts(violation)
 
@@ -280,6 +289,7 @@ def _step_in(value: _Json, where: str, logs: dict[str, ActorLog]) -> TraceStep:
         line=_optional(found.get("line"), f"{where}.line", _number),
         lost=_list(found.get("lost", []), f"{where}.lost", _number),
         changes=_list(found.get("changes", []), f"{where}.changes", _change_in),
+        applied=_list(found.get("applied", []), f"{where}.applied", _applied_in),
         logs=_logs_in(found.get("logs", {}), f"{where}.logs", logs),
         departure=_optional(found.get("departure"), f"{where}.departure", _departure_in),
     )

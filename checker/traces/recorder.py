@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import partial
 from typing import Any, Protocol
 
 from attrs import evolve
 
 from checker.model.channels import ExactMessage
-from checker.model.debugging import DEBUGGING
+from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.network import Traffic
 from checker.model.state_space import (
     Delivery,
@@ -26,6 +27,7 @@ from checker.model.system import ActorId, Message, State, Step, System
 from checker.traces.departures import departure_of, has_departures, result_of, without_harmless_departures
 from checker.traces.recording import (
     OWN_KINDS,
+    SupportsApplication,
     choice_text,
     describe_message,
     disconnect_text,
@@ -69,6 +71,9 @@ class Recorder:
         self._has_departures = has_departures(system)
         self._reactions: dict[int, tuple[State, Any, Step | str]] = {}  # by step, until they are compared
         self._next_reaction: tuple[State, Any, Step | str] | None = None  # while the user debugs
+        self._application = system if isinstance(system, SupportsApplication) else None
+        self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
+        self._last_applied = 0
 
     def step(
         self,
@@ -88,11 +93,18 @@ class Recorder:
         sent_messages, lost_numbers = tuple(map(sent_message, sent)), tuple(one.number for one in lost)
         step = TraceStep(kind, name, actor, number, sent_messages, marks, outputs, {}, self.line, lost_numbers)
         self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
+        if self._application is not None and change is not None:
+            self._changes.setdefault(len(self.steps) - 1, change)
         reaction, self._next_reaction = self._next_reaction, None
         if reaction is not None and actor in self._actors:
-            calls = DEBUGGING.calls_of(self.system, self._actors[str(actor)], *reaction)
+            calls = self._calls(self._actors[str(actor)], *reaction)
             printed = tuple(line for call in calls for line in call.repeat(False))
             self.steps[-1] = evolve(self.steps[-1], printed=printed, calls=tuple(calls))
+
+    def _calls(self, actor: ActorId, before: State, event: Any, result: Step | str) -> list[HandlerCall]:
+        if self._application is None:
+            return DEBUGGING.calls_of(self.system, actor, before, event, result)
+        return [HandlerCall(before, event, None, partial(self._application.show_step, actor, before, event))]
 
     def _with_change(self, step: TraceStep, name: str, was: State, now: State) -> TraceStep:
         return with_change(self.system, step, self._actors[name], was, now)
@@ -101,7 +113,9 @@ class Recorder:
         """Remember the next step, for a comparison with the reference: its *result* is a text if the code raised."""
         if self._has_departures:
             self._reactions[len(self.steps)] = before, event, result
-        if DEBUGGING.is_on and hasattr(self.system, "states_per_step"):  # other systems run no objects
+        if self._application is not None and isinstance(result, str):
+            self._changes[len(self.steps)] = before, None
+        if DEBUGGING.is_on and (self._application is not None or hasattr(self.system, "states_per_step")):
             self._next_reaction = before, event, result
 
     def departure_of(self, name: str, before: State, event: Any, result: Step | str) -> Departure | None:
@@ -115,8 +129,19 @@ class Recorder:
             step = self.steps[number]
             departure = self.departure_of(str(step.actor), *self._reactions.pop(number))
             self.steps[number] = evolve(step, departure=departure)
+        self._describe_commands()
         steps = without_harmless_departures(self.system, self.steps)
         return evolve(self.beginning, steps=steps, about=dict(about), loop=self.loop)
+
+    def _describe_commands(self) -> None:
+        """Add each command of the application to the first step that has applied it."""
+        self._changes.pop(len(self.steps), None)  # of a step that was refused
+        for number in [*self._changes]:
+            assert self._application is not None, "only such a system has its changes kept"
+            step, (was, now) = self.steps[number], self._changes.pop(number)
+            commands = self._application.commands_between(self._actors[str(step.actor)], was, now)
+            if new := tuple(one for one in commands if one.index > self._last_applied):
+                self.steps[number], self._last_applied = evolve(step, applied=new), new[-1].index
 
 
 def stop_before_blamed_step(trace: Trace, line: int | None = None) -> str:

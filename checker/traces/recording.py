@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Mapping
-from typing import Protocol, runtime_checkable
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, Protocol, runtime_checkable
 
 from attrs import evolve
 
@@ -20,7 +20,7 @@ from checker.model.system import (
     SupportsStateDescription,
     System,
 )
-from checker.traces.trace import ActorLog, FieldChange, StepKind, Trace, TraceStep
+from checker.traces.trace import ActorLog, AppliedCommand, FieldChange, StepKind, Trace, TraceStep
 
 
 @runtime_checkable
@@ -29,6 +29,17 @@ class SupportsLogs(Protocol, metaclass=Ability):
 
     def log_of(self, actor: ActorId, state: State) -> ActorLog | None:
         """Return the log of *actor*, or None if it has none, as a client."""
+
+
+@runtime_checkable
+class SupportsApplication(Protocol, metaclass=Ability):
+    """Optional: a system whose own servers call the user's application. Traces show its commands and its output."""
+
+    def commands_between(self, actor: ActorId, was: State, now: State | None) -> Sequence[AppliedCommand]:
+        """Return the commands that *actor* has applied in one step. *now* is None if the step has raised."""
+
+    def show_step(self, actor: ActorId, state: State, event: Any, stops: bool) -> list[str]:  # Any: its own events
+        """Take a step again for the user, as `HandlerCall.repeat` does."""
 
 
 OWN_KINDS = {"crash": StepKind.CRASH, "restart": StepKind.RESTART}

@@ -63,6 +63,17 @@ class FieldChange:
 
 
 @frozen
+class AppliedCommand:
+    """A command of a replicated application: its place in the log, its answer, and what it changed in the state."""
+
+    index: int
+    client: str
+    command: str
+    answer: str
+    changes: tuple[FieldChange, ...] = ()
+
+
+@frozen
 class LogEntry:
     """An entry of a replicated log. `text` is its command for people: `no-op`, `credit 5 by c1`."""
 
@@ -125,7 +136,7 @@ class TraceStep:
     sent in this step; for a DUPLICATE, the copy. `lost` has the numbers of the messages that a crash discarded, from
     the actor's outbox and inbox. `after` has all fields of every actor whose state changed. `changes` has the parts of
     these fields that differ from before; it may be empty, since the fields themselves tell. `logs` has the log of every
-    actor whose log or commit index changed.
+    actor whose log or commit index changed. `applied` has the commands that the actor is the first to apply.
     """
 
     kind: StepKind
@@ -143,6 +154,7 @@ class TraceStep:
     departure: Departure | None = None
     printed: tuple[str, ...] = ()  # what the actor printed and logged; only a run that is debugged keeps that
     calls: tuple[HandlerCall, ...] = field(default=(), eq=False, repr=False)  # of the user's code, in such a run
+    applied: tuple[AppliedCommand, ...] = ()
 
 
 @frozen
@@ -194,6 +206,11 @@ class Trace:
     def departures(self) -> Mapping[int, Departure]:
         """Return the departures by the number of their step, from 1."""
         return {number: step.departure for number, step in enumerate(self.steps, 1) if step.departure is not None}
+
+    @property
+    def applied(self) -> tuple[tuple[int, AppliedCommand], ...]:
+        """Return the commands of the application in the order of the log, each behind the number of its step."""
+        return tuple((number, one) for number, step in enumerate(self.steps, 1) for one in step.applied)
 
     def violations_at(self, step: int) -> tuple[Violation, ...]:
         """Return the violations in *step*; 0 is the initial state."""

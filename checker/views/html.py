@@ -18,7 +18,7 @@ from typing import Final
 from attrs import frozen
 
 from checker.model.properties import ReturnedFalse
-from checker.traces.lines import contrast, loop_text
+from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.trace import Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram
 from checker.views.embedding import escaped, hash_for_policy, read_asset
@@ -28,7 +28,7 @@ from checker.views.waiting import what_waits
 MOST_LANDMARKS: Final = 6
 _SLOT: Final = re.compile(r"\{\{(\w+)\}\}")
 # Imported modules come first.
-_MODULES: Final = ("preact", "cluster", "run", "sentences", "folds", "diagram", "steps", "moment", "trace")
+_MODULES: Final = ("preact", "cluster", "run", "sentences", "folds", "diagram", "steps", "commands", "moment", "trace")
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "\./(\w+)\.js";$', re.MULTILINE)
 _EXPORT: Final = re.compile(r"\bexport ?(\{[^}]*\});\s*$")
 _RENAMED: Final = re.compile(r"(\w+) as (\w+)")
@@ -134,6 +134,9 @@ def _lines(diagram: Diagram) -> Iterator[str]:
         changes = "; ".join(f"{change.actor} {change}" for change in moment.changes)
         line = escaped(f"{moment.number:>5}  {moment.text}{'  | ' if changes else ''}{changes}")
         yield f'<b id="step={moment.number}">{line}</b>' if moment.number in marked else line
+        for one in () if moment.step is None else moment.step.applied:
+            changes = "; ".join(map(str, one.changes))
+            yield escaped(one_line(f"{'':7}applies {one.command} => {one.answer}{'  | ' if changes else ''}{changes}"))
 
 
 def _script() -> str:

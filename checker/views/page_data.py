@@ -15,6 +15,7 @@ of a log. So the size grows with what happens, not with the number of steps time
      "loop": STEP or null,                     the steps after this one repeat for ever
      "about": [[TEXT, TEXT], ...],
      "violations": [[STEP, TEXT, TEXT, TEXT ...], ...],    the property, the reason, and the lines of its details
+     "commands": [[STEP, INDEX, T, T, T, [[T, T, T], ...]], ...],    of an application: client, command, answer, changes
      "steps": [{"kind": one of checker.traces.trace.StepKind,
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
@@ -40,7 +41,7 @@ from attrs import define, field
 from checker.model.tracebacks import details_of
 from checker.traces.lines import kind_of, message_line, one_line
 from checker.traces.log_changes import LogChange
-from checker.traces.trace import ActorLog, Departure, LogEntry, StepKind, TraceStep
+from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep
 
@@ -82,6 +83,7 @@ class _Writer:
             "before": {self._lane(actor): self._fields({}, fields) for actor, fields in trace.before.items()},
             "logs": self._logs(trace.logs),
             "messages": self._messages(),
+            "commands": [self._command(step, command) for step, command in trace.applied],
             "steps": [
                 self._step(before, after)
                 for before, after in zip(self.diagram.steps, self.diagram.steps[1:], strict=False)
@@ -187,6 +189,10 @@ class _Writer:
             self._text(f"{'' if one.actor == own else f'{one.actor} '}{one.field}: {one.before} → {one.after}")
             for one in moment.changes
         ]
+
+    def _command(self, step: int, one: AppliedCommand) -> list[object]:
+        changes = [self._all((change.field, change.before, change.after)) for change in one.changes]
+        return [step, one.index, *self._all((one.client, one.command, one.answer)), changes]
 
     def _departure(self, departure: Departure) -> list[object]:
         rows = [self._all((one.name, one.here, one.reference)) for one in departure.differences]

@@ -10,6 +10,8 @@ If that is not enough, the line is cut.
 
 Behind or below its event stands each change that no column shows, from what to what. If the system does not describe
 its states, these are all changes.
+
+The commands of a replicated application follow in a table of their own.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ from typing import IO
 
 from attrs import frozen
 
+from checker.model.description import MAX_TEXT
 from checker.model.tracebacks import details_of
 from checker.traces.lines import first_departure, loop_text, message_line, one_line
 from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep
@@ -85,7 +88,7 @@ def _lines(trace: Trace, width: int | None) -> list[_Line]:
                 for part in _wrapped(one_line(text), width, first=f"{indent}│ ", rest=f"{indent}│ ")
             ]
     lines += [_cut((_Span(f"{'∞':>{table.number_width}} {text}", "bold"),), width) for text in loop_text(trace)]
-    return [*lines, *_verdict(trace, width), *_legend(diagram, fields, width)]
+    return [*lines, *_commands(trace, width), *_verdict(trace, width), *_legend(diagram, fields, width)]
 
 
 @frozen
@@ -134,6 +137,8 @@ class _Table:
         """
         if not self.diagram.trace.described:
             return False
+        if change.name == "app" and moment.step is not None and moment.step.applied:
+            return True  # the table of commands has it part by part
         if change.name not in self.fields.get(change.actor, ()):
             return False
         texts = (change.before, change.after, moment.states.get(change.actor, {}).get(change.name, ""))
@@ -244,6 +249,22 @@ def _opening(trace: Trace, width: int | None) -> list[_Line]:
     for name, value in trace.about.items():
         lines.extend((_Span(text, "dim"),) for text in _wrapped(one_line(f"{name}: {value}"), width))
     return [*lines, (_Span(""),)]
+
+
+def _commands(trace: Trace, width: int | None) -> list[_Line]:
+    """Return a table of the application's commands. Changes for which a line has no room continue below."""
+    if not trace.applied:
+        return []
+    rows = [("step", "index", "command", "answer")]
+    rows += [(str(step), str(one.index), one_line(one.command), one_line(one.answer)) for step, one in trace.applied]
+    sizes = [min(MAX_TEXT, max(map(len, column))) for column in zip(*rows, strict=True)]
+    starts = ["  ".join(text.ljust(size) for text, size in zip(row, sizes, strict=True)) + "  " for row in rows]
+    lines: list[_Line] = [(_Span(""),), (_Span(f"{starts[0]}changes", "bold"),)]
+    for start, (_, command) in zip(starts[1:], trace.applied, strict=True):
+        changes = [one_line(str(change)) for change in command.changes]
+        first, *rest = _rows_of(changes, width or _LONG_LINE, " " * len(start)) or [""]
+        lines += [(_Span(text),) for text in (start + first.lstrip(), *rest)]
+    return [_cut(line, width) for line in lines]
 
 
 def _verdict(trace: Trace, width: int | None) -> list[_Line]:

@@ -15,6 +15,7 @@ from attrs import define, evolve, field, frozen
 from checker.history import Call, HistoryEvent, PossibleOrders, Return
 from checker.linearizability.calls import ClientCall
 from checker.linearizability.plain import problem_with
+from checker.model.debugging import DEBUGGING
 from checker.raft.client_history import orders_after
 from raftframe import Command
 from raftframe import effects as fx
@@ -285,7 +286,8 @@ def problem_in(history: Sequence[ClientCall], app: AppAPI) -> str | None:
         if next(tries) > MOST_TRIES:
             raise Undecided(f"linearizable: no order of the operations was found in {MOST_TRIES:,} tries")
         try:
-            applied = app.apply(copy_of(state), operation)
+            with DEBUGGING.quietly():
+                applied = app.apply(copy_of(state), operation)
         except ApplicationError:
             raise
         except (Exception, SystemExit):  # a server would have crashed: in this order, no client got an answer

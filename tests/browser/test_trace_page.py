@@ -13,6 +13,7 @@ from checker.model.tracebacks import with_details
 from checker.traces.trace import Trace, Violation
 from checker.views import render_html
 from examples.mutex import mutexes, one_holder
+from tests.unit.views.applications import overbooked
 from tests.unit.views.samples import SAMPLES, departing, hostile, long_run
 
 from .looks import DRAWN, WIDTHS, accessibility_faults, cut_texts, overlapping_texts
@@ -162,7 +163,36 @@ def test_texts_with_markup_stay_texts(show: Show) -> None:
     assert "<img src=x onerror=alert(2)>" in page.locator("h2").inner_text()
 
 
-@pytest.mark.parametrize("make", [departing, SAMPLES["two_phase_commit"]])
+def test_a_failed_application_shows_its_commands_and_folds_the_messages_of_raft(show: Show) -> None:
+    page = show(overbooked())
+
+    cells = [row.locator("th, td").all_inner_texts()[1:] for row in page.locator(".commands tbody tr").all()]
+    assert cells == [
+        ["book <b>ann</b>", "1", "seats [] → ['<b>ann</b>']"],
+        ["count", "1", "nothing"],
+        ["book bob", "2", "seats ['<b>ann</b>'] → ['<b>ann</b>', bob]"],
+    ]
+    assert page.locator(".states td").first.inner_text() == "{'seats': ['<b>ann</b>', 'bob']}"
+    rows = page.locator(".row:not(.fold)")
+    assert [text.split()[2] for text in rows.locator(".event").all_inner_texts() if "client" in text] == [
+        "book",
+        "count",
+        "book",
+    ]
+    assert rows.get_by_text("RequestVote").count() == 0
+
+
+def test_an_earlier_step_shows_only_the_commands_up_to_it(show: Show) -> None:
+    trace = overbooked()
+    page = show(trace)
+
+    page.locator(".commands a").first.click()
+
+    page.locator(f"#step-{trace.applied[0][0]}[aria-selected=true]").wait_for()
+    assert page.locator(".commands tbody th").all_inner_texts() == ["book <b>ann</b>"]
+
+
+@pytest.mark.parametrize("make", [departing, overbooked, SAMPLES["two_phase_commit"]])
 def test_it_looks_right(show: Show, make: Callable[[], Trace]) -> None:
     """At each width, no text overlaps or is cut. axe-core finds nothing, neither in what is folded at first."""
     page = show(make())

@@ -7,7 +7,7 @@ import pdb
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from types import FrameType, TracebackType
 from typing import Any
 
@@ -24,10 +24,11 @@ def _is_shown(frame: FrameType) -> bool:
 class StepDebugger(pdb.Pdb):
     """Stops only in the code of the service, and shows no frame outside of the step."""
 
-    def __init__(self, streams: tuple[Any, Any], flush: Callable[[], None]) -> None:
+    def __init__(self, streams: tuple[Any, Any], flush: Callable[[], None], is_on_a_node: bool) -> None:
         with outside():
             super().__init__(stdout=streams[0], nosigint=True)
         self.use_rawinput, self._streams, self._flush = True, streams, flush
+        self._world = _on_the_node if is_on_a_node else nullcontext
 
     def trace_dispatch(self, frame: FrameType, event: str, arg: Any) -> Any:
         """Let the debugger look at a line or a call."""
@@ -56,11 +57,11 @@ class StepDebugger(pdb.Pdb):
 
     def default(self, line: str) -> None:
         """Run a statement on the node."""
-        with _on_the_node():
+        with self._world():
             super().default(line)
 
     def _getval(self, arg: str) -> Any:
-        with _on_the_node():
+        with self._world():
             return super()._getval(arg)
 
     def stop_in(self, frame: FrameType) -> None:

@@ -30,7 +30,8 @@ class _Text(io.StringIO):
 class ShownStep:
     """A context for the handler of one event. If it *stops*, the debugger opens before the first line."""
 
-    def __init__(self, *, stops: bool) -> None:
+    def __init__(self, *, stops: bool, is_on_a_node: bool = True) -> None:
+        self._is_on_a_node = is_on_a_node
         self._stops, self._text, self._seen = stops, _Text(), 0
         self._debugger: Any = None
 
@@ -73,7 +74,7 @@ class ShownStep:
             with outside():
                 from checker.objects.world.debugger import StepDebugger  # pdb is slow to import
 
-            self._debugger = StepDebugger(OUTPUT.real_streams, self._print_new_lines)
+            self._debugger = StepDebugger(OUTPUT.real_streams, self._print_new_lines, self._is_on_a_node)
         return self._debugger
 
     def _print_new_lines(self) -> None:

@@ -1,7 +1,9 @@
 /* Folds the routine steps of a long run, so that the rest fits on a screen.
 
    Each step has a rank: 0 for what broke, up to ROUTINE for a step that changed nothing. A range of steps shows as many
-   ranks as fit, and folds the steps between them. An opened fold is laid out in the same way. */
+   ranks as fit, and folds the steps between them. An opened fold is laid out in the same way.
+
+   If an application has failed, Raft's own messages are folded in a short run too, and the clients' steps stay. */
 
 import { eventOf, hasChanged } from "./run.js";
 
@@ -11,18 +13,24 @@ const LEAST = 3; // steps of a fold
 const PIECES = 12; // of a range in which no step stands out
 const LEAD_UP = 4; // steps before a violation that always show
 const ROUTINE = 6;
+const CLIENTS = 3; // the last rank that shows if an application has failed
+
+const hasFailedApplication = (run) => run.commands.length > 0 && run.violations.length > 0;
+const isRequest = (run, step) => step.kind === "local" && run.text(step.text).startsWith("client ");
 
 /** Return the rank of each step. *marked* has the steps to look at first. */
 function ranksOf(run, marked) {
   const roles = new Map(run.phases.flat().filter(({ role }) => role).map(({ step, role }) => [step, role]));
   const ranks = [0, ...run.steps.map((step, place) => {
     if (step.kind === "note") return run.text(step.text).startsWith("section") ? 1 : 3;
-    if (roles.get(place + 1) === "leader" || ["crash", "restart", "network"].includes(step.kind)) return 2;
-    if (step.outputs || step.departure || ["pause", "resume"].includes(step.kind)) return 3;
+    const isElected = roles.get(place + 1) === "leader" && !hasFailedApplication(run);
+    if (isElected || ["crash", "restart", "network"].includes(step.kind)) return 2;
+    if (step.outputs || isRequest(run, step) || step.departure || ["pause", "resume"].includes(step.kind)) return CLIENTS;
     if (roles.has(place + 1) || step.logs) return 4;
     return hasChanged(run, place + 1) ? 5 : ROUTINE;
   })];
-  const leadUp = run.violations.length > 0 ? Array.from({ length: LEAD_UP }, (_, back) => run.opens - back - 1) : [];
+  const hasLeadUp = run.violations.length > 0 && !hasFailedApplication(run);
+  const leadUp = hasLeadUp ? Array.from({ length: LEAD_UP }, (_, back) => run.opens - back - 1) : [];
   const loop = run.loop === null ? [] : [run.loop + 1];
   for (const step of [...marked, ...leadUp, ...loop, run.opens, run.last]) if (step in ranks) ranks[step] = 0;
   return ranks;
@@ -61,16 +69,16 @@ function layOut(ranks, first, last) {
 }
 
 const isFold = (row) => row.last > row.first;
-const canFold = (run) => run.last > SHORT_RUN;
+const canFold = (run) => run.last > SHORT_RUN || hasFailedApplication(run);
 
 /** Return the rows of the run: `{first, last}` each. A fold is open if it has one of the steps in *opened*. */
-function rowsOf(ranks, opened, showsAll) {
+function rowsOf(run, ranks, opened, showsAll) {
   if (showsAll) return rowsUpTo(ranks, 0, ranks.length - 1, ROUTINE);
-  const open = (first, last) => layOut(ranks, first, last).flatMap((row) => {
+  const open = (rows) => rows.flatMap((row) => {
     const isOpen = isFold(row) && opened.some(({ first: from, last: to }) => row.first <= from && to <= row.last);
-    return isOpen ? open(row.first, row.last) : [row];
+    return isOpen ? open(layOut(ranks, row.first, row.last)) : [row];
   });
-  return open(0, ranks.length - 1);
+  return open(hasFailedApplication(run) ? rowsUpTo(ranks, 0, run.last, CLIENTS) : layOut(ranks, 0, run.last));
 }
 
 /** Return a function from a step to the number of its row. */

@@ -64,6 +64,8 @@ function Row({ run, step, top, letters, isSelected, broken, departs, select }) {
       <span class="event">${verb && html`<i>${verb} </i>`}${kind && html`<b>${kind}</b> `}${rest}</span>
       ${data.changes && html`<span class="changes">${fitting(data.changes.map(run.text), letters)}</span>`}
     </span>
+    ${run.commands.length > 0 && data.outputs && html`<span class="answers">⇒ ${
+      data.outputs.length > 1 ? `${data.outputs.length} answers` : run.text(data.outputs[0])}</span>`}
     ${phase && html`<span class=${`phase ${roleClass(phase.role, phase.condition)}`}>
       ${phase.condition === "up" ? phase.role : phase.condition} ${phase.term}</span>`}
   </div>`;
@@ -94,7 +96,7 @@ function useRows(run, selected, marked) {
     if (!showsAll && !seen.current.some(({ first }) => first === selected)) {
       seen.current.push({ first: selected, last: selected });
     }
-    const found = rowsOf(ranks, [...opened, ...seen.current], showsAll);
+    const found = rowsOf(run, ranks, [...opened, ...seen.current], showsAll);
     return [found, rowFinder(found)];
   }, [opened, showsAll, showsAll ? 0 : selected]);
   const toggle = () => {

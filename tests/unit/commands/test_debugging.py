@@ -230,3 +230,67 @@ def test_only_a_trace_with_such_lines_has_the_second_version(replay):
     versions = [json.loads(replay(line, "--json")[1])["trace"]["version"] for line in ("restart ann", "add ann")]
 
     assert versions == [1, 2]
+
+
+APPLICATION = """
+import logging
+
+from raftframe import Applied
+
+
+class Total:
+    def initial_state(self):
+        return 0
+
+    def problem_with(self, command):
+        return None
+
+    def apply(self, total, command):
+        print("adds", command)
+        logging.getLogger("total").warning("was %s", total)
+        if command == "7":
+            breakpoint()
+        return Applied(total + 12 // int(command), total)
+"""
+
+
+@pytest.fixture
+def replay_application(call, monkeypatch):
+    """Return a function that replays lines on the built-in Raft with the application above."""
+
+    def run(lines, *flags, typed=()):
+        module = f"totals{next(NUMBERS)}.py"
+        Path(module).write_text(APPLICATION)
+        Path("a.scenario").write_text(f"scenario: a\nservers: 1\napp: {module}:Total\nelect s1\n{lines}\n")
+        monkeypatch.setattr("sys.stdin", io.StringIO("\n".join(typed)))
+        code, output, errors = call("replay", "a.scenario", *flags)
+        return code, output + errors
+
+    return run
+
+
+def test_an_application_prints_once_in_the_step_that_applies_its_command(replay_application, caplog):
+    _, output = replay_application("client c1 4 => ok 0\nclient c1 6 => ok 3", "--json")
+
+    assert printed(output) == [[], ["adds 4", "WARNING total: was 0"], ["adds 6", "WARNING total: was 3"]]
+    assert caplog.messages == []
+
+
+def test_a_breakpoint_in_an_application_stops_once(replay_application):
+    code, output = replay_application("client c1 4 => ok 0\nclient c1 7 => ok 3", typed=["p total * 111", "continue"])
+
+    assert (code, output.count("(Pdb)")) == (0, 2)
+    assert "333" in output
+
+
+def test_pdb_opens_at_the_exception_of_an_application(replay_application):
+    code, output = replay_application("client c1 4 => ok 0\nclient c1 0 to s1", "--pdb", typed=["p total * 111", "c"])
+
+    assert (code, output.count("(Pdb)")) == (1, 2)
+    assert "333" in output
+
+
+def test_pdb_stops_in_the_application_at_a_line(replay_application):
+    _, output = replay_application("client c1 4 => ok 0", "--pdb", "--to", "5", typed=["p command * 3", "continue"])
+
+    assert "'444'" in output
