@@ -6,11 +6,12 @@ VERSIONS := requirements.txt
 BIN := $(VENV)/bin
 INSTALLED := $(VENV)/.installed
 WITH_RAY := $(VENV)/.with_ray
+WITH_RAFTS := $(VENV)/.with_rafts
 PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures vsix test quick compile test-python test-lowest test-slow test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures vsix test quick compile test-python test-lowest test-slow test-rafts record-rafts test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -35,6 +36,15 @@ test-lowest: ## the quick tests with the lowest version of each dependency that 
 
 test-slow: $(WITH_RAY) ## the tests that take longer, and all examples of random tests
 	ALL_EXAMPLES=1 $(PYTEST) -m "slow or hypothesis"
+
+# The crates share one folder, so that each of their dependencies is compiled once.
+TEST_RAFTS := RAFTS="$(RAFTS)" CARGO_TARGET_DIR="$(CURDIR)/build/cargo" $(BIN)/pytest -n $(if $(RAFTS),0,2) --dist worksteal
+
+test-rafts: $(WITH_RAFTS) ## public Rafts, the libraries, `init` and `lab`; needs Go, Rust and Java; RAFTS=noraft for one
+	$(TEST_RAFTS) tests/rafts
+
+record-rafts: $(WITH_RAFTS) ## record anew which files of the portable suite fail on the public Rafts
+	RECORD=1 $(TEST_RAFTS) -rP tests/rafts/test_suites.py
 
 browser: $(INSTALLED) ## install Chromium for the tests of pages, if the system has none
 	@command -v chromium >/dev/null || \
@@ -98,6 +108,10 @@ $(INSTALLED): pyproject.toml requirements.txt
 
 $(WITH_RAY): $(INSTALLED)  # a quarter of the whole installation, which only the slow tests need
 	$(INSTALL) '.[ray]'
+	@touch $@
+
+$(WITH_RAFTS): $(INSTALLED) tests/rafts/requirements.txt
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --no-deps -r tests/rafts/requirements.txt
 	@touch $@
 
 demo: $(INSTALLED) ## run the scenarios, then find a planted bug, shorten it, replay it and draw it

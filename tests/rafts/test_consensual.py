@@ -1,0 +1,24 @@
+"""Bugs of consensual 0.2.3, without raftframe. Each test passes while its bug is there."""
+
+import asyncio
+import logging
+
+from consensual.core.raft import node as library
+from yarl import URL
+
+
+def test_consensual_commits_an_entry_of_an_earlier_term_by_counting():
+    async def commit_length():
+        urls = {name: URL.build(scheme="raft", host=name) for name in "abc"}
+        members = library.DisjointCluster(library.ClusterId("all"), heartbeat=5, nodes_urls=urls, stable=True)
+        command = library.Command(action="put", parameters=1, internal=False)
+        log = [library.Record(cluster_id=members.id, command=command, term=1)]
+        history, role = library.SyncHistory.from_nodes_ids(log, urls), library.Leader(leader_node_id="a", term=3)
+        settings = {"logger": logging.getLogger(), "loop": asyncio.get_running_loop(), "sender": None}
+        node = library.Node("a", history, role, members, processors={"put": id}, **settings)
+        for name in "ab":
+            reply = library.SyncReply(accepted_length=1, node_id=name, status=library.SyncStatus.SUCCESS, term=3)
+            await node._receive_sync_reply(reply)
+        return node._commit_length
+
+    assert asyncio.run(commit_length()) == 1

@@ -1,0 +1,35 @@
+"""Each project of `raftframe init` builds and passes at once. The command comes from a wheel, outside of the clone."""
+
+import json
+import sys
+
+import pytest
+
+from tests.rafts.tools import check_sources, run
+from tests.tidy.repository import ROOT
+
+LANGUAGES = [path.name.removeprefix("raft_") for path in sorted((ROOT / "scenarios" / "templates").glob("raft_*"))]
+ACTIONLINT = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12"
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("site")
+    run(ROOT, sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-compile", "--target", folder, ".")
+    return folder
+
+
+@pytest.mark.parametrize("name", LANGUAGES)
+def test_a_new_project_passes(name, site, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(site))
+    raftframe = site / "bin" / "raftframe"
+    assert run(tmp_path, sys.executable, "-c", "import scenarios; print(scenarios.__file__)").startswith(str(site))
+
+    run(tmp_path, raftframe, "init", "--for", "raft", "--language", name)
+
+    suite = json.loads(run(tmp_path, raftframe, "run", "portable", "--json"))
+    assert (suite["failed"], suite["passed"] >= 130) == (0, True)
+    assert "3 passed" in run(tmp_path, sys.executable, "-m", "pytest", "-q", "tests")
+    run(tmp_path, raftframe, "check", "--runs", "20", "--workers", "1")
+    run(tmp_path, "go", "run", ACTIONLINT, ".github/workflows/raftframe.yml")
+    check_sources(tmp_path)

@@ -1,0 +1,63 @@
+"""The portable suite fails on each public Raft exactly as its example has recorded. `make record-rafts` records anew.
+
+`X/known_failures.json` belongs to `X/adapter.py:raft`, `X/known_failures.NAME.json` to `X/adapter.py:NAME`, and
+`X_known_failures.json` to `X_adapter.py:raft`.
+"""
+
+import json
+import os
+from collections import Counter
+
+import pytest
+
+from scenarios.adapted.portable import short_name
+from tests.rafts.tools import BIN, run
+from tests.tidy.repository import ROOT, shown
+
+
+def _adapters():
+    for adapter in sorted((ROOT / "examples").glob("*/*adapter.py")):
+        prefix = adapter.name.removesuffix("adapter.py")
+        example = prefix.rstrip("_") or adapter.parent.name
+        variants = [path.suffixes[0][1:] for path in sorted(adapter.parent.glob(f"{prefix}known_failures.*.json"))]
+        for variant in ("raft", *variants):
+            record = adapter.with_name(f"{prefix}known_failures.{variant}.json".replace(".raft.", "."))
+            name = example if variant == "raft" else f"{example}/{variant}"
+            yield pytest.param(name, f"{shown(adapter)}:{variant}", record, id=name)
+
+
+@pytest.mark.parametrize(("name", "system", "record"), list(_adapters()))
+def test_the_suite_fails_as_recorded(name, system, record):
+    before = _failures(record) if record.exists() else {}
+    records = bool(os.environ.get("RECORD"))
+    if records:
+        record.unlink(missing_ok=True)  # it may name files that are skipped or gone, which a recording would keep
+    flag = "--record-failures" if records else "--known-failures"
+
+    try:
+        report = run(ROOT, BIN / "raftframe", "run", "portable", "--system", system, flag, record, "--json")
+    finally:
+        if records:
+            _keep_reasons(record, before)
+
+    results = [instance for file in json.loads(report)["results"] for instance in file["instances"]]
+    failed = {short_name(one["id"]): {each["check"] for each in one["failures"]} for one in results if one["failures"]}
+    print(f"{name}: {dict(Counter(one['verdict'] for one in results))}")
+    assert failed == {file: {*row["checks"]} for file, row in _failures(record).items()}
+    assert [one["id"] for one in results if one["verdict"] == "skip" and "requires" not in one["reason"]] == []
+
+
+def _failures(record):
+    return json.loads(record.read_bytes())["failures"]
+
+
+def _keep_reasons(record, before):
+    """Put back the `why` of each failure that is the same as *before*, or all of them if nothing was recorded."""
+    now = _failures(record) if record.exists() else before
+    rows = {
+        file: before[file] if before.get(file, {}).get("checks") == row["checks"] else row for file, row in now.items()
+    }
+    record.write_text(
+        json.dumps({"format": 1, "failures": rows}, indent=2, ensure_ascii=False) + "\n", encoding="utf-8"
+    )
+    print(f"new: {sorted(now.keys() - before.keys())}, gone: {sorted(before.keys() - now.keys())}")

@@ -1,0 +1,37 @@
+"""Runs commands, and the checks that the toolchain of a folder has."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+from checker.pipes.build import missing_tool, overlay_flags, work_folder
+
+BIN = Path(sys.executable).parent
+MANIFESTS = ("go.mod", "Cargo.toml", "pom.xml")
+
+
+def run(folder, *command, code=0):
+    """Return what *command* prints, and fail unless it ends with *code*."""
+    done = subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert done.returncode == code, f"{' '.join(map(str, command))}\n{done.stdout[-8_000:]}{done.stderr[-8_000:]}"
+    return done.stdout
+
+
+def check_sources(folder):
+    """Run the formatter, the linter and the tests of the project in *folder*."""
+    if (folder / "go.mod").exists():
+        assert missing_tool("go") is None
+        with work_folder("tests", folder) as work:
+            overlay = overlay_flags(folder, work, "-test", "./...")
+        assert run(folder, "gofmt", "-l", ".") == ""
+        run(folder, "go", "vet", *overlay, "./...")
+        run(folder, "go", "test", "-vet=off", *overlay, "./...")
+    elif (folder / "Cargo.toml").exists():
+        assert missing_tool("cargo") is None
+        run(folder, "cargo", "fmt", "--check")
+        run(folder, "cargo", "clippy", "--quiet", "--all-features", "--all-targets", "--", "-D", "warnings")
+        run(folder, "cargo", "test", "--quiet", "--all-features")
+    else:
+        assert missing_tool("javac", "mvn") is None
+        with work_folder(folder.name, folder):  # `build_program` must not change `target` meanwhile
+            run(folder, "mvn", "verify", "--quiet", "--batch-mode")
