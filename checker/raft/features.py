@@ -37,6 +37,14 @@ class RaftEvent:
     reserves_name: bool = True
 
 
+EXPIRE_LEADER: Final = "expire_leader"  # a follower stops sticking to its leader
+EXPIRE_TRANSFER: Final = "expire_transfer"  # a leader gives a transfer up
+EXPIRE_QUORUM: Final = "expire_quorum"  # a leader misses its quorum
+EXPIRIES: Final = (EXPIRE_LEADER, EXPIRE_TRANSFER, EXPIRE_QUORUM)
+"""The three meanings of `expire`. A system may offer each as an event."""
+FAIL_CALL: Final = "fail_call"
+"""A system's own event: an open call ends with an error. It implies the feature failing_calls, and the habit calls."""
+MOST_OPEN_CALLS: Final = 64  # that a scheduler gives up in a row
 _POSITION: Final = "the position of a server among the actors, from 0"
 EVENTS: Final[Mapping[str, RaftEvent]] = {
     "timeout": RaftEvent("timeouts"),
@@ -45,6 +53,8 @@ EVENTS: Final[Mapping[str, RaftEvent]] = {
     "read": RaftEvent("reads", "reads", "the number of the read"),
     "compact": RaftEvent("snapshots", "snapshots"),
     "expire": RaftEvent("leases"),
+    **dict.fromkeys(EXPIRIES, RaftEvent("leases", reserves_name=False)),
+    "retry": RaftEvent("commands", "sessions", "the number of the command that comes again", reserves_name=False),
     "transfer": RaftEvent("transfers", "transfer", _POSITION, "transfer to"),
     "add": RaftEvent("changes", "membership", _POSITION, "add"),
     "remove": RaftEvent("changes", "membership", _POSITION, "remove"),
@@ -92,7 +102,7 @@ FEATURES: Final[Mapping[str, RaftFeature]] = {
         (Mark.KEPT_QUORUM, Mark.LOST_QUORUM, Mark.STUCK_TO_LEADER),
         {"timeouts": 2, "leases": 1},
         is_portable=True,
-        timers=("expire", "heartbeat"),
+        timers=("expire", EXPIRE_QUORUM, "heartbeat"),
     ),
     "transfer": RaftFeature("transfer", (Mark.BEGAN_TRANSFER,), {"timeouts": 1, "transfers": 1}, is_portable=True),
     "forget_leader": RaftFeature("forget_leader", (Mark.FORGOT_LEADER,), {"timeouts": 1, "forgets": 1}),
@@ -100,7 +110,7 @@ FEATURES: Final[Mapping[str, RaftFeature]] = {
     "lease_reads": RaftFeature(
         "lease_reads", (Mark.READ_IN_LEASE,), {"timeouts": 1, "heartbeats": 1, "commands": 1}, _READ
     ),
-    "sessions": RaftFeature("sessions", (Mark.REPEATED_ANSWER, Mark.PASSED_OVER_REPETITION), None),
+    "sessions": RaftFeature("sessions", (Mark.REPEATED_ANSWER, Mark.PASSED_OVER_REPETITION), None, is_portable=True),
     "progress": RaftFeature("progress", (Mark.HELD_BACK_ENTRIES, Mark.BEGAN_PROBING), {"timeouts": 1, "commands": 2}),
     "reports": RaftFeature("progress", (Mark.BEGAN_PROBING,), {"timeouts": 1}, is_portable=True, refines="progress"),
     "pipelining": RaftFeature("pipelining", (Mark.ACCEPTED_COMMAND,), _ONE_COMMAND),
@@ -152,6 +162,7 @@ def declared_features(reader: RaftReader) -> Iterator[Feature]:
             events = [event for event in EVENTS if EVENTS[event].feature == name] or row.timers
             kinds = {kind: event.name for kind, event in reader.events.items() if event.name in events}
             budgets = {"timeouts": 1, **{EVENTS[event].budget: 1 for event in kinds.values()}, **(row.budgets or {})}
+            budgets |= {"commands": 2} if name == "sessions" else {}  # the command, and its repetition
             yield Feature(f"feature {name}", frozenset(kinds), is_expected=True, budgets=budgets)
 
 

@@ -33,6 +33,7 @@ HABITS: Final[Mapping[str, Habit]] = {
         ("election_safety", "one_vote_per_term", "log_matching", "one_vote", "truncation"),
     ),
     "no_single_server": Habit("a cluster has two voters or more", "single_server"),
+    "no_return": Habit("a server that was removed never joins again", "newcomers"),
     "calls": Habit("a response belongs to its request, and is taken once", "repeated_responses"),
     "unguarded_commands": Habit("the event `command` relies on being given only to a leader", "guarded_commands"),
 }

@@ -37,6 +37,7 @@ class ServerView:
     A server that is down has the role `down`, and otherwise shows what is on its disk.
     members, outgoing: the new and the old voters of a joint configuration. Otherwise `outgoing` is empty.
     data: the state of the application.
+    executed: the numbers of the commands that have taken effect, in order, if the Raft shows them.
     """
 
     role: str
@@ -49,6 +50,7 @@ class ServerView:
     data: Hashable
     learners: tuple[str, ...] = ()
     outgoing: tuple[str, ...] = ()
+    executed: tuple[int, ...] | None = None
 
     @property
     def is_up(self) -> bool:
@@ -80,10 +82,12 @@ class EventView:
     """The meaning of a kind of local event. `name` is a key of `features.EVENTS`.
 
     servers: the servers that the event is about, such as the successor in a transfer.
+    distance: a retry repeats the command whose number is so much lower than its own.
     """
 
     name: str
     servers: tuple[str, ...] = ()
+    distance: int = 0
 
 
 class RaftReader(ABC):

@@ -20,8 +20,10 @@ from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.events import RETRY_DISTANCES
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import Confirmation
+from checker.raft.features import EXPIRE_LEADER, FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, VOTE_TYPES, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
@@ -33,6 +35,7 @@ from scenarios.raft.setup import RaftSetup
 from scenarios.runner.cluster.controlled import Link, Scheduled, StepCause
 from scenarios.runner.cluster.messages import Envelope, Matcher
 from scenarios.runner.cluster.trace_recorder import name_of
+from scenarios.runner.errors import ActionError
 
 Action: TypeAlias = Callable[[], object]
 
@@ -167,7 +170,10 @@ class AdaptedCluster(RaftCluster):
             done = view.commit if view.applied is None else view.applied
             if view.term != mine.term or done < mine.commit or not view.log.starts_with(mine.log):
                 return True
-        return any(self.view(peer).role != FOLLOWER for peer in peers)
+        members = self.system.reader.voters(mine).members  # those that cannot answer still learn the term
+        reached = (one for one in group if one in members and self.is_running(one) and (leader, one) not in self.cut)
+        is_unknown = any(self.view(one).term < mine.term for one in reached)
+        return is_unknown or any(self.view(peer).role != FOLLOWER for peer in peers)
 
     def ever_sent(self, matcher: Matcher) -> list[Envelope]:
         """Return the last copy of each distinct match, in the order of their first copies, or only the `nth`."""
@@ -203,15 +209,32 @@ class AdaptedCluster(RaftCluster):
     def beat(self, group: Collection[str]) -> None:
         """Let every leader in *group* send a heartbeat."""
         self.idle_rounds += 1
+        if self.idle_rounds >= PATIENCE:
+            self.give_up_calls(group)
         for leader in self.leaders(group):
             self.fire(leader, Timer.HEARTBEAT)
             self.flush(leader)
 
-    def expire(self, servers: Iterable[str]) -> None:
-        """Let an election timeout pass at *servers*, so that they no longer stick to a leader."""
+    def give_up_calls(self, servers: Iterable[str]) -> bool:
+        """Let the open calls of *servers* fail, and check whether there were any. Nothing can move that would end them.
+
+        A server may call again at once. Its other calls then wait for the next time.
+        """
+        known = self.step_count
+        for name in servers if self.system.stepper.fails_calls else ():
+            said = len(self.messages.everything)
+            for _ in range(MOST_OPEN_CALLS):
+                if len(self.messages.everything) > said or not self.can(name, FAIL_CALL):
+                    break
+                self.work(name, FAIL_CALL)
+        return self.step_count > known
+
+    def expire(self, servers: Iterable[str], meaning: str) -> None:
+        """Let the time pass at *servers* that *meaning* stands for, which is one of `EXPIRIES`, if that is possible."""
+        kind = self.system.stepper.expiry(meaning)
         for name in servers:
-            if self.can(name, "expire"):
-                self.work(name, "expire")
+            if kind is not None and self.can(name, kind):
+                self.work(name, kind)
 
     def forget_leader(self, servers: Iterable[str], *, may_stand: bool) -> None:
         """Let *servers* stop sticking to a leader, and keep their terms.
@@ -219,8 +242,9 @@ class AdaptedCluster(RaftCluster):
         The followers of some Rafts do so only by standing themselves. With *may_stand*, their terms may rise for that.
         Their requests are lost.
         """
+        kind = self.system.stepper.expiry(EXPIRE_LEADER)
         for name in servers:
-            sticks = name in self._led and self.system.sticks and self.can(name, "timeout")
+            sticks = name in self._led and self.system.behaviour.sticks and self.can(name, "timeout")
             if sticks and (may_stand or self.keeps_term(name, "timeout")):
                 known = {envelope.number for envelope in self.messages.live}
                 self.fire(name, Timer.ELECTION)
@@ -228,8 +252,8 @@ class AdaptedCluster(RaftCluster):
                 for envelope in () if self.setup.network_rules.has_connections else list(self.messages.live):
                     if envelope.number not in known:
                         self.drop(envelope)
-            elif self.keeps_term(name, "expire"):
-                self.work(name, "expire")
+            elif kind is not None and self.keeps_term(name, kind):
+                self.work(name, kind)
 
     def next_own_event(self) -> Scheduled | None:
         if any(self.may_move(envelope) for envelope in self.messages.live):
@@ -240,6 +264,8 @@ class AdaptedCluster(RaftCluster):
         leaders = self.leaders(self.names)
         lonely = [] if leaders and self.idle_rounds < PATIENCE else self._without_leader(leaders)
         timer = partial(self._time_out, lonely) if lonely else partial(self.beat, self.names) if leaders else None
+        if timer is None and any(self.can(name, FAIL_CALL) for name in self.names):  # no timer fires during a call
+            timer = partial(self.give_up_calls, self.names)
         retry = self.next_retry() if self.stable_leader() is not None else None
         return retry or (None if timer is None else (self.clock.now + ROUND_MS, timer))
 
@@ -255,6 +281,8 @@ class AdaptedCluster(RaftCluster):
     def _time_out(self, lonely: list[str]) -> None:
         """Fire the election timer of one of *lonely*. They take turns, and the likeliest winner has every other one."""
         self._timeouts += 1
+        if self._timeouts % 2 == 0 and self.give_up_calls(lonely) and self.next_message(lambda _envelope: True):
+            return
         name = lonely[0 if self._timeouts % 2 else self._timeouts // 2 % len(lonely)]
         self.forget_leader((other for other in lonely if other != name), may_stand=False)
         self.fire(name, Timer.ELECTION)
@@ -278,17 +306,34 @@ class AdaptedCluster(RaftCluster):
         with OUTPUT.discarded():
             return self.system.stepper.appends_at_once(name, server_of(self.servers[name]), number)
 
+    def number_of(self, operation: Operation) -> int | None:
+        """Return the number that the command of *operation* has got in its first attempt, or None."""
+        given = (
+            (number, self.clients.operations[one]) for (kind, number), one in self._numbers.items() if kind != READ
+        )
+        return next((number for number, first in given if first.command == operation.command), None)
+
+    def request_of(self, operation: Operation) -> Local:
+        """Return the event for *operation*: a read, a new command, or a retry. Raise ActionError if there is none."""
+        event, first = self.local_event(READ if operation.operation == READ else "command"), self.number_of(operation)
+        if first is None or "sessions" not in self.system.features:
+            return event
+        if event.number - first not in RETRY_DISTANCES:
+            raise ActionError(f"an adapter repeats only one of the last {len(RETRY_DISTANCES)} commands and retries")
+        return Local(f"retry {event.number - first}", event.number)
+
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
-        if not self.accepts(name, operation.operation):
+        event = self.request_of(operation)
+        if not self.outcomes(name, event):
             leader = next((other for other in self.leaders(self.names) if other != name), None)
             answer = fx.Refused("the leader takes no command now") if self.leads(name) else fx.Redirected(leader)
             self._deliver_replies(name, [fx.Reply(operation.client, operation.serial, answer)])
             return False
-        event = self.local_event(READ if operation.operation == READ else "command")
-        self._numbers[event.kind, event.number] = operation.name
+        if event.kind in (READ, "command"):
+            self._numbers[event.kind, event.number] = operation.name
         for outcome in self.outcomes(name, event)[:1] if event.kind != READ else ():
             log = server_of(outcome.step.state).view.log
-            if not outcome.violations and log.last_index in log:
+            if not outcome.violations and log.last_index in log and log != self.view(name).log:
                 self.entries[operation.name] = log.last_index, log.at(log.last_index)
         self.take(name, StepCause(event, cause.label))
         return True

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from importlib import import_module
 from typing import Any, ClassVar, cast
 
@@ -13,6 +13,7 @@ from checker.model.system import Bounds, Message, State, System
 from checker.objects.steps.driver import START
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of, state_machine_safety
+from checker.raft.adapter.settings import OUTSIDERS, SLOW_DISK
 from checker.raft.features import EVENTS
 from checker.raft.habits import HABITS
 from checker.raft.properties import may_hold
@@ -23,6 +24,7 @@ from scenarios.adapted.portable import short_name
 from scenarios.adapted.replay import AdaptedReplayer
 from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has, TakesCommands
 from scenarios.language import terms, tree
+from scenarios.language.loaded import Header
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.raft.conditions import RaftConditions
@@ -53,6 +55,11 @@ class AdaptedConditions(RaftConditions):
     def _on_Has(self, atom: Has) -> str | None:
         for name in self.resolver.servers(atom.servers):
             for operation in atom.operations:
+                if atom.stage == "applied" and "sessions" in self._cluster.system.features:
+                    number = self._cluster.number_of(self._cluster.clients.operations[operation])
+                    if number not in (self.state.read(name, "executed") or ()):
+                        return f"{name} has not executed {operation}"
+                    continue
                 index = self._index_in(self.state.read(name, "log"), operation)
                 if (index is None) != (atom.stage == "lacking"):
                     return f"{name} {'lacks' if index is None else 'has'} {operation}"
@@ -80,11 +87,23 @@ class AdaptedRaft(RaftDialect):
     conditions_class = AdaptedConditions
     replayer_class = AdaptedReplayer
 
+    def __init__(self, system: System, header: Header, needs: Collection[str] = ()) -> None:
+        """Choose the settings that meet *needs*, unless the header has chosen others."""
+        assert isinstance(system, RaftAdapter)
+        wanted: dict[str, int] = {SLOW_DISK: True} if "slow_disks" in needs else {}
+        if "newcomers" in needs and "no_return" in system.habits:
+            wanted[OUTSIDERS] = max(1, len(system.actors) - 3)
+        for name, value in wanted.items():
+            if name not in system.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
+                system = system.with_settings({name: value})
+                header = evolve(header, settings=(*header.settings, (name, str(value).lower())))
+        super().__init__(system, header, needs)
+
     @classmethod
     def vocabulary_of(cls, system: System) -> Vocabulary:
         assert isinstance(system, RaftAdapter)
         own = super().vocabulary_of(system)
-        known = system.reader.events  # Raft's events have verbs of their own
+        known = [kind for kind, event in system.reader.events.items() if not event.distance]  # these have verbs
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
         return evolve(
             ADAPTED_RAFT,
@@ -110,13 +129,18 @@ class AdaptedRaft(RaftDialect):
         if reason is not None:
             return f"{reason}; give RaftAdapter a function of the names" if mode == "sim" else reason
         needs = {*self.needs, *["single_server"] * (len(self.actors) == 1)}
+        needs -= {"newcomers"} if self.system.chosen_settings.get(OUTSIDERS) else set()
         for habit in self.system.habits:
             if HABITS[habit].usual in needs:
                 return f"the adapter declares the habit {habit}"
-        if "slow_disks" in needs and not self.system.trial.worked - {"timer", START}:
+        if self.header.tries_each_setting and OUTSIDERS in self.system.chosen_settings and OUTSIDERS not in needs:
+            return "its servers all begin as voters"
+        if "slow_disks" in needs and not self.system.behaviour.worked - {"timer", START}:
             return "requires slow_disks, and this system writes nothing in the background"
-        if "confirmed_reads" in needs and self.system.trial.has_lease:
+        if "confirmed_reads" in needs and self.system.behaviour.has_lease:
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
+        if "forgetting" in needs and not self.system.behaviour.forgets:
+            return "requires forgetting, and no event lets a follower forget its leader within its term"
         if "ticks" in needs and not self.system.stepper.counts_ticks:
             return "requires ticks, and no event of this system lets a part of an election timeout pass"
         return None
@@ -160,6 +184,8 @@ class AdaptedRaft(RaftDialect):
         view = server_of(state).view
         if field == "applied" and view.applied is None:
             return view.commit
+        if field == "executed":
+            return view.executed
         if field == "config":
             return (view.members, view.outgoing) if view.outgoing else view.members
         return super().field(name, state, "vote" if field == "voted_for" else field)

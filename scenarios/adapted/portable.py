@@ -20,7 +20,7 @@ NAME: Final = "portable"
 FOLDER: Final = Path(__file__).resolve().parents[1] / "library" / NAME
 TOPICS: Final = (
     *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients"),
-    *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint"),
+    *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint", "joining", "sessions", "calls"),
 )
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "known-bug": "known", "skip": "skipped"}
 

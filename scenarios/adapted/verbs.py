@@ -9,6 +9,7 @@ from typing import Final, TypeAlias
 
 from checker.model.system import Disconnected
 from checker.raft.adapter.events import FAIL_WRITE
+from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES
 from checker.raft.view import CANDIDATE, FOLLOWER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
 from raftframe.effects import Timer
 from scenarios.adapted import vocabulary as adapted
@@ -79,6 +80,9 @@ def _stand(
         cluster.fire(name, Timer.ELECTION)
         cluster.flush(name)
         _move(cluster, (name, *voters), fits, done)
+        for _ in cluster.names:  # it may call one voter after the other
+            if not done() and cluster.give_up_calls([name]):
+                _move(cluster, (name, *voters), fits, done)
         if done() or not cluster.has_more_to_ask(name):
             return
 
@@ -110,7 +114,7 @@ def _voters(run: AdaptedRun, name: str, named: Selectors) -> list[str]:
 def _is_elected(cluster: AdaptedCluster, name: str, voters: Collection[str], rounds: int) -> bool:
     for number in range(rounds):
         if number >= REFUSALS - 1 and "check_quorum" in cluster.system.features:
-            cluster.expire(cluster.leaders(voters))  # a leader ignores candidates until it misses its quorum
+            cluster.expire(cluster.leaders(voters), EXPIRE_QUORUM)  # until then, a leader ignores candidates
         _stand(cluster, name, voters, VOTE_TYPES, lambda: cluster.leads(name))
         if cluster.leads(name):
             return True
@@ -161,17 +165,26 @@ def campaign(run: AdaptedRun, statement: adapted.Campaign) -> None:
 
 
 def expire(run: AdaptedRun, statement: raft.Expire) -> None:
-    """Let a follower forget its leader, or a leader miss its quorum."""
+    """Let a follower forget its leader, or a leader give its transfer up and miss its quorum, or only one of these."""
+    cluster, meaning = run.cluster, getattr(statement, "meaning", None)
+
+    def kinds(name: str) -> list[str]:
+        if meaning is None:
+            return ["expire"] if cluster.can(name, "expire") else [*EXPIRIES]
+        kind = cluster.system.stepper.expiry(meaning)
+        return [kind] if kind is not None and cluster.leads(name) != (meaning == EXPIRE_LEADER) else []
 
     def objection(name: str) -> str | None:
-        cluster = run.cluster
-        if cluster.can(name, "expire"):
+        if any(cluster.can(name, kind) for kind in kinds(name)):
             return None
         if cluster.system.stepper.counts_ticks and cluster.view(name).role == FOLLOWER and cluster.can(name, "timeout"):
             return f"the election timer of {name} has run out: it stands with its next tick"
-        return f"{name} has no lease that could expire"
+        return f"{name} has no {'transfer' if meaning == EXPIRE_TRANSFER else 'lease'} that could expire"
 
-    run.cluster.expire(acting(run, statement, statement.servers, objection))
+    for name in acting(run, statement, statement.servers, objection):
+        for kind in kinds(name):
+            if cluster.can(name, kind):
+                cluster.work(name, kind)
 
 
 # Messages
@@ -247,8 +260,8 @@ def _await_acceptance(cluster: AdaptedCluster, name: str, *, follows: bool) -> s
         cluster.beat([name])
         _move(cluster, cluster.names, lambda _envelope: True, lambda: False)
         is_waiting = cluster.leads(name) and not cluster.accepts(name, "write")
-        if is_waiting and rounds % PATIENCE == 0 and "expire" in cluster.system.stepper.events:
-            cluster.expire([name])
+        if is_waiting and rounds % PATIENCE == 0:
+            cluster.expire([name], EXPIRE_TRANSFER)
         name = _await_leader(cluster) if follows else name
     return name
 
@@ -256,8 +269,11 @@ def _await_acceptance(cluster: AdaptedCluster, name: str, *, follows: bool) -> s
 def client(run: AdaptedRun, statement: raft.Client) -> None:
     """Give a command or a read to the chosen server. Without one, run until there is a stable leader first."""
     cluster, text = run.cluster, run.resolver().text(statement.words)
-    if statement.repeats:
-        raise ActionError("an adapter cannot repeat a command: each one gets a number of its own")
+    if statement.repeats and "sessions" not in cluster.system.features:
+        raise ActionError(
+            "this Raft repeats no command; write `requires: sessions`, and add 'sessions' to its features"
+        )
+    words, text = text, str(cluster.clients.sent(statement.client, text).operation) if statement.repeats else text
     if text == READ and READ not in run.setup.kinds:
         raise ActionError("this Raft has no reads; write `requires: reads`, and add 'reads' to the adapter's features")
     if statement.target is not None:
@@ -267,9 +283,13 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
     is_refusal_wanted = statement.outcome is not None and statement.outcome.word != "ok"
     if text != READ and not is_refusal_wanted and (statement.target is None or statement.outcome is not None):
         name = _await_acceptance(cluster, name, follows=statement.target is None)
-    if not (cluster.accepts(name, text) or statement.via or is_refusal_wanted or text == READ):
+    takes = cluster.leads(name) if statement.repeats else cluster.accepts(name, text)
+    if not (takes or statement.via or is_refusal_wanted or text == READ):
         raise NothingToActOn(f"{name} takes no command: it is {cluster.view(name).role}")
-    operation = cluster.clients.begin(statement.client, text, text, statement.name, statement.via)
+    if statement.repeats:
+        operation = cluster.clients.repeat_operation(statement.client, words, statement.name, statement.via)
+    else:
+        operation = cluster.clients.begin(statement.client, text, text, statement.name, statement.via)
     cluster.ask(operation, name)
     cluster.flush(name)
     if statement.outcome is not None:
@@ -362,7 +382,7 @@ HANDLERS: Handlers = {
     adapted.Campaign: campaign,
     adapted.Exchange: exchange,
     adapted.Resend: resend,
-    raft.Expire: expire,
+    **dict.fromkeys((raft.Expire, adapted.ExpireLeader, adapted.ExpireTransfer, adapted.ExpireQuorum), expire),
     raft.Client: client,
     raft.Transfer: transfer,
     raft.Reconfigure: reconfigure,

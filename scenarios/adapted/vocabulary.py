@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from attrs import evolve, frozen
 from lark import Token
@@ -33,19 +33,24 @@ FEATURES: Final[Mapping[str, str]] = {
     "learners": "members without a vote",
     "joint": "several voters change at once, through a joint configuration",
     "reports": "the transport tells a leader of an unreachable peer, or of a failed snapshot",
+    "sessions": "a command that a client sends again takes effect once",
+    "failing_calls": "the event `fail_call` ends an open call with an error",
+    "outsiders": "the setting `outsiders` lets the last servers begin outside the cluster",
 }
 CONDITIONS: Final[Mapping[str, str]] = {
     "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
     "confirmed_reads": "a leader asks its followers before it answers a read, and relies on no lease",
     "ticks": "one event lets time pass, and a follower needs several of them for an election timeout",
+    "forgetting": "an event lets a follower forget its leader, and keep its term",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
     "one_vote_per_term": "a server has one vote in each term",
     "single_server": "a single voter can lead and commit",
+    "newcomers": "the servers behind s3, or else the last one, can join: after their removal, or as `outsiders`",
     "repeated_responses": "a second copy of a response reaches the Raft",
     "guarded_commands": "the event `command` checks the role of its server",
 }
-"""Further words for `requires:`. An adapter's trial shows the first three, and its habits deny the others."""
+"""Further words for `requires:`. An adapter's trial shows the first four, and its habits deny the others."""
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
      | selector+ "lacks" NAME+        -> lacks
@@ -88,6 +93,27 @@ class Resend(Statement):
     pattern: Pattern
     is_reversed: bool = False
     choice: str | None = None
+
+
+@frozen
+class ExpireLeader(raft.Expire):
+    """Let followers stop sticking to their leader."""
+
+    meaning: ClassVar[str] = "expire_leader"
+
+
+@frozen
+class ExpireTransfer(raft.Expire):
+    """Let leaders give their transfer up."""
+
+    meaning: ClassVar[str] = "expire_transfer"
+
+
+@frozen
+class ExpireQuorum(raft.Expire):
+    """Let leaders miss their quorum."""
+
+    meaning: ClassVar[str] = "expire_quorum"
 
 
 @frozen
@@ -180,6 +206,9 @@ _VERBS: Final = {
             "let an election timeout pass at n, but start no election",
             rule="servers",
         ),
+        Verb("expire_leader n", ExpireLeader, "expire_leader s2", "let n stop sticking to a leader", rule="servers"),
+        Verb("expire_transfer n", ExpireTransfer, "expire_transfer s1", "let n give a transfer up", rule="servers"),
+        Verb("expire_quorum n", ExpireQuorum, "expire_quorum s1", "let n miss its quorum", rule="servers"),
     ),
     "messages": (
         Verb(
@@ -205,10 +234,10 @@ _VERBS: Final = {
     ),
     "clients": (
         Verb(
-            "client c1 write|read [to n] [as x] [=> ok]",
+            "client c1 write|read|again x [to n] [as x] [=> ok]",
             raft.Client,
             "client c1 write to s1 as x => ok",
-            "give a new command or a read to n, or to the leader once there is one; with => wait for the outcome",
+            "give a command, a read or x again to n, or to the leader once there is one; with => wait for the outcome",
         ),
     ),
     "members, snapshots": (
@@ -252,8 +281,8 @@ ADAPTED_RAFT: Final = evolve(
     checks=(*ANY_RAFT.checks, _check_names),
     needs_of=lambda node: () if isinstance(node, raft.Disk) else ANY_RAFT.needs_of(node),
     default_servers=3,
-    events=("command", "read", "compact", "timer"),
-    invariants=(*ANY_RAFT.invariants, *RULE_NAMES),
+    events=("command", "read", "compact", "timer", "fail_call"),
+    invariants=(*ANY_RAFT.invariants, "applied_once", *RULE_NAMES),
     facets=("state", "log", "messages", "clients"),
     headers=(*ANY_RAFT.headers, "section", "source"),
     features={**FEATURES, **CONDITIONS},

@@ -7,11 +7,13 @@ from typing import Any, Final
 
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
 from checker.raft.adapter.events import FAIL_WRITE
+from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.timers import joined
 from checker.raft.builtin_reader import read_message
-from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, features_with
+from checker.raft.features import EVENTS, EXPIRIES, FEATURES, PORTABLE_FEATURES, features_with
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
+from checker.raft.unbounded.cluster import ENOUGH_SESSIONS
 from raftframe import Command, Options, Role, StandardStateMap
 from raftframe import effects as fx
 from raftframe import events as ev
@@ -48,11 +50,15 @@ class _Cluster:
 
     states_per_step = 96  # as for any system; with it, scenarios share their steps
 
-    def __init__(self, states: StandardStateMap, names: Sequence[str], features: Collection[str]) -> None:
-        self._raft = RaftSystem(states, servers=len(names))
+    def __init__(
+        self, states: StandardStateMap, names: Sequence[str], features: Collection[str], outsiders: int
+    ) -> None:
+        founders = len(names) - outsiders
+        self._raft = RaftSystem(states, servers=founders, joining=names[founders:])
         self.actors: tuple[ActorId, ...] = tuple(names)
         has_expiry = bool(states.options.check_quorum or states.options.transfer)
         events = [name for name, event in EVENTS.items() if event.feature in (None, *features)]
+        events = [name for name in events if name not in (*EXPIRIES, "retry")]
         plain = [EventKind(name, name, name in _NUMBERED) for name in events if name != "expire" or has_expiry]
         deferred = [EventKind(name) for name in (STORE, RECEIPT, APPLY) if states.options.async_storage]
         deferred += [kind for kind in self._raft.local_kinds if kind.name == FAIL_WRITE]
@@ -112,7 +118,7 @@ def _server(server: RaftServer) -> dict[str, object]:
         "members": state.configuration.voters,
         "outgoing_voters": state.configuration.outgoing,
         "learners": state.configuration.learners,
-        "data": state.app_state,
+        "executed": state.app_state,
     }
 
 
@@ -133,14 +139,19 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
     features = [feature for feature in PORTABLE_FEATURES if feature in features_with(states.options)]
     if states.options.catch_up:  # the suite adds voters at once, which this option refuses
         features = [feature for feature in features if FEATURES[feature].option != "membership"]
+    if states.options.most_sessions < ENOUGH_SESSIONS:  # a client whose session was closed can get no answer
+        features = [feature for feature in features if feature != "sessions"]
     return RaftAdapter(
-        lambda names: _Cluster(states, names, features),
+        lambda names, outsiders=0: _Cluster(states, names, features, outsiders),
         server=_server,
         message=read_message,
         reply=_reply,
         features=features,
+        settings={OUTSIDERS: (0, 1, 2)} if "membership" in features else None,
     )
 
 
-raft = adapt(Options(prevote=True, snapshots=True, transfer=True, membership=True, linearizable_reads=True))
+raft = adapt(
+    Options(prevote=True, snapshots=True, transfer=True, membership=True, linearizable_reads=True, sessions=True)
+)
 """All features of the portable suite."""

@@ -12,7 +12,7 @@ from checker.raft.adapter.views import Reader
 from checker.raft.view import ServerView
 from raftframe import Entry, Log
 
-_RARE_FIELDS: Final = ("snapshot", "members", "learners", "outgoing_voters")
+_RARE_FIELDS: Final = ("snapshot", "members", "learners", "outgoing_voters", "executed")
 _MOST_ENTRIES: Final = 10_000
 
 
@@ -51,9 +51,10 @@ class ChangeReader:
             None if applied is None else applied + self._shift,
             view.log if state["log"] is then("log") else self._log(state["log"], earlier["log"], view.log),
             view.members,
-            view.data if data is then("data") else data,
+            view.data if data is then("data") else view.executed if data is None else data,
             view.learners,
             view.outgoing,
+            view.executed,
         )
 
     def _log(self, entries: list[Any], earlier: list[Any], log: Log) -> Log:

@@ -9,17 +9,21 @@ from typing import Final
 from checker.errors import did_you_mean
 from checker.model.system import EventKind, Feature, System
 from checker.raft.adapter.views import AdapterError
-from checker.raft.features import EVENTS
+from checker.raft.features import EVENTS, EXPIRIES, FAIL_CALL
 from checker.raft.view import EventView
 
 _OTHER_NAMES: Final = {  # the first one that the system has is taken
     "timeout": ("election_timeout", "tick", "timer"),
     "heartbeat": ("heartbeat_timeout", "tick", "timer"),
+    "retry": ("command",),
 }
 _NEEDED: Final = ("timeout", "heartbeat", "command")
 POWER_FAILURE: Final = "power_failure"  # it can stand for `restart`
 _RESERVED: Final = (*(name for name, row in EVENTS.items() if row.reserves_name), "timer", POWER_FAILURE)
 FAIL_WRITE: Final = "fail write"  # a system with this event has the feature disk_faults
+RETRY_DISTANCES: Final = range(1, 7)
+"""A search numbers events by their budget, and a server cannot know how many commands others have got. So a retry
+spends the budget of commands, and its kind says how far back its command is: `retry 1` repeats the last one."""
 
 
 def find_events(system: System, given: Mapping[str, str | None], features: Collection[str]) -> dict[str, str]:
@@ -58,17 +62,25 @@ def find_timer(system: System, events: Mapping[str, str]) -> str | None:
     return "timer" if any(kind.name == "timer" for kind in system.local_kinds) else None
 
 
+def replaced_events(system: System) -> tuple[str, ...]:
+    """Return the events of *system* that another one stands for: `deadline` ends a call too, but for free."""
+    names = {kind.name: kind.budget for kind in system.local_kinds}
+    return ("deadline",) if FAIL_CALL in names and names.get("deadline", "") is None else ()
+
+
 def adapted_events(events: Collection[str], names: Sequence[str]) -> dict[str, EventView]:
     """Return the meaning of each kind of event that *events* give to a cluster of *names*."""
     alone = [(name,) for name in names]
     sizes = range(1, len(names) + 1) if "change_voters" in events else ()
     groups = [group for size in sizes for group in combinations(names, size)]
-    return {
+    meanings = {
         " ".join((row.words or event, *servers)): EventView(event, servers)
         for event, row in EVENTS.items()
-        if event in events
+        if event in events and event != "retry"
         for servers in (groups if event == "change_voters" else alone if row.words else [()])
     }
+    distances = RETRY_DISTANCES if "retry" in events else ()
+    return meanings | {f"retry {distance}": EventView("retry", distance=distance) for distance in distances}
 
 
 def number_of(event: EventView, names: Sequence[str]) -> int:
@@ -83,16 +95,16 @@ def adapted_kinds(system: System, events: Mapping[str, str], meanings: Mapping[s
         row = EVENTS[event.name]
         if kind == "crash" and find_timer(system, events) is not None:
             yield EventKind("timer", is_expected=False)
-        is_expected = kind != "expire" or kind in events
+        is_expected = kind in events if kind == "expire" else kind not in EXPIRIES and event.distance < 2
         yield EventKind(kind, row.budget, bool(row.number and not row.words), is_expected=is_expected)
-    taken = {*events.values(), *meanings, *_RESERVED}
+    taken = {*events.values(), *meanings, *_RESERVED, *replaced_events(system)}
     yield from (kind for kind in system.local_kinds if kind.name not in taken)
 
 
 def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[EventKind]) -> Iterator[Feature]:
     """Yield each event of *system* that no kind of the adapter takes, with the way to get it."""
     own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in _RESERVED]
-    taken = {*events.values(), find_timer(system, events), *own}
+    taken = {*events.values(), find_timer(system, events), *own, *replaced_events(system)}
     for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
         feature = EVENTS[name].feature if name in EVENTS and name not in events else None
         if feature is not None:

@@ -204,12 +204,57 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
     return MonitorMove(seen)
 
 
+# Sessions (dissertation §6.3). A command can be in the log several times, so `executed` has the order of effects.
+
+
+def _applied_once(actor: ActorId, before: State, _event: Event, step: Step) -> Reason:
+    executed = server_of(step.state).view.executed or ()
+    if executed is server_of(before).view.executed or len({*executed}) == len(executed):
+        return None
+    number = next(one for place, one in enumerate(executed) if one in executed[:place])
+    return f"{actor} executed command {number} twice"
+
+
+@frozen
+class _SeenCommands:
+    """The commands that a client has seen, and for each open read those that one had seen when it began."""
+
+    seen: frozenset[int] = frozenset()
+    reads: tuple[tuple[int, frozenset[int]], ...] = ()
+
+
+def _session_news(actor: ActorId, _before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
+    answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
+    read = event.number if isinstance(event, Local) and event.kind == "read" else None
+    view = server_of(step.state).view
+    lags = view.applied is not None and view.applied < view.commit
+    return (actor, read, answers, view.executed or (), lags) if answers or read is not None else None
+
+
+def _follow_sessions(known: _SeenCommands, news: tuple[Any, ...]) -> MonitorMove:
+    """A leader that lags with applying may confirm a command that it has only committed."""
+    actor, read, answers, executed, lags = news
+    seen, reads = known.seen, dict(known.reads) | ({} if read is None else {read: known.seen})
+    for answer in answers:
+        number = answer.value if answer.kind == "read" else answer.number
+        told = f"{actor} answered read {answer.number} with" if answer.kind == "read" else f"{actor} confirmed"
+        if number is not None and number not in executed and (answer.kind == "read" or not lags):
+            return MonitorMove(known, f"{told} command {number}, which it has not executed")
+        if answer.kind == "read":
+            last = 0 if number is None else len(executed) - executed[::-1].index(number)
+            for missed in sorted(reads.pop(answer.number, frozenset()).difference(executed[:last])):
+                value = "nothing" if number is None else f"command {number}"
+                return MonitorMove(known, f"{told} {value}, but a client had seen the later command {missed} before")
+        seen |= set() if number is None else {number}
+    return MonitorMove(_SeenCommands(seen, tuple(reads.items())))
+
+
 _SERVERS: Final = {"servers": "two servers or more"}
 _APPLIED: Final = {"applied": "`applied` in server="}
 NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
     **dict.fromkeys(("election_safety", "one_vote_per_term", "log_matching"), _SERVERS),
     "applied_states_match": {**_SERVERS, **_APPLIED, "data": "`data` in server="},
-    "linearizable": {"reply applied": "reply=, or `applied` in server="},
+    "linearizable": {"reply applied sessions": "reply=, or `applied` in server="},
     "current_term": {"message.term": "`term` in message="},
     "one_vote": {"vote": "`vote` in server="},
     "election_restriction": {"message.log_term message.index": "`log_term` in message="},
@@ -221,8 +266,12 @@ NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
 """A property or rule cannot fail unless the Raft has, of each key, one of the words. The values say so to users."""
 
 
-def safety_properties(reader: Reader) -> tuple[Property, ...]:
-    """Return the properties that every Raft must have. *reader* reads its messages."""
+def safety_properties(reader: Reader, *, has_sessions: bool = False) -> tuple[Property, ...]:
+    """Return the properties that every Raft must have, and those of sessions. *reader* reads its messages."""
+    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), _client_news, _follow_clients),)
+    if has_sessions:
+        linearizable = Monitor("linearizable", _SeenCommands(), _session_news, _follow_sessions)
+        clients = StepRule("applied_once", _applied_once), linearizable
     return (
         builtin.election_safety,
         Monitor("one_vote_per_term", (), partial(_vote_told, reader), _remember_vote),
@@ -233,5 +282,5 @@ def safety_properties(reader: Reader) -> tuple[Property, ...]:
         Invariant("commit_on_majority", _commits_are_on_majority, builtin.log_matching.view, state_machine_safety),
         StepRule("monotonic_term", _term_never_falls),
         evolve(builtin.applied_states_match, view=_replica),
-        Monitor("linearizable", _Seen(), _client_news, _follow_clients),
+        *clients,
     )

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, Final
 
 from checker.errors import did_you_mean
 from checker.model.description import show
 from checker.raft.adapter.views import AdapterError
 
+OUTSIDERS: Final = "outsiders"  # the setting that says how many of the last servers begin outside the cluster
+SLOW_DISK: Final = "slow_disk"  # with True, the servers write in the background
 _EXAMPLE = "settings={'prevote': [False, True]}"
 
 
@@ -26,6 +28,14 @@ def check_settings(settings: object, *, is_made: bool) -> None:
         for value in () if isinstance(values, range) else values:
             if not isinstance(value, str | int | float | None):
                 raise AdapterError(f"the setting {name} has {show(value)}; write texts, numbers, bools or None")
+
+
+def check_outsiders(values: Sequence[Any], features: Collection[str]) -> None:
+    """Raise AdapterError unless the setting `outsiders` can work with these *values* and *features*."""
+    if len(values) < 3 or [*map(repr, values)] != [*map(repr, range(len(values)))]:
+        raise AdapterError(f"the setting {OUTSIDERS} has the values {show(values)}; write [0, 1, 2]")
+    if "membership" not in features:
+        raise AdapterError(f"the setting {OUTSIDERS} needs a way to add servers; write features=['membership']")
 
 
 def chosen_values(known: Mapping[str, Sequence[Any]], values: Mapping[str, Any]) -> dict[str, Any]:

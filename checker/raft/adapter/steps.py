@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property
 from typing import cast
 
 from attrs import evolve
 
 from checker.model.system import Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
-from checker.raft.adapter.events import adapted_events, find_timer, number_of
+from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
     MOST_IDLE_TIMEOUTS,
@@ -21,7 +21,8 @@ from checker.raft.adapter.timers import (
     joined,
     sequences,
 )
-from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader, impossible_value
+from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader, Waiting, impossible_value
+from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES, FAIL_CALL
 from checker.raft.view import (
     APPENDED,
     CANDIDATE,
@@ -52,23 +53,25 @@ class Stepper:
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self.names = tuple(self._actors)
+        self.fails_calls = any(kind.name == FAIL_CALL for kind in system.local_kinds)
         self.keeps_names = all(name == actor for name, actor in self._actors.items())
-        self.meanings = adapted_events({*events, "crash", *["expire"] * self.expires}, self.names)
+        self.meanings = adapted_events({*events, "crash", *["expire"] * (self.timer is not None)}, self.names)
+        self._commands = {kind for kind, event in self.meanings.items() if event.name in ("command", "retry")}
         self.orders = {  # the events about servers, as the user's system gets them
             kind: Local(events[event.name], number_of(event, self.names))
             for kind, event in self.meanings.items()
             if event.servers
         }
 
-    @property
-    def expires(self) -> bool:
-        """True if a server can be made to forget its leader."""
-        return "expire" in self.events or self.timer is not None
+    def expiry(self, meaning: str) -> str | None:
+        """Return the kind of event that has *meaning*, which is one of `EXPIRIES`, or None if there is none."""
+        is_ticked = self.timer is not None and meaning != EXPIRE_TRANSFER  # heartbeats end such a transfer
+        return meaning if meaning in self.events else "expire" if is_ticked or "expire" in self.events else None
 
-    @property
+    @cached_property
     def free_kinds(self) -> tuple[str, ...]:
         """The events that spend no budget: a server's own work, such as a write to its disk. `timer` is the last."""
-        taken = {*self.events.values(), "timer"}
+        taken = {*self.events.values(), "timer", *replaced_events(self.system)}
         own = (kind.name for kind in self.system.local_kinds if kind.budget is None and kind.name not in taken)
         return (*own, *([] if self.timer is None else ["timer"]))
 
@@ -108,6 +111,11 @@ class Stepper:
         if event.kind in self.orders:
             is_possible = leads and not self.is_pointless(name, server.view, event.kind)
             return self._own(name, state, self.orders[event.kind]) if is_possible else ()
+        if event.kind in EXPIRIES and leads == (event.kind == EXPIRE_LEADER):
+            return ()
+        if event.kind in self.meanings and self.meanings[event.kind].distance:
+            number = self.command_number(event)  # a leader that knows the command need not append it
+            return self._own(name, state, Local(self.events["retry"], number)) if leads and number >= 0 else ()
         match event.kind:
             case "timeout":
                 return () if leads else self._timeout(name, server)
@@ -120,6 +128,10 @@ class Stepper:
             case "timer" if self.timer is not None:
                 return self._background(name, state, self.timer)
         return self._own(name, state, Local(self.events.get(event.kind, event.kind), event.number))
+
+    def command_number(self, event: Local) -> int:
+        """Return the number of the command that *event* gives or repeats."""
+        return event.number - self.meanings[event.kind].distance
 
     def is_pointless(self, name: str, view: ServerView, kind: str) -> bool:
         """Check whether the order *kind* tells the leader *name* nothing new."""
@@ -153,7 +165,7 @@ class Stepper:
     def asks_in_turn(self) -> bool:
         """True if a candidate asks one voter after the other. Its timer then ends the wait for each."""
         asked = ({send.target for send in last.sends} for _, _, last in self._first_elections)
-        return any(0 < len(voters) < len(self.names) - 1 for voters in asked)
+        return any(0 < len(voters) < len(self.reader.founders) - 1 for voters in asked)
 
     @cached_property
     def beats_in_turn(self) -> bool:
@@ -268,20 +280,37 @@ class Stepper:
     def _command(self, name: str, server: AdaptedServer, number: int) -> Steps:
         """Return the steps in which the leader appends the command. It may do so only with its next heartbeat."""
 
+        steps = self._own(name, server.state, Local(self.events["command"], number))
+        return tuple(found for step in steps for found in self._until_appended(name, server, step))
+
+    def _until_appended(self, name: str, server: AdaptedServer, step: Step) -> Steps:
+        """Return *step* together with the background work or the heartbeat that makes the log grow, or nothing."""
+
         def appends(step: Step) -> bool:
             log = self.reader.server(step.state).log
             return log != server.view.log and log.last_index > 0
 
-        found: list[Step] = []
-        for step in self._own(name, server.state, Local(self.events["command"], number)):
-            if appends(step):
-                found.append(step)
-            else:
-                later = self._until(
-                    name, step.state, self.events["heartbeat"], lambda s, t: appends(t) or self._beats(s, t)
-                )
-                found += [joined(step, one) for one in later if appends(one)]
-        return tuple(found)
+        if appends(step):
+            return (step,)
+        worked = self._work_until(name, step, appends)
+        if worked is not None:
+            return (worked,)
+        later = self._until(name, step.state, self.events["heartbeat"], lambda s, t: appends(t) or self._beats(s, t))
+        return tuple(joined(step, one) for one in later if appends(one))
+
+    def _work_until(self, name: str, step: Step, holds: Callable[[Step], bool]) -> Step | None:
+        """Return *step* together with the background work after which *holds*, or None if the work ends before."""
+        kinds = [kind for kind in self.free_kinds if kind != "timer"]
+        for _ in range(LEAST_TICKS):
+            before = step
+            for kind in kinds:
+                for work in self._own(name, step.state, Local(kind))[:1]:
+                    step = joined(step, work)
+                if step is not before and holds(step):
+                    return step
+            if step.state == before.state:
+                break
+        return None
 
     def appends_at_once(self, name: str, server: AdaptedServer, number: int) -> bool:
         """Check whether the command *number* would change the log of *server*, whatever its role."""
@@ -295,7 +324,9 @@ class Stepper:
         """Let an election timeout pass, but start no election: a follower forgets its leader, a leader its quorum."""
         if "expire" in self.events:
             return self._own(name, server.state, Local(self.events["expire"]))
-        assert self.timer is not None  # see `expires`
+        assert self.timer is not None  # otherwise the adapter has no such event
+        if (EXPIRE_QUORUM if server.role == LEADER else EXPIRE_LEADER) in self.events:
+            return ()
         if server.role == FOLLOWER:
             found = self._sequences(name, server.state, self.timer, self._campaigns, MOST_TICKS)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
@@ -380,13 +411,11 @@ class Stepper:
         """Return the adapter's step for *step* of the user's system. Then the server has *state* and *view*."""
         outputs = tuple([self.reader.answer(one) or one for one in step.outputs]) if step.outputs else ()
         waiting, marks, before = server.waiting, step.marks, server.view
-        if not self.has_replies and isinstance(event, Local) and event.kind == "command":
-            waiting += ((event.number, view.log.last_index, view.log.last_term),)
+        if not self.has_replies and isinstance(event, Local) and event.kind in self._commands:
+            waiting += ((self.command_number(event), view.log.last_index, view.log.last_term),)
         if waiting:
-            done = view.commit if view.applied is None else view.applied
-            applied = (number for number, index, term in waiting if index <= done and view.log.has(index, term))
-            outputs += tuple(Confirmation("command", number) for number in applied)
-            waiting = tuple(one for one in waiting if one[1] > done and view.role == LEADER)
+            confirmed, waiting = self._confirmed(waiting, view)
+            outputs += tuple(Confirmation("command", number) for number in confirmed)
         if view.role != before.role or view.commit > before.commit:
             marks = (*marks, *_marks(before, view, marks))
         after = AdaptedServer(
@@ -394,6 +423,16 @@ class Stepper:
         )
         is_same = state == server.state and after == server
         return Step(server if is_same else after, self._sends(step), marks, outputs, step.choice, step.disconnects)
+
+    def _confirmed(self, waiting: Waiting, view: ServerView) -> tuple[Iterable[int], Waiting]:
+        """Return the numbers of the *waiting* commands that have succeeded at a server, and those that wait on."""
+        if "retry" in self.events:  # a repeated command may have no entry of its own
+            executed = view.executed or ()
+            left = tuple(one for one in waiting if one[0] not in executed and view.role == LEADER)
+            return dict.fromkeys(number for number, _, _ in waiting if number in executed), left
+        done = view.commit if view.applied is None else view.applied
+        applied = [number for number, index, term in waiting if index <= done and view.log.has(index, term)]
+        return applied, tuple(one for one in waiting if one[1] > done and view.role == LEADER)
 
     def _support(self, server: AdaptedServer, event: Event, after: ServerView) -> tuple[tuple[str, float], ...]:
         if after.role not in (CANDIDATE, LEADER) or (after.role, after.term) != (server.role, server.view.term):

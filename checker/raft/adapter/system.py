@@ -40,7 +40,7 @@ from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_o
 from checker.raft.adapter.live import LiveRaft, ReadChange
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
-from checker.raft.adapter.settings import check_settings, chosen_values
+from checker.raft.adapter.settings import OUTSIDERS, check_outsiders, check_settings, chosen_values
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import (
@@ -51,7 +51,7 @@ from checker.raft.adapter.views import (
     Reader,
     ReadFields,
 )
-from checker.raft.features import EVENTS, FEATURES, PORTABLE_FEATURES, SIZES, declared_features
+from checker.raft.features import EVENTS, FAIL_CALL, FEATURES, PORTABLE_FEATURES, SIZES, declared_features
 from checker.raft.habits import HABITS
 from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
@@ -72,7 +72,8 @@ class RaftAdapter:
 
     server(state) returns a dict: `role`, `term`, `commit` and `log`, a list of pairs (term, command). It may add
     `vote`, `applied`, `snapshot` (index and term of the entry before the log), `members`, `learners`,
-    `outgoing_voters` (the old ones of a joint configuration), and `data` (the state of the application).
+    `outgoing_voters` (the old ones of a joint configuration), `data` (the state of the application), and `executed`
+    (the numbers of the commands that have taken effect).
     message(message) returns a dict: `type`, and as far as the message has them `term`, `index`, `log_term`, `entries`,
     `commit` and `grant`. It returns None for a message that is no part of Raft.
     reply(output) returns `{"command": n}` if a client learns that command n has succeeded, `{"read": n, "value": v}` if
@@ -82,9 +83,9 @@ class RaftAdapter:
 
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
-    check_quorum, snapshots, reads, transfer, membership, learners, joint and reports. *network* is the worst one that
-    the implementation is made for. *first_index* is the index of the first entry of a log. *habits* are departures from
-    the paper that are on purpose: leads_after_restart, own_commit_quorum, several_votes, no_single_server and calls.
+    check_quorum, snapshots, reads, transfer, membership, learners, joint, reports and sessions. *network* is the worst
+    one that the implementation is made for. *first_index* is the index of the first entry of a log. *habits* are
+    departures from the paper that are on purpose; `checker.raft.habits` lists them.
 
     Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used. With
     *trial* False, that test refuses nothing.
@@ -116,7 +117,7 @@ class RaftAdapter:
         self.chosen_settings: Mapping[str, Any] = {}  # that differ from the defaults
         self._readers, self._first_index = (server, message, reply), first_index
         self._declared, self.network = frozenset(as_tuple("features", features)), network
-        self.habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
+        self._habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
         self._check_arguments()
         self._variants: dict[tuple[Any, ...], RaftAdapter] = {}  # shared by all sizes and settings of this Raft
         self._original = self
@@ -135,7 +136,7 @@ class RaftAdapter:
         choices: tuple[tuple[str, Iterable[object], Iterable[object]], ...] = (
             ("event", self._events, EVENTS),
             ("feature", sorted(self._declared, key=str), PORTABLE_FEATURES),
-            ("habit", self.habits, HABITS),
+            ("habit", self._habits, HABITS),
             ("network", [self.network], NETWORKS),
             ("first_index", [self._first_index], (0, 1)),
         )
@@ -162,10 +163,11 @@ class RaftAdapter:
         """The user's own system."""
         given: Any = self._given
         names = tuple(f"s{number}" for number in range(1, self._servers + 1))
+        chosen = {name: self._outsiders if name == OUTSIDERS else one for name, one in self.chosen_settings.items()}
         if (plain := self._without_system_settings()) is not self:  # a program serves all its settings in one process
-            others = {name: value for name, value in self.chosen_settings.items() if name not in self._own_settings}
+            others = {name: value for name, value in chosen.items() if name not in self._own_settings}
             return cast(SupportsSettings, plain.system).with_settings(others)
-        arguments = {name: values[0] for name, values in self._own_settings.items()} | {**self.chosen_settings}
+        arguments = {name: values[0] for name, values in self._own_settings.items()} | chosen
         try:
             system: System = given if self._is_made else given(names, **arguments)
         except UsageError:
@@ -183,17 +185,37 @@ class RaftAdapter:
     def stepper(self) -> Stepper:
         """The runner of the user's system."""
         events = find_events(self.system, self._events, self._declared)
-        plain = self._without_system_settings()
-        shares_reader = plain is not self and isinstance(self.system, PipeSystem)  # which has read much already
-        reader = plain.stepper.reader if shares_reader else Reader(self.system, *self._readers, self._first_index)
+        plain = self._without_system_settings(OUTSIDERS)
+        if plain is not self and isinstance(self.system, PipeSystem):
+            reader = plain.stepper.reader  # it has read much already
+        else:
+            reader = Reader(self.system, *self._readers, self._first_index, self._outsiders)
         has_replies = self._readers[2] is not None or "reads" in self._declared
         return Stepper(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
 
+    @property
+    def _outsiders(self) -> int:
+        """The number of servers that begin outside the cluster. The smallest cluster that the Raft allows is left."""
+        wanted: int = self.chosen_settings.get(OUTSIDERS, 0)
+        size = len(cast(System, self._given).actors) if self._is_made else self._servers
+        return max(0, min(wanted, size - (2 if "no_single_server" in self._habits else 1)))
+
+    def _has_event(self, name: str) -> bool:
+        return any(kind.name == name for kind in self.system.local_kinds)
+
+    @cached_property
+    def habits(self) -> tuple[str, ...]:
+        """The declared habits, and `calls` if calls can fail."""
+        return tuple(dict.fromkeys((*self._habits, *["calls"] * self._has_event(FAIL_CALL))))
+
     @cached_property
     def features(self) -> frozenset[str]:
-        """The declared features, and those that follow: `persistence`, `reordering` and `disk_faults`."""
+        """The declared features, and those that follow from the network, the events and the settings."""
         implied = {"persistence": "restart" in self.stepper.events, "reordering": self.network not in ("fifo", "tcp")}
-        implied["disk_faults"] = any(kind.name == FAIL_WRITE for kind in self.system.local_kinds)
+        implied |= {"disk_faults": self._has_event(FAIL_WRITE), "failing_calls": self._has_event(FAIL_CALL)}
+        implied[OUTSIDERS] = OUTSIDERS in self.settings
+        if implied[OUTSIDERS]:
+            check_outsiders(self._variant(self._servers, {}).settings[OUTSIDERS], self._declared)
         return self._declared | {name for name, has in implied.items() if has}
 
     @cached_property
@@ -208,7 +230,7 @@ class RaftAdapter:
         """The numbers of servers that sampled runs draw from. A Raft that removes members may end up with one."""
         if self._is_made or self._has_named_size or self._is_pinned or self._servers != self._original._servers:
             return ()
-        return (*SIZES, 1) if "membership" in self._declared and "no_single_server" not in self.habits else SIZES
+        return (*SIZES, 1) if "membership" in self._declared and "no_single_server" not in self._habits else SIZES
 
     def with_servers(self, count: int) -> RaftAdapter:
         """Return the same Raft with *count* servers. Return this adapter if it was given a system of a fixed size."""
@@ -252,11 +274,11 @@ class RaftAdapter:
     def _read_change(self) -> ReadChange | None:
         if not isinstance(self.system, PipeSystem) or self._readers[0] is not None:
             return None
-        plain = self._without_system_settings()
+        plain = self._without_system_settings(OUTSIDERS)
         return ChangeReader(self.stepper.reader, 1 - self._first_index).read if plain is self else plain._read_change
 
-    def _without_system_settings(self) -> RaftAdapter:
-        own = {name: value for name, value in self.chosen_settings.items() if name in self._own_settings}
+    def _without_system_settings(self, *kept: str) -> RaftAdapter:
+        own = {name: value for name, value in self.chosen_settings.items() if name in (*self._own_settings, *kept)}
         return self if own == self.chosen_settings else self._variant(self._servers, own)
 
     def __copy__(self) -> RaftAdapter:
@@ -281,13 +303,17 @@ class RaftAdapter:
         return original._trial
 
     @cached_property
-    def sticks(self) -> bool:
-        """True if a follower ignores candidates until it stands itself. Settings, as of pre-votes, can change that."""
-        if not self.chosen_settings:
-            return self.trial.sticks
+    def behaviour(self) -> TrialResult:
+        """The result of the run without faults with the chosen settings. Pre-votes or slow disks can change it."""
+        settings = {name: value for name, value in self.chosen_settings.items() if name != OUTSIDERS}
+        if not settings:
+            return self.trial
+        other = self._variant(self._servers, settings).with_servers(3)
+        if other is not self:
+            return other.behaviour
         with OUTPUT.discarded():
-            result = run_trial(self.with_servers(3).stepper, self.features - {"prevote"})
-        return result.sticks if result.is_whole else self.trial.sticks
+            result = run_trial(self.stepper, self.features - {"prevote"})
+        return result if result.is_whole else self.trial
 
     @cached_property
     def background_kinds(self) -> tuple[str, ...]:
@@ -300,7 +326,8 @@ class RaftAdapter:
     @cached_property
     def properties(self) -> tuple[Property, ...]:
         """Raft's safety properties, and that its clients see a linearizable history."""
-        return tuple(one for one in safety_properties(self.stepper.reader) if one.name not in self._unchecked)
+        every = safety_properties(self.stepper.reader, has_sessions="sessions" in self._declared)
+        return tuple(one for one in every if one.name not in self._unchecked)
 
     @cached_property
     def rules(self) -> tuple[StepRule, ...]:

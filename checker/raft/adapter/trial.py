@@ -21,6 +21,7 @@ from checker.model.system import Deliver, Local, Message
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
+from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
 from checker.raft.view import APPEND, APPENDED, LEADER, PRE_VOTE, REQUEST_VOTE, VOTE, MessageView, ServerView
 
 MOST_MESSAGES: Final = 2_000
@@ -35,6 +36,7 @@ class TrialResult:
     shown: the fields that had a value, such as `vote` and `message.term`.
     types: the types of the messages.
     sticks: a follower ignores candidates until it stands itself.
+    forgets: an event lets a follower forget its leader, and keep its term.
     has_lease: the leader has answered a read without asking anybody.
     is_whole: the run has reached its end. *error* is the mistake of the adapter that has ended it, if any.
     """
@@ -43,6 +45,7 @@ class TrialResult:
     shown: frozenset[str]
     types: frozenset[str]
     sticks: bool
+    forgets: bool
     has_lease: bool
     is_whole: bool
     error: AdapterError | None
@@ -60,9 +63,8 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
     except _RaftRaised:
         pass
     types = frozenset(view.type for view, _, _ in trial.sent)
-    return TrialResult(
-        frozenset(trial.worked), frozenset(trial.shown), types, trial.sticks, trial.has_lease, is_whole, error
-    )
+    habits = trial.sticks, trial.forgets, trial.has_lease
+    return TrialResult(frozenset(trial.worked), frozenset(trial.shown), types, *habits, is_whole, error)
 
 
 class _RaftRaised(Exception):
@@ -86,7 +88,7 @@ class _Trial:
         self.worked: set[str] = set()
         self.shown: set[str] = set()
         self.cut_off, self.has_elected, self.was_joint, self.sticks = "", False, False, False
-        self.has_lease = False
+        self.has_lease = self.forgets = False
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
     # --- the run ------------------------------------------------------------------------------------------------------
@@ -100,7 +102,7 @@ class _Trial:
         self.check_features()
         if "learners" in self.features and len(self.servers) > 1:
             self.check_learners()
-        if "joint" in self.features and len(self.servers) > 2:
+        if "joint" in self.features and len(self.servers) > 2 and "no_return" not in self.stepper.features:
             self.check_joint_change()
         self.has_read_all = True
         if len(self.servers) > 2:
@@ -244,6 +246,12 @@ class _Trial:
             len(set(commands)) == len(commands),
             f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
             f"command into `log`",
+        )
+        executed = self.view("s1").executed
+        self.expect(
+            executed == (0, 1) or (executed is None and "sessions" not in self.features),
+            f"the commands 0 and 1 are applied, but `executed` in server= is {show(executed)}; it must list the "
+            "numbers of the commands that have taken effect",
         )
         confirmed = [answer.number for answer in self.answers if answer.kind == "command"]
         self.expect(
@@ -406,19 +414,24 @@ class _Trial:
             self.take(name, Local("timeout"))
             self.wire.clear()
         for _ in range(MOST_ROUNDS):
-            for name in voters if self.stepper.expires else ():
+            for name in voters:
                 self.expire_silently(name)
             self.take("s2", Local("timeout"))
             self.settle()
+            if self.stepper.fails_calls and self.view("s2").role != LEADER:
+                self.take("s2", Local(FAIL_CALL))
+                self.settle()
             if self.view("s2").role == LEADER:
                 return True
         return False
 
     def expire_silently(self, name: str) -> None:
-        before, wire = self.servers[name], self.wire.copy()
-        self.take(name, Local("expire"))
+        before, wire, kind = self.servers[name], self.wire.copy(), self.stepper.expiry(EXPIRE_LEADER)
+        if kind is not None:
+            self.take(name, Local(kind))
         if self.view(name).term != before.view.term:
             self.servers[name], self.wire = before, wire
+        self.forgets |= self.servers[name] != before
 
     def check_restart(self) -> None:
         name = [*self.servers][-1]

@@ -44,7 +44,7 @@ from raftframe import Entry, Log
 ROLES: Final = {name: name for name in (LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER)} | {"learner": FOLLOWER}
 
 _VIEW_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "members", "learners", "data")
-SERVER_FIELDS: Final = (*_VIEW_FIELDS, "snapshot", "outgoing_voters")
+SERVER_FIELDS: Final = (*_VIEW_FIELDS, "snapshot", "outgoing_voters", "executed")
 MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit", "grant")
 REPLY_FIELDS: Final = ("command", "read", "value")
 
@@ -65,6 +65,7 @@ _MOST_CONTENTS: Final = 5_000  # a sampled run seldom meets the logs of an earli
 T = TypeVar("T")
 
 ReadFields = Callable[[Any], Any]
+Waiting = tuple[tuple[int, int, int], ...]
 
 
 class AdapterError(UsageError):
@@ -114,7 +115,7 @@ class AdaptedServer:
     view: ServerView = field(eq=False)
     is_up: bool = True
     support: tuple[tuple[str, float], ...] = ()
-    waiting: tuple[tuple[int, int, int], ...] = ()
+    waiting: Waiting = ()
     greetings: tuple[Send, ...] = ()
 
     @property
@@ -228,6 +229,7 @@ class Reader:
     """Makes views with the user's functions. Without a function, the thing itself must have the fields.
 
     `server` and `message` remember hashable states and messages. `read_server` and `read_message` take any.
+    The last *outsiders* actors begin outside the cluster, and the others are its `founders`.
     """
 
     def __init__(
@@ -237,10 +239,12 @@ class Reader:
         message: ReadFields | None,
         reply: ReadFields | None,
         first_index: int,
+        outsiders: int = 0,
     ) -> None:
         self._server, self._message, self._reply, self._shift = server, message, reply, 1 - first_index
         self._read = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
+        self.founders = tuple(self.names.values())[: len(self.names) - outsiders]
         self._by_text = {str(actor): name for actor, name in self.names.items()}
         self._servers: dict[State, ServerView] = {}
         self._messages: dict[Message, MessageView] = {}
@@ -346,6 +350,7 @@ class Reader:
             raise fields.wrong("`data` that cannot be copied", "give plain lists, dicts and numbers") from error
         if fields.get("outgoing_voters") and not fields.get("members"):
             raise fields.wrong("`outgoing_voters` without `members`", "give the new voters as `members`")
+        executed = _executed(fields)
         return ServerView(
             ROLES[name],
             fields.term("term", fields.need("term")),
@@ -353,11 +358,19 @@ class Reader:
             fields.number("commit", fields.need("commit"), self._shift),
             None if applied is None else fields.number("applied", applied, self._shift),
             self._logs.result((log, snapshot), self._log, fields, log, snapshot),
-            None if fields.get("members") is None else self._names(fields, "members", "member"),
-            data,
+            self._members(fields),
+            executed if data is None else data,
             self._names(fields, "learners", "learner"),
             self._names(fields, "outgoing_voters", "outgoing voter"),
+            executed,
         )
+
+    def _members(self, fields: _Fields) -> tuple[str, ...] | None:
+        """Return the voters. A server that knows none is outside a cluster of the founders."""
+        members = self._names(fields, "members", "member")
+        if not members and len(self.founders) < len(self.names):
+            return tuple(sorted(self.founders))
+        return None if fields.get("members") is None else members
 
     def _names(self, fields: _Fields, name: str, what: str) -> tuple[str, ...]:
         actors = fields.get(name)
@@ -403,6 +416,15 @@ class Reader:
             None if grant is None or not kind.endswith("Response") else bool(grant),
             terms,
         )
+
+
+def _executed(fields: _Fields) -> tuple[int, ...] | None:
+    numbers = fields.get("executed")
+    if numbers is None:
+        return None
+    if not isinstance(numbers, Sequence) or not all(type(number) is int for number in numbers):
+        raise fields.wrong(f"executed = {show(numbers)}", "give a list of the numbers of commands")
+    return tuple(numbers)
 
 
 def _named(thing: Any) -> str:

@@ -11,15 +11,16 @@ from checker.model.properties import Monitor, Property
 from checker.model.system import Deliver, EventKind, Local, State, as_steps
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import Confirmation
+from checker.raft.features import EXPIRE_LEADER, EXPIRE_TRANSFER
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.recovery import LEADERLESS
-from checker.raft.unbounded.reigns import freshness
+from checker.raft.unbounded.reigns import CHANGES, freshness
 from checker.raft.unbounded.watch import TWINS, RaftWatch
 from checker.raft.view import LEADER, ServerView, has_majority, view_of
 from checker.search.phases.checks import Watch
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.phase import COSTLY_RATE
-from checker.search.phases.run import SampledRun
+from checker.search.phases.run import LOCAL, SampledRun
 
 
 class AdapterGuide(RaftGuide):
@@ -32,10 +33,13 @@ class AdapterGuide(RaftGuide):
         super().__init__(raft)
         self._raft, self._features = raft, raft.features
         self.background, self.warnings, self.looking_ahead = raft.background_kinds, raft.rules, raft.rules_about_crashes
-        self._has_expire = "expire" in raft.stepper.events
+        self._forgetting, self._giving_up = raft.stepper.expiry(EXPIRE_LEADER), raft.stepper.expiry(EXPIRE_TRANSFER)
+        self._has_expire = self._forgetting in raft.stepper.events
         # Without the event, forgetting a leader means looking ahead, which is slow. Only these features need it.
         self._sticks = not self._features.isdisjoint({"prevote", "check_quorum"})
-        self.costly = {"timer", *(() if self._has_expire or self._sticks else ["expire"])} - {*self.background}
+        self.costly = {"timer", *(() if "expire" in raft.stepper.events or self._sticks else ["expire"])} - {
+            *self.background
+        }
         self.view = _view_of
 
     @cached_property
@@ -45,11 +49,11 @@ class AdapterGuide(RaftGuide):
             return self._sticks
         raft, stepper = self._raft, self._raft.stepper
         servers = {name: stepper.initial(name) for name in stepper.names}
-        first, last = stepper.names[0], stepper.names[-1]
+        first, last, event = stepper.names[0], stepper.reader.founders[-1], Local(str(self._forgetting))
         try:
             stepper.spread(servers, first, stepper.step(first, servers[first], Local("timeout")))
             stepper.spread(servers, first, stepper.step(first, servers[first], Local("heartbeat")))
-            return servers[first].role != LEADER or raft.step(last, servers[last], Local("expire")) is not None
+            return servers[first].role != LEADER or raft.step(last, servers[last], event) is not None
         except Exception:  # a run will show it
             return True
 
@@ -71,7 +75,7 @@ class AdapterGuide(RaftGuide):
 
     def preparations(self, kind: EventKind) -> Sequence[tuple[str, bool]]:
         """Let the voters forget their leader before a timeout."""
-        return (("expire", False),) if kind.name == "timeout" and self._forgets else ()
+        return ((self._forgetting, False),) if kind.name == "timeout" and self._forgetting and self._forgets else ()
 
     @cached_property
     def _answers_at_once(self) -> bool:
@@ -107,15 +111,31 @@ class AdapterGuide(RaftGuide):
         return "membership" not in self._features and super().can_do_without(states, gone)
 
     def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
-        """Let *leader* give up a transfer, once in each standstill. The same event may make it miss its quorum."""
-        if idle_rounds == 1 and self._has_expire and run.used.get("transfers"):
-            run.happen(leader, "expire")
+        """Let *leader* give up a transfer, once in each standstill. `expire` may also make it miss its quorum."""
+        if idle_rounds == 1 and self._giving_up is not None and run.used.get("transfers"):
+            run.happen(leader, self._giving_up)
 
     def excuse(self, run: SampledRun, demand: str) -> bool:
         """Excuse a cluster that has no leader because its servers know different members, and none can win."""
-        if run.used.get("transfers") and not self._has_expire and self._raft.stepper.timer is None:
+        if run.used.get("transfers") and self._giving_up is None and self._raft.stepper.timer is None:
             raise Inconclusive  # no event lets a leader give its transfer up
+        if "no_return" in self._raft.habits and self._adds_a_removed_server(run):
+            raise Inconclusive
         return demand == LEADERLESS and bool(run.used.get("changes")) and not self._can_elect(run)
+
+    def _adds_a_removed_server(self, run: SampledRun) -> bool:
+        """Check whether *run* asks for a server as a member after it has asked for its removal."""
+        asked, removed = {*self._raft.stepper.reader.founders}, set[str]()
+        for move in run.moves:
+            event = self.reader.events.get(move.subject.name) if move.verb == LOCAL else None
+            if event is not None and event.name == "remove":
+                removed.update(asked.intersection(event.servers))
+            elif event is not None and event.name in CHANGES:
+                if removed.intersection(event.servers):
+                    return True
+                removed.update(asked.difference(event.servers) if event.name == "change_voters" else ())
+                asked.update(event.servers)
+        return False
 
     def _can_elect(self, run: SampledRun) -> bool:
         """Check whether some voter has a log that a majority of its configuration would vote for."""

@@ -8,6 +8,7 @@ from typing import Final
 
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind, State, Step, System
+from checker.raft.features import EXPIRE_LEADER, EXPIRIES, FAIL_CALL
 from checker.raft.view import LEADER, ServerView, has_majority, reader_of
 from checker.search.phases.guide import Guide
 from checker.search.phases.run import SampledRun
@@ -85,7 +86,7 @@ class RaftHints(Guide, ABC):
     def forget_leader(self, run: SampledRun, server: int) -> None:
         """Let *server* no longer stick to a leader, if it does."""
         for name, _ in self.preparations(self._kinds["timeout"]):
-            if name == "expire":
+            if name in ("expire", EXPIRE_LEADER):
                 run.happen(server, name)
 
     def has_effect(self, before: State, step: Step) -> bool:
@@ -114,9 +115,8 @@ class RaftHints(Guide, ABC):
 
     def needed_to_recover(self) -> Collection[str]:
         """Return the budgets of timers, of background work and of the demands."""
-        kinds: list[EventKind | None] = [
-            self._kinds.get(name) for name in ("timeout", "heartbeat", "expire", *self.demands, *self.background)
-        ]
+        timers = "timeout", "heartbeat", "expire", *EXPIRIES, FAIL_CALL
+        kinds: list[EventKind | None] = [self._kinds.get(name) for name in (*timers, *self.demands, *self.background)]
         return {kind.budget for kind in kinds if kind is not None and kind.budget}
 
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:

@@ -20,6 +20,7 @@ from itertools import cycle
 from random import Random
 from typing import Final, NamedTuple
 
+from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import LEADER, ServerView
 from checker.search.phases.guide import Inconclusive, Stuck
@@ -155,6 +156,8 @@ class Calm:
             is_quiet = self._beat()
             if (lack := self._lack(lacking)) is None:
                 return
+            if is_quiet and len(rounds) > 1:
+                is_quiet = self._give_up_calls()
             if is_quiet:
                 self._fire_timers(idle_rounds=len(rounds) - 1)
             rounds = [*rounds, len(run.moves)] if progress == (progress := self._progress()) else [len(run.moves)]
@@ -201,6 +204,19 @@ class Calm:
         for leader in self._leaders():
             self._run.happen(leader, "heartbeat")
         return self._settle()
+
+    def _give_up_calls(self) -> bool:
+        """Let the open calls fail: nothing is on its way that could answer them. Return False if messages go on.
+
+        A server may call again at once, so its next call fails only in the next round.
+        """
+        run = self._run
+        for server in self._servers if FAIL_CALL in run.rules.kinds else ():
+            waiting = len(run.sent)
+            for _ in range(MOST_OPEN_CALLS):
+                if len(run.sent) > waiting or not run.happen(server, FAIL_CALL):
+                    break
+        return not run.sent or self._settle()
 
     def _fire_timers(self, idle_rounds: int) -> None:
         """Let one server time out. After turns in vain, each does so twice in a row: a server that ignores the one

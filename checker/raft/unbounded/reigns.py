@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence
 from typing import Final
 
 from checker.model.system import EventKind
+from checker.raft.features import EXPIRE_LEADER
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView, has_majority
 from checker.search.phases.phase import MOST_MESSAGES, TRIES, Links, Style
@@ -20,7 +21,7 @@ REIGN_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10)
 """In phases. Logs diverge in short reigns, and a follower falls far behind only in long ones."""
 ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
 CHANGES: Final = ("add", "remove", "demote", "change_voters")
-AT_ANY_SERVER: Final = frozenset({"timeout", "expire", "crash", "restart", None})  # None: an event of this Raft alone
+AT_ANY_SERVER: Final = frozenset({"timeout", "expire", EXPIRE_LEADER, "crash", "restart", None})  # None: its own event
 AT_FOLLOWERS_TOO: Final = frozenset({"read", "compact"})
 
 
@@ -102,9 +103,12 @@ class Reigns(Style):
     def draw_kind(self) -> EventKind | None:
         """Draw each change of members as often as any other, although a joint one has many more kinds.
 
-        Most changes that would change nothing are drawn again.
+        Most changes that would change nothing are drawn again, and most retries become new commands.
         """
         kind = super().draw_kind()
+        if kind is not None and self.guide.meaning(kind.name) == "retry":
+            recent = self.guide.kinds_of("retry")[:1]
+            return self.run.rules.kinds[self.random.choice(("command", "command", "command", *recent, kind.name))]
         if kind is None or self.guide.meaning(kind.name) not in CHANGES:
             return kind
         meaning = self.random.choice([one for one in CHANGES if self.guide.kinds_of(one)])

@@ -25,7 +25,7 @@ from tests.unit.adapter import unusual_rafts
 
 ROOT = Path(__file__).parents[3]
 FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
-SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks"}
+SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting"}
 under_test = None
 
 
@@ -52,7 +52,7 @@ def skipped_in(results):
 
 def files_that_need_more(features):
     """Return the files that a usual Raft with only *features* skips. Every other file must run on it."""
-    having = {*features.split(), *CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM}
+    having = {*features.split(), *["outsiders"] * ("membership" in features), *CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM}
     return {
         f"{path.parent.name}/{path.stem}"
         for path in FILES
@@ -98,7 +98,7 @@ def test_the_language_knows_each_rule_of_figure_2():
         (Options(async_storage=True, snapshots=True, progress=True), "slow_disks snapshots reports"),
         (
             Options(check_quorum=True, linearizable_reads=True, lease_reads=True, pipelining=True, membership=True),
-            "check_quorum reads membership learners joint",
+            "check_quorum forgetting reads membership learners joint",
         ),
     ],
     ids=["default", "batch", "no no-op", "no no-op, batch", "async storage", "leases"],
@@ -130,7 +130,9 @@ def test_a_raft_with_other_habits_passes(run, program, network):
     )
 
     assert failures_of(results) == {}
-    assert skipped_in(results) == files_that_need_more(f"persistence ticks {'reordering' * (network != 'tcp')}")
+    assert skipped_in(results) == files_that_need_more(
+        f"persistence ticks forgetting {'reordering' * (network != 'tcp')}"
+    )
 
 
 SKIPPED_FOR_A_HABIT = {
