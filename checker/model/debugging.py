@@ -17,6 +17,8 @@ from typing import Any, Final, NamedTuple
 from checker.errors import CheckerError
 from checker.model.system import ActorId, Deliver, Event, State, Step, System
 
+MOST_LINES: Final = 200  # of the output of one step
+
 
 class HandlerCall(NamedTuple):
     """One event for the user's code. `step` is None if that raised.

@@ -4,6 +4,7 @@ A *lane* is a greenlet that takes one run. If it asks live nodes with a `width` 
 all other lanes have asked too. One call then answers them all. Lanes take turns in a fixed order, so they never race.
 
 Live nodes with the same `line`, such as all sizes and settings of one program, share a call of `take_together`.
+Those with a method `rules_out(request)` know of some events at once that they are impossible.
 """
 
 from __future__ import annotations
@@ -31,11 +32,14 @@ class _SharedNodes:
     def __init__(self, nodes: LiveNodes) -> None:
         self._nodes, self.width = nodes, nodes.width
         self._line = getattr(nodes, "line", nodes)
+        self._rules_out = getattr(nodes, "rules_out", None)
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
         return self._nodes.begin(run)
 
     def take(self, requests: Sequence[Request]) -> list[Answer]:
+        if self._rules_out is not None and len(requests) == 1 and self._rules_out(requests[0]):
+            return [None]
         lane: Any = getcurrent()
         if type(lane) is not _Lane or len(requests) != 1:
             return self._nodes.take(requests)

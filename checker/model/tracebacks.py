@@ -47,7 +47,10 @@ def explain(error: BaseException) -> tuple[str, ...]:
     """Return the calls that led to *error* and to its causes, and the values of an `assert`.
 
     A single call is left out, since the reason has its place. So are the frames of raftframe and of Python itself.
+    An error whose text has details, such as the stack of another program, is explained by those.
     """
+    if error.args and isinstance(error.args[0], Detailed):
+        return error.args[0].details
     chain = [error]
     while len(chain) <= MOST_CAUSES and (cause := _cause_of(chain[0])) is not None and _frames_of(cause):
         chain.insert(0, cause)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -26,8 +26,8 @@ class PipeConnection:
     Raise UsageError if the program does not start, or announces nothing.
     """
 
-    def __init__(self, command: tuple[str, ...], timeout_s: float) -> None:
-        self.command, self.timeout_s = command, timeout_s
+    def __init__(self, command: tuple[str, ...], timeout_s: float, variables: Mapping[str, str] | None = None) -> None:
+        self.command, self.timeout_s, self._variables = command, timeout_s, variables
         self.ids = count()  # of the nodes of version 2
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
         self._program: Program | None = None
@@ -45,7 +45,7 @@ class PipeConnection:
         if self._program is None or self._program.owner != os.getpid() or not self._program.close.alive:
             self.close()
             note_start(self)
-            self._program = Program(self.command, self.timeout_s)
+            self._program = Program(self.command, self.timeout_s, self._variables)
         return self._program
 
     def close(self) -> None:
@@ -85,6 +85,10 @@ class PipeConnection:
         for _ in drops:
             read_answer(answers.pop(), {}, 2)
         return answers
+
+    def rests_after(self, history: EventHistory) -> bool:
+        """Check whether a node has taken *history*, and waits for its next event."""
+        return history.digest in self._resting
 
     def drop(self, node: int, program: Program | None) -> None:
         """Let the next line drop *node*, unless its *program* has ended."""

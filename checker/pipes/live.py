@@ -62,6 +62,10 @@ class PipeNodes:
         """Return the answer to each request."""
         return self.take_together([self] * len(requests), requests)
 
+    def rules_out(self, request: Request) -> bool:
+        """Check whether the state shows that the event is impossible. A lane then need not wait for the program."""
+        return self._connection.announcement.rules_out(request[2], self._runs[request[0]][request[1]].state)
+
     def take_together(self, owners: Sequence[PipeNodes], requests: Sequence[Request]) -> list[Answer]:
         """Return the answer to each request, which is for the live nodes at the same place of *owners*."""
         nodes = [owner._runs[request[0]][request[1]] for owner, request in zip(owners, requests, strict=True)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import linecache
 import os
 import re
 import select
@@ -10,12 +11,14 @@ import subprocess
 import tempfile
 import time
 import weakref
-from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 from typing import Final
 
 from checker.errors import ProgramInterrupt
 from checker.machine import require_unix
+from checker.model.tracebacks import MOST_FRAMES, with_details
 from checker.programs import Stopping
 
 START_S: Final = 60.0  # the program may have to be compiled first
@@ -25,6 +28,7 @@ MAX_LOG_BYTES: Final = 1_000_000
 MAX_SHOWN: Final = 200
 SHOWN_LINES: Final = 10  # of each end of a log: Go and Java name the cause first, and Python last
 _FAILURE: Final = re.compile(r"panic: |fatal error: |thread .* panicked at |Exception in thread |Traceback \(most")
+_FRAME: Final = re.compile(r"(.+?):(\d{1,9}) in (.+)")
 # These parts of a stack differ between two runs, and the same failure has to read the same.
 _VOLATILE: Final = re.compile(r" \+0x[0-9a-f]+|(?<=0x)[0-9a-f]{6,}\??|(?<=goroutine) \d+|(?<=') \(\d+\)(?= panicked)")
 
@@ -40,16 +44,23 @@ class ProgramTimeoutError(ProgramError):
 class Program:
     """A running program. It ends with `close`, with this object, or with the process that started it.
 
-    Close the program after a ProgramError: a late line would be taken for the next answer.
+    Close the program after a ProgramError: a late line would be taken for the next answer. *variables* are added to its
+    environment.
     """
 
-    def __init__(self, command: Sequence[str], timeout_s: float) -> None:
+    def __init__(self, command: Sequence[str], timeout_s: float, variables: Mapping[str, str] | None = None) -> None:
         require_unix("a system of programs")
-        self.owner, self._timeout_s = os.getpid(), timeout_s
+        self.owner, self.timeout_s = os.getpid(), timeout_s
         with ExitStack() as stack:
             log = stack.enter_context(tempfile.TemporaryFile("ab+"))
             process = subprocess.Popen(
-                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, bufsize=0, start_new_session=True
+                command,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                bufsize=0,
+                start_new_session=True,
+                env={**os.environ, **variables} if variables else None,
             )
             stack.enter_context(process)
             stack.callback(_kill_group, process.pid)
@@ -57,7 +68,7 @@ class Program:
             stack.callback(watcher.kill)
             self.close = weakref.finalize(self, _end, stack.pop_all(), self.owner)
         assert process.stdin is not None and process.stdout is not None  # they are pipes
-        self._process, self._log = process, log.fileno()
+        self._process, self.pid, self._log = process, process.pid, log.fileno()
         self._input, self._output = process.stdin.fileno(), process.stdout.fileno()
         os.set_blocking(self._input, False)
         self._can_read, self._can_write = select.poll(), select.poll()
@@ -76,10 +87,25 @@ class Program:
             raise ProgramError(f"the program printed {_show(unasked)} without a request; print logs on stderr")
         self._log_size = os.fstat(self._log).st_size
         if self._log_size > MAX_LOG_BYTES:
-            os.truncate(self._log, 0)
-            self._log_size = 0
+            self._clear_log()
         self._write(request.encode(errors="backslashreplace"))  # half a surrogate pair becomes its escape of JSON
-        return self._read_line(self._timeout_s * timeouts)
+        return self._read_line(self.timeout_s * timeouts)
+
+    @contextmanager
+    def capturing(self) -> Iterator[list[str]]:
+        """Yield a list that gets the lines which the program logs in the block, even if it ends there."""
+        lines: list[str] = []
+        self._clear_log()
+        log = os.dup(self._log)
+        try:
+            yield lines
+        finally:
+            lines += os.pread(log, MAX_LOG_BYTES, 0).decode(errors="replace").splitlines()
+            os.close(log)
+
+    def _clear_log(self) -> None:
+        os.truncate(self._log, 0)
+        self._log_size = os.lseek(self._log, 0, os.SEEK_SET)  # the program shares this position
 
     def _write(self, data: bytes) -> None:
         unsent = memoryview(data)
@@ -87,8 +113,8 @@ class Program:
             try:
                 unsent = unsent[os.write(self._input, unsent) :]
             except BlockingIOError:
-                if not _wait(self._can_write, self._timeout_s):
-                    raise ProgramTimeoutError(f"the program has not read its input for {self._timeout_s:g} s") from None
+                if not _wait(self._can_write, self.timeout_s) and not _has_debugger(self.pid):
+                    raise ProgramTimeoutError(f"the program has not read its input for {self.timeout_s:g} s") from None
             except BrokenPipeError:
                 raise self._ended() from None
 
@@ -105,6 +131,9 @@ class Program:
         while b"\n" not in chunk:
             left_s = deadline - time.monotonic()
             if not _wait(self._can_read, left_s) or (left_s < -timeout_s and not data):
+                if _has_debugger(self.pid):
+                    deadline = time.monotonic() + timeout_s
+                    continue
                 hint = f"; so far it has printed {_show(data)}, without a line's end" if data else ""
                 raise ProgramTimeoutError(f"the program has not printed a line for {timeout_s:g} s{hint}")
             chunk = self._read_chunk() if data else self._read_chunk().lstrip()
@@ -121,7 +150,7 @@ class Program:
     def _ended(self) -> ProgramError:
         """Return an error with what the program has logged since the last request."""
         try:
-            code = self._process.wait(self._timeout_s)
+            code = self._process.wait(min(self.timeout_s, START_S))
         except subprocess.TimeoutExpired:
             return ProgramError("the program has closed its input or output")
         begin = max(self._log_size, os.fstat(self._log).st_size - MAX_LOG_BYTES)
@@ -149,6 +178,25 @@ def quote_log(log: str, opening: str) -> str:
     return opening + " | ".join(shorten(_VOLATILE.sub("", line)) for line in lines) if lines else ""
 
 
+def failure_text(error: str, stack: str) -> str:
+    """Return *error* with its place. The calls of the *stack* are its details, in the order of a Python traceback.
+
+    A stack of another form than `FILE:LINE in FUNCTION`, the innermost call first, is quoted.
+    """
+    frames = [_FRAME.fullmatch(line.strip()) for line in stack.splitlines() if line.strip()]
+    calls = [(frame[1], int(frame[2]), frame[3]) for frame in frames if frame]
+    if not calls or len(calls) < len(frames):
+        return error + quote_log(stack, " | ")
+    places = [f"{Path(file).name}:{line} in {function}" for file, line, function in calls]
+    sources = [linecache.getline(file, line).strip() if Path(file).is_absolute() else "" for file, line, _ in calls]
+    lines = [f"  {place}: {source}" if source else f"  {place}" for place, source in zip(places, sources, strict=True)]
+    if len(lines) > MOST_FRAMES:
+        lines[MOST_FRAMES // 2 : -MOST_FRAMES // 2] = [f"  {len(lines) - MOST_FRAMES} more"]
+    details = ["traceback, with the most recent call last:", *reversed(lines)]
+    text: str = with_details(f"{error} ({places[0]})", details)
+    return text
+
+
 def _wait(ready: select.poll, timeout_s: float) -> bool:
     """Check whether a pipe gets *ready* within *timeout_s*. Raise ProgramInterrupt if the user wants to stop."""
     while not ready.poll(max(0.0, min(timeout_s, STOP_S)) * 1000):
@@ -158,6 +206,18 @@ def _wait(ready: select.poll, timeout_s: float) -> bool:
         if Stopping.is_wanted:
             raise ProgramInterrupt
     return True
+
+
+def _has_debugger(group: int) -> bool:
+    """Check whether a debugger is attached to a process of *group*. Its pauses are no hang."""
+    if not Path("/proc/self/status").exists():  # macOS and the BSDs
+        listed = subprocess.run(["ps", "-A", "-o", "pgid=,stat="], capture_output=True, text=True, check=False).stdout
+        return re.search(rf"^ *{group} +\S*X", listed, re.MULTILINE) is not None
+    for status in Path("/proc").glob("[0-9]*/status"):
+        with suppress(OSError):  # the process has ended
+            if os.getpgid(int(status.parent.name)) == group and re.search(rb"TracerPid:\s*[1-9]", status.read_bytes()):
+                return True
+    return False
 
 
 def _watch(group: int) -> subprocess.Popen[bytes]:

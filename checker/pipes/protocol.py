@@ -18,8 +18,8 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.errors import did_you_mean
-from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Send, Step
-from checker.pipes.program import ProgramError, quote_log, shorten
+from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Local, Send, Step
+from checker.pipes.program import ProgramError, failure_text, shorten
 
 VERSIONS: Final = (1, 2)
 MAX_DEPTH: Final = 200  # of the arrays and objects in a line; Python reads and copies them recursively
@@ -28,7 +28,7 @@ SEED: Final = "seed"  # the setting of a program that announces `seeds`
 
 _EXAMPLE: Final = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "timeout"}]}'
 _RESERVED_EVENTS: Final = (START, "message", "disconnected", "client")
-_EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected"})
+_EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected", "if"})
 _ANNOUNCED: Final = frozenset({"version", "nodes", "events", "commands", "partial"})
 _ANNOUNCEMENT_FIELDS: Final = {1: _ANNOUNCED | {"replay"}, 2: _ANNOUNCED | {"settings", "seeds"}}
 _ANSWERED: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"})
@@ -148,7 +148,10 @@ def _repeated(names: Sequence[Any]) -> Any:
 
 @frozen
 class Announcement:
-    """The first line of a program. If it `replays`, a state is reached by its events, and cannot be set."""
+    """The first line of a program. If it `replays`, a state is reached by its events, and cannot be set.
+
+    `conditions` has the field of the state without which an event is impossible, by the name of the event.
+    """
 
     version: int
     nodes: tuple[ActorId, ...]
@@ -157,6 +160,15 @@ class Announcement:
     takes_commands: bool
     replays: bool
     is_partial: bool
+    conditions: Mapping[str, str]
+
+    def rules_out(self, event: Event, state: Any) -> bool:
+        """Check whether *event* is impossible in *state*. Raise FormatError if the field that tells it is missing."""
+        field = self.conditions.get(event.kind) if type(event) is Local else None
+        try:
+            return field is not None and not state[field]
+        except (LookupError, TypeError):
+            raise FormatError(f'an event has "if": {encode(field)}, but the state has no such field') from None
 
 
 def read_announcement(line: bytes) -> Announcement:
@@ -191,7 +203,14 @@ def _announcement(fields: dict[str, Any]) -> Announcement:
         raise FormatError(f"the event {name!r} is announced twice")
     is_partial = _flag(fields, "partial")
     replays = _flag(fields, "replay") or is_partial or version > 1
-    return Announcement(version, nodes, kinds, _settings(fields), _flag(fields, "commands"), replays, is_partial)
+    conditions = {
+        kind["name"]: _field(kind, "if", str, "the name of a field")
+        for kind in fields.get("events") or ()
+        if kind.get("if")
+    }
+    return Announcement(
+        version, nodes, kinds, _settings(fields), _flag(fields, "commands"), replays, is_partial, conditions
+    )
 
 
 def read_nodes(nodes: Any) -> tuple[ActorId, ...]:
@@ -294,7 +313,7 @@ def _is_possible(answer: dict[str, Any], version: int) -> bool:
     if answer.get("error") or answer.get("stack"):
         error = answer.get("error") or "the node failed"
         stack = _field(answer, "stack", str, "a text")
-        raise ProgramError(f"{error if type(error) is str else encode(error)}{quote_log(stack, ' | ')}")
+        raise ProgramError(failure_text(error if type(error) is str else encode(error), stack))
     if not _flag(answer, "impossible"):
         return True
     for name in ("changes", "sends", "outputs", "marks", "disconnects") if version > 1 else ():

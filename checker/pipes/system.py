@@ -17,7 +17,7 @@ import json
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -26,6 +26,7 @@ from weakref import WeakValueDictionary
 from attrs import evolve
 
 from checker.errors import NondeterminismError, UsageError, did_you_mean
+from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
@@ -35,6 +36,7 @@ from checker.pipes.histories import EventHistory, history_of, split_events
 from checker.pipes.live import PipeNodes, after_start
 from checker.pipes.program import ProgramError, shorten
 from checker.pipes.protocol import START, WHOLE, FormatError, encode, event_text, read_answer, read_nodes, start_fields
+from checker.pipes.shown import ShownProgram
 
 MAX_HISTORY: Final = 2_000  # characters
 
@@ -156,6 +158,8 @@ class PipeSystem:
     def close(self) -> None:
         """End the program. The next step starts it again."""
         self._connection.close()
+        if shown := vars(self._original or self).get("_shown"):
+            shown.close()
 
     # --- what the checker calls ---------------------------------------------------------------------------------------
 
@@ -175,6 +179,8 @@ class PipeSystem:
         step = self._new_step(nothing, None, event)
         if step is None:
             raise ProgramError(f"{actor} must begin with a state, but its start is impossible")
+        for kind in self._announced.conditions:  # a misspelt field is refused before any search
+            self._announced.rules_out(Local(kind), step.state)
         if not step.sends and (is_plain or not step.outputs):
             return _state(step)
         if any(kind.name == START for kind in self._announced.kinds):
@@ -194,6 +200,31 @@ class PipeSystem:
             return step and after_start(state.unsent, step)
         if event == Local(START) and EventKind(START) in self.local_kinds and self._unsent:
             return None
+        if self._announced.conditions and self._announced.rules_out(event, state):
+            return None
+        if DEBUGGING.calls is None:
+            return self._own_step(state, event)
+        return self._noted_step(DEBUGGING.calls, state, event)
+
+    def _noted_step(self, calls: list[HandlerCall], state: PipeState, event: Event) -> Step | None:
+        """Take a step, and add to *calls* how to repeat it for the user."""
+        repeat = partial(
+            (self._original or self)._shown.lines_of, state.actor, state.text, state.first, event_text(event)
+        )
+        try:
+            step = self._own_step(state, event)
+        except ProgramError as error:
+            calls.append(HandlerCall(state, event, None, partial(repeat, error)))
+            raise
+        if step is not None:
+            calls.append(HandlerCall(state, event, step, partial(repeat, None)))
+        return step
+
+    @cached_property
+    def _shown(self) -> ShownProgram:
+        return ShownProgram(self._connection)
+
+    def _own_step(self, state: PipeState, event: Event) -> Step | None:
         if event in state.conflicts:
             raise NondeterminismError(state.conflicts[event])
         is_new, is_repeated = event not in state.steps, self._newest == (state, event)

@@ -156,8 +156,8 @@ def stop_before_blamed_step(trace: Trace, line: int | None = None) -> str:
     if violation is not None:
         steps = list(trace.steps[: violation.step][-1:])
     if not steps or not steps[0].calls:
-        nothing = "no step has failed" if line is None else f"line {line} runs no handler of a Python node"
-        return nothing if violation is None else f"step {violation.step} runs no handler of a Python node"
+        nothing = "no step has failed" if line is None else f"line {line} runs no handler of your nodes"
+        return nothing if violation is None else f"step {violation.step} runs no handler of your nodes"
     steps[0].calls[-1].repeat(True)
     return ""
 

@@ -12,13 +12,12 @@ import sys
 from types import FrameType, TracebackType
 from typing import Any, Final
 
-from checker.model.debugging import DEBUGGING
+from checker.model.debugging import DEBUGGING, MOST_LINES
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import RUNNING, outside, redirect
 from checker.objects.world.output import OUTPUT
 
 BREAKPOINT_GAP: Final = "the code has a breakpoint, which was ignored: `raftframe replay` and `pytest -s` stop there"
-MOST_LINES: Final = 200  # of one step
 _FORMAT: Final = logging.Formatter("%(levelname)s %(name)s: %(message)s")
 _SHOWN: Final[list[ShownStep]] = []
 

@@ -14,6 +14,7 @@ from checker import Bounds, check
 from checker.errors import UsageError
 from checker.model.lanes import Lanes, shared_nodes
 from checker.model.system import Deliver, Local
+from checker.model.tracebacks import explain
 from checker.pipes import PipeSystem, ProgramError, connection, live
 from tests.unit.pipes.walks import compare_runs
 
@@ -117,7 +118,8 @@ def test_the_nodes_of_a_run_that_has_ended_are_dropped(lines):
 def test_an_error_ends_only_its_run_and_shows_its_stack(lines):
     failure, step = _take(_begun(_gossip(lines), 2), Local("fail"), HEARING)
 
-    assert str(failure) == "no such key | store.go:40 in get | main.go:7 in main"
+    assert str(failure) == "no such key (store.go:40 in get)"
+    assert explain(failure)[1:] == ("  main.go:7 in main", "  store.go:40 in get")
     assert step.state["heard"] == [7]
 
 
@@ -235,3 +237,24 @@ def test_a_system_that_has_forgotten_its_states_searches_the_same_space(lines):
 
     assert system.states() == []
     assert check(system, bounds=bounds).states == first.states > 1
+
+
+def _talker(field):
+    return PipeSystem([sys.executable, "-S", Path(__file__).with_name("talker.py"), "2", field])
+
+
+def test_an_event_is_impossible_while_the_field_of_its_condition_is_empty():
+    system = _talker("count")  # the program itself would take the event
+    nodes, first = shared_nodes(system), system.initial("a")
+    nodes.begin(0)
+
+    live_steps = [nodes.take([(0, "a", Local(kind), "")])[0] for kind in ("undo", "count", "undo")]
+
+    assert [step and step.state["count"] for step in live_steps] == [None, 1, 2]
+    assert system.step("a", first, Local("undo")) is None
+    assert system.step("a", system.step("a", first, Local("count")).state, Local("undo")).state["count"] == 2
+
+
+def test_a_condition_on_a_missing_field_is_refused():
+    with pytest.raises(ProgramError, match='an event has "if": "cuont", but the state has no such field'):
+        _talker("cuont").initial("a")

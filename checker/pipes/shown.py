@@ -1,0 +1,74 @@
+"""Takes a step once more for the user, who sees what the node prints in it, and can stop it in a debugger.
+
+A second copy of the program takes only these steps. So each runs once, in the order of the trace, and standard error
+has nothing else meanwhile. That copy has the variable `RAFTFRAME_REPLAY`, with which a program can turn its logs on.
+"""
+
+from __future__ import annotations
+
+import math
+import sys
+from contextlib import suppress
+from typing import Final
+
+from checker.errors import NondeterminismError
+from checker.model.debugging import DEBUGGING, MOST_LINES
+from checker.model.system import ActorId
+from checker.pipes.connection import PipeConnection
+from checker.pipes.histories import EventHistory
+from checker.pipes.program import ProgramError, ProgramTimeoutError
+
+REPLAY_VARIABLE: Final = "RAFTFRAME_REPLAY"
+
+
+class ShownProgram:
+    """The second copy of the program of *connection*."""
+
+    def __init__(self, connection: PipeConnection) -> None:
+        self._timeout_s = connection.timeout_s
+        self._connection = PipeConnection(connection.command, connection.timeout_s, {REPLAY_VARIABLE: "1"})
+
+    def lines_of(
+        self, actor: ActorId, state: str, history: EventHistory | None, event: str, error: Exception | None, stops: bool
+    ) -> list[str]:
+        """Return what *actor* prints on *event*, at which it has failed if there is an *error*.
+
+        If *stops*, the user can attach a debugger first. Only a step that has hung before has a time limit.
+        """
+        if error is not None and DEBUGGING.stops_at_exceptions:
+            stops, DEBUGGING.stops_at_exceptions = True, False
+        program = self._connection.program()
+        program.timeout_s = self._timeout_s if isinstance(error, ProgramTimeoutError) and not stops else math.inf
+        try:
+            earlier = self._prepare(actor, state, history)
+        except (ProgramError, NondeterminismError) as problem:
+            return [f"the output is unknown: with {REPLAY_VARIABLE}=1, {problem}"]
+        if stops:
+            _wait_for_debugger(actor, program.pid)
+        with suppress(ProgramError), program.capturing() as printed:  # the trace has the failure already
+            self._connection.answer(actor, state, history, event)
+        lines = printed[len(earlier) :]
+        return lines if len(lines) <= MOST_LINES else [*lines[:MOST_LINES], f"and {len(lines) - MOST_LINES} more lines"]
+
+    def close(self) -> None:
+        """End the program. The next step starts it again."""
+        self._connection.close()
+
+    def _prepare(self, actor: ActorId, state: str, history: EventHistory | None) -> list[str]:
+        """Bring a node to the end of *history*. Return the lines that it will print again before the next event."""
+        connection = self._connection
+        if history is None or connection.rests_after(history):
+            return []
+        with connection.program().capturing() as printed:
+            connection.answer(actor, state, history.before, history.event)
+        return printed if connection.announcement.version == 1 else []
+
+
+def _wait_for_debugger(actor: ActorId, pid: int) -> None:
+    print(
+        f"process {pid} is about to take the step of {actor}. Attach your debugger (dlv attach {pid}, gdb -p {pid}), "
+        "set a breakpoint, and press Enter",
+        file=sys.stderr,
+    )
+    with suppress(OSError):  # pytest has taken the input
+        sys.stdin.readline()
