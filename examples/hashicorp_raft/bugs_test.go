@@ -42,7 +42,7 @@ func withPair(t *testing.T, test func(*testing.T, pair)) {
 
 // sendEntry lets s2, the leader of term, send the command with the number of its index. It returns whether s1 takes it.
 func (p pair) sendEntry(term, index, previousTerm, commit uint64) bool {
-	entries := []*raft.Log{{Index: index, Term: term, Data: Command(int(index))}}
+	entries := []*raft.Log{{Index: index, Term: term, Data: p.machine.Command(int(index))}}
 	request := raft.AppendEntriesRequest{
 		RPCHeader: fromS2, Term: term, PrevLogEntry: index - 1, PrevLogTerm: previousTerm, Entries: entries, LeaderCommitIndex: commit,
 	}
@@ -166,4 +166,11 @@ func TestServerWithItsOwnRemovalOpenNeitherStandsNorVotes(t *testing.T) {
 			t.Errorf("s1 has stood or voted: term %d, vote %v", term, vote.Granted)
 		}
 	})
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }

@@ -1,53 +1,53 @@
-// Command hashicorp_raft runs servers that use github.com/hashicorp/raft, unchanged, for the checker.
+// Command hashicorp_raft runs a state machine on github.com/hashicorp/raft for the checker.
 package main
 
 import (
-	"flag"
-	"raftframe"
-	"raftframe/goroutines"
+	"encoding/json"
+	"io"
+	"raftframe/hashicorp"
+	"strconv"
+
+	"github.com/hashicorp/raft"
 )
 
-// Settings are the same for all servers of a run.
-type Settings struct {
-	PreVote          bool   `json:"prevote"`
-	MaxAppendEntries int    `json:"max_append_entries"`
-	TrailingLogs     uint64 `json:"trailing_logs"`
-	Pipelines        bool   `json:"pipelines"`
-	FastHeartbeats   bool   `json:"fast_heartbeats"` // the transport handles them, beside the library's main loop
-	Patience         int    `json:"patience"`        // the timer events after which a call fails
+func main() { hashicorp.Main(func() hashicorp.Application { return NewMachine() }) }
+
+// Machine is the application: a list of numbers.
+type Machine struct{ numbers []int }
+
+// NewMachine returns the application before its first command.
+func NewMachine() *Machine { return &Machine{numbers: []int{}} }
+
+func (m *Machine) Command(number int) []byte { return []byte(strconv.Itoa(number)) }
+func (m *Machine) Data() any                 { return m.numbers }
+
+func (m *Machine) Last() any {
+	if len(m.numbers) == 0 {
+		return nil
+	}
+	return m.numbers[len(m.numbers)-1]
 }
 
-func main() {
-	preVote := flag.Bool("prevote", false, "ask for pre-votes, unless a run draws otherwise")
-	flag.Parse()
-
-	program := raftframe.Program{
-		Nodes: []string{"s1", "s2", "s3"},
-		Seeds: 1 << 16,
-		Settings: map[string][]any{
-			"prevote":            {false},
-			"max_append_entries": {64, 1},
-			"trailing_logs":      {0, 2},
-			"pipelines":          {false, true},
-			"fast_heartbeats":    {false, true},
-			"patience":           {1, 3},
-		},
-	}
-	if *preVote {
-		program.Settings["prevote"] = []any{true, false}
-	}
-	for _, name := range []string{"timeout", "heartbeat", "expire", "restart", "compact"} {
-		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: name + "s"})
-	}
-	for _, name := range []string{"command", "read", "transfer", "add", "remove", "demote"} {
-		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: name + "s", Numbered: true})
-	}
-	goroutines.Main(program, NewServer)
+func (m *Machine) Apply(entry *raft.Log) any {
+	number, err := strconv.Atoi(string(entry.Data))
+	m.numbers = append(m.numbers, number)
+	return err
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
+func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
+	data, err := json.Marshal(m.numbers)
+	return snapshot(data), err
 }
+
+func (m *Machine) Restore(source io.ReadCloser) error {
+	return json.NewDecoder(source).Decode(&m.numbers)
+}
+
+type snapshot []byte
+
+func (s snapshot) Persist(sink raft.SnapshotSink) error {
+	_, err := sink.Write(s) // the library closes the sink, or cancels it
+	return err
+}
+
+func (snapshot) Release() {}

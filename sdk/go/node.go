@@ -42,6 +42,10 @@ type EventKind struct {
 	Free bool
 	// Numbered events have the numbers 0, 1, 2 ... in a run.
 	Numbered bool
+	// Optional says that no report warns if the event never happens.
+	Optional bool
+	// If names a field of the state. While that is false, 0 or empty, the checker knows that the event is impossible.
+	If string
 }
 
 // Node is one node in one run.

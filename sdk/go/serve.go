@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"raftframe/internal/shared"
 	"runtime"
 	"runtime/debug"
-	"strings"
 )
 
 // Main serves standard input and output until the input ends. What the nodes print goes to standard error.
@@ -72,6 +72,12 @@ func (p Program) announcement() map[string]any {
 		if kind.Free {
 			event["budget"] = nil
 		}
+		if kind.Optional {
+			event["is_expected"] = false
+		}
+		if kind.If != "" {
+			event["if"] = kind.If
+		}
 		events = append(events, event)
 	}
 	return map[string]any{
@@ -133,8 +139,9 @@ func (s *server) replay(line []byte, answers io.Writer) error {
 func (s *server) answer(before []byte, request *request) (printed []byte) {
 	defer func() {
 		if problem := recover(); problem != nil {
+			caught := shared.Catch(problem)
 			s.drop(request.ID)
-			printed = appendJSON(before, map[string]string{"error": fmt.Sprint("panic: ", problem), "stack": stack()})
+			printed = appendJSON(before, map[string]string{"error": fmt.Sprint("panic: ", caught.Value), "stack": caught.Stack})
 		}
 	}()
 	if request.Drop {
@@ -203,17 +210,4 @@ func closed(printed []byte, bracket byte) []byte {
 		printed = printed[:len(printed)-1]
 	}
 	return append(printed, bracket)
-}
-
-// stack returns the calls from the panic up to this package, without the addresses that differ between runs.
-func stack() string {
-	var lines []string
-	counters := make([]uintptr, 64)
-	frames := runtime.CallersFrames(counters[:runtime.Callers(3, counters)]) // Callers, stack and the deferred function
-	for frame, more := frames.Next(); more && !strings.HasSuffix(frame.Function, ".(*server).answer"); frame, more = frames.Next() {
-		if !strings.HasPrefix(frame.Function, "runtime.") {
-			lines = append(lines, fmt.Sprintf("%s:%d in %s", frame.File, frame.Line, frame.Function))
-		}
-	}
-	return strings.Join(lines, "\n")
 }

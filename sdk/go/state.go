@@ -3,6 +3,7 @@ package raftframe
 import (
 	"bytes"
 	"encoding/json"
+	"raftframe/internal/shared"
 	"strconv"
 )
 
@@ -51,6 +52,8 @@ func appendJSON(data []byte, value any) []byte {
 	switch value := value.(type) {
 	case string:
 		return appendText(data, value)
+	case shared.JSON:
+		return append(data, value...)
 	case bool:
 		return strconv.AppendBool(data, value)
 	case int:

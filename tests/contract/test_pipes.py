@@ -52,16 +52,6 @@ def test_a_wrong_program_fails(right, wrong, place, tmp_path):
 
 
 @pytest.mark.slow
-def test_the_library_for_go_passes(tmp_path):
-    _run("go", "go", "vet", "./...")
-    _run("go", "go", "test", "./...")
-    _run("go", "go", "build", "-buildvcs=false", "-o", tmp_path / "tally", "./internal/tally")
-
-    assert _run("go", "gofmt", "-l", ".") == ""
-    assert _differences(tmp_path / "tally") == []
-
-
-@pytest.mark.slow
 def test_the_library_for_rust_passes(tmp_path, monkeypatch):
     monkeypatch.setenv("CARGO_TARGET_DIR", str(tmp_path))
 

@@ -4,19 +4,33 @@
 // all its goroutines are blocked. The caller's contract:
 //
 //  1. Build with the overlay of raftframe/goroutines/overlay, and call [Main].
-//  2. The service talks to others only through [Node.Call], and keeps what survives a crash in [Node.Disk].
-//  3. Time passes only in [Node.Pass]. Call it in the events that stand for timers.
-//  4. The service uses no real file or socket, no crypto/rand, and changes no global variable.
+//  2. The service talks to others only through [Node.Call] and [Node.Go].
+//  3. It keeps what survives a crash in files ([Node.WriteFile]) or in [Node.Disk].
+//  4. Time passes only in [Node.Pass]. Call it in the events that stand for timers.
+//  5. The service uses no real file or socket, no crypto/rand, and changes no global variable.
+//
+// A goroutine can wait across steps for a response, for the disk, or because it is paused. So other events come in the
+// middle of its work. [Main] announces these events, and two settings:
+//
+//	fail_call     an open call ends with [ErrNoResponse]; its request may still arrive
+//	finish_write  a write becomes durable, and its goroutine goes on; only with slow_disk=true
+//	resume        the paused goroutines go on; only with order=paused
+//
+// With order=fixed, goroutines run in turn until they block, and the oldest call or write ends first. With order=drawn,
+// the seed selects the next one, also at each lock, channel operation and go statement. With order=paused, a goroutine
+// that holds no mutex may also stop there.
 package goroutines
 
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"raftframe"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 )
 
 // Service is one life of a node.
@@ -34,16 +48,29 @@ type Service interface {
 
 // bubbles has what the overlay adds to the runtime.
 type bubbles interface {
+	NoteGlobals()
 	RunBubble(f func())
 	SeedBubble(seed uint64)
-	BeginStep()
+	SetHooks(onSwitch func(holdsLock bool) (yields bool), onPanic func(value any))
+	BeginStep(seed uint64)
+	Draw(count int) int
+	IsMain() bool
+	WithoutSwitches(f func())
 	WaitUntilBlocked()
 }
 
 var scheduler, hasOverlay = any(new(runtime.Frames)).(bubbles)
 
+var ownEvents = []raftframe.EventKind{
+	{Name: "fail_call", Budget: "failed_calls", Optional: true, If: "open_calls"},
+	{Name: "finish_write", Free: true, Optional: true, If: "pending_writes"},
+	{Name: "resume", Free: true, Optional: true, If: "paused_tasks"},
+}
+
 // Main is [raftframe.Program.Main] for services. It calls start at first and after each crash, which is the event
-// "restart". The program's seeds select the results of math/rand, and the order of select, timers and maps.
+// "restart". The seed of a run selects the results of math/rand, and the order of goroutines, select, timers and maps.
+//
+// The program may have values of its own for the settings "order" and "slow_disk". Without Seeds, it gets 65,536.
 func Main(program raftframe.Program, start func(*Node) Service) {
 	if !hasOverlay {
 		fmt.Fprintln(os.Stderr, `build this program with: go build -overlay "$(go run raftframe/goroutines/overlay FOLDER)"`)
@@ -52,6 +79,15 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	// A second thread, or a collection inside a step, would change the order of goroutines.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(-1)
+	runtime.GC()
+	scheduler.NoteGlobals()
+
+	settings := map[string][]any{"order": {"fixed", "drawn", "paused"}, "slow_disk": {false, true}}
+	maps.Copy(settings, program.Settings)
+	program.Settings, program.Events = settings, slices.Concat(program.Events, ownEvents)
+	if program.Seeds == 0 {
+		program.Seeds = 1 << 16
+	}
 	program.Partial = true // no state shows where the goroutines wait
 	program.New = func(first raftframe.Start) raftframe.Node { return &machine{first: first, start: start} }
 	program.Main()
@@ -68,30 +104,34 @@ func (m *machine) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	collectGarbage()
 	possible := true
 	if event.Name == "start" || event.Name == "restart" {
-		node := &Node{Start: m.first, life: len(m.lives)}
+		node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}}
 		if event.Name == "restart" {
-			node.Disk = m.lives[node.life-1].Disk
+			node.inherit(m.lives[node.life-1])
 			step.Disconnect()
 		}
 		m.lives = append(m.lives, node)
 		node.begin()
-		node.run(func() { node.service = m.start(node) })
+		node.step(event, step, func() bool { node.service = m.start(node); return true })
 	} else {
 		node := m.lives[len(m.lives)-1]
-		node.run(func() { possible = node.handle(event) })
+		possible = node.step(event, step, func() bool { return node.handle(event) })
 	}
-	m.lives[len(m.lives)-1].flush(step)
 	return possible
 }
 
 func (m *machine) Show(state *raftframe.State) {
 	node := m.lives[len(m.lives)-1]
 	node.run(func() { node.service.Show(state) })
+	state.Set("open_calls", len(node.calls))
+	state.Set("pending_writes", len(node.writes))
+	state.Set("paused_tasks", len(node.paused))
 }
 
 // Close ends all lives. Only now may an earlier one run again, since it could write to the disk.
 func (m *machine) Close() {
+	m.lives[len(m.lives)-1].settings.SlowDisk = false // the disk may lead an earlier life to this one's Write
 	for _, node := range m.lives {
+		node.settings.SlowDisk = false
 		node.end()
 	}
 }

@@ -2,104 +2,68 @@ package goroutines
 
 import (
 	"encoding/json"
-	"errors"
-	"fmt"
+	"hash/crc32"
 	"raftframe"
+	"raftframe/internal/shared"
 	"runtime"
 	"slices"
 	"time"
 )
 
-// ErrNoResponse is the error of a call that [Node.FailCalls] has given up.
-var ErrNoResponse = errors.New("no response in time")
-
-// Message is a call or its response. A response repeats the arguments, which tell a reader what it acknowledges.
-type Message struct {
-	// Call differs between all calls to one node, so that no old response fits a new call.
-	Call   string          `json:"call"`
-	Method string          `json:"method"`
-	Args   json.RawMessage `json:"args"`
-	Reply  json.RawMessage `json:"reply,omitempty"`
-	Error  string          `json:"error,omitempty"`
-}
-
 // Node is the world of a service, from its start to its crash.
 type Node struct {
 	raftframe.Start
-	// Disk is all that a crash leaves. It is nil at the first start. Every write to it is durable at once.
+	// Disk survives a crash. It is nil at the first start. A change is durable at once, unless [Node.Write] makes it.
+	// A mutex in it stays locked if a crash meets its holder.
 	Disk any
 
+	settings struct {
+		Order    string `json:"order"`
+		SlowDisk bool   `json:"slow_disk"`
+	}
 	life    int
 	service Service
-	serials map[string]int
-	calls   []*call // those that wait, the oldest first
-	sends   []send
-	outputs []any
-	called  chan struct{}
-	over    chan struct{}
+	files   map[string]*file
+	serials map[string]int // the number of calls to each peer
+	seen    map[occasion]uint64
+	panic   *shared.Panic // the first one
+
+	// These wait across steps, the oldest first.
+	calls  []*call
+	writes []chan struct{}
+	paused []chan struct{}
+
+	// These belong to the step that is under way.
+	sends      []send
+	outputs    []any
+	marks      []string
+	untilPause int // switch points; the step has no pause if it is 0
+
+	news chan struct{} // see Wake
+	over chan struct{}
 	// These two are made outside of the bubble. While its main goroutine waits on them, its clock stands still.
 	work chan func()
 	done chan struct{}
 }
 
-type call struct {
-	to, id   string
-	age      int
-	response chan Message
-}
+// occasion is a kind of step. Its count seeds the order, so a run without some steps keeps the order of most others.
+type occasion struct{ name, from string }
 
-type send struct {
-	to      string
-	message Message
-}
-
-// Call sends a request, and blocks until its response arrives or the call is given up. It takes and fills values for
-// encoding/json.
-func (n *Node) Call(to, method string, args, reply any) error {
-	return n.Go(to, method, args)(reply)
-}
-
-// Go sends a request at once, and returns the function that waits for its response.
-func (n *Node) Go(to, method string, args any) func(reply any) error {
-	n.serials[to]++
-	open := &call{to: to, id: fmt.Sprint(n.life, ".", n.serials[to]), response: make(chan Message, 1)}
-	n.calls = append(n.calls, open)
-	n.sends = append(n.sends, send{to, Message{Call: open.id, Method: method, Args: encode(args)}})
-	select {
-	case n.called <- struct{}{}:
-	default:
-	}
-	return func(reply any) error {
-		var response Message
-		select {
-		case response = <-open.response:
-		case <-n.over:
-			runtime.Goexit() // a caller that got an error might try again for ever
-		}
-		if response.Reply == nil {
-			return ErrNoResponse
-		} else if response.Error != "" {
-			return errors.New(response.Error)
-		}
-		return json.Unmarshal(response.Reply, reply)
-	}
-}
-
-// FailCalls gives up each call that is open for the patience-th time that this method is called.
+// Pass lets time pass until enough returns true, at most for the duration. It asks at first, after each call, and
+// after [Node.Wake]. enough may be nil.
 //
-// A timer would not do: it could end a call within the step that makes it, before the request can arrive.
-func (n *Node) FailCalls(patience int) {
-	n.respond(Message{}, func(open *call) bool { open.age++; return open.age >= patience })
-	scheduler.WaitUntilBlocked()
-}
-
-// Pass lets time pass until enough returns true, at most for the duration. It asks at first, and after each call.
+// A pause is shorter than any timer, so paused goroutines go on first. Time also stops when a goroutine is paused or
+// begins to wait for the disk: other events may come at that moment.
 func (n *Node) Pass(duration time.Duration, enough func() bool) {
-	end := time.NewTimer(duration)
+	end, writes := time.NewTimer(duration), len(n.writes)
 	defer end.Stop()
-	for scheduler.WaitUntilBlocked(); !enough(); scheduler.WaitUntilBlocked() {
+	n.resume()
+	for scheduler.WaitUntilBlocked(); enough == nil || !enough(); scheduler.WaitUntilBlocked() {
+		if len(n.paused) > 0 || len(n.writes) > writes || n.panic != nil {
+			return
+		}
 		select {
-		case <-n.called:
+		case <-n.news:
 		case <-end.C:
 			scheduler.WaitUntilBlocked()
 			return
@@ -107,78 +71,158 @@ func (n *Node) Pass(duration time.Duration, enough func() bool) {
 	}
 }
 
-// HasSent reports whether this step has sent something to the node.
-func (n *Node) HasSent(to string) bool {
-	return slices.ContainsFunc(n.sends, func(sent send) bool { return sent.to == to })
+// Wake lets a [Node.Pass] that is under way ask now whether it is enough.
+func (n *Node) Wake() {
+	select {
+	case n.news <- struct{}{}:
+	default:
+	}
 }
 
-// LoseMessages loses what this step has sent so far, as a network may.
-func (n *Node) LoseMessages() { n.sends = nil }
-
 // Output gives a value for encoding/json to the outside, such as a reply to a client.
-func (n *Node) Output(value any) { n.outputs = append(n.outputs, encode(value)) }
+func (n *Node) Output(value any) { n.outputs = append(n.outputs, shared.JSON(encode(value))) }
+
+// Mark names what has happened, such as "became leader", for traces and coverage.
+func (n *Node) Mark(name string) { n.marks = append(n.marks, name) }
 
 // Over returns a channel that is closed when the run is over, for goroutines that would wait for ever.
 func (n *Node) Over() <-chan struct{} { return n.over }
 
-func (n *Node) handle(event raftframe.Event) bool {
-	if event.Name == "disconnected" {
-		n.respond(Message{}, func(open *call) bool { return open.to == event.From })
-		return true
+// Receive takes a value from a channel. If the run is over first, it ends the goroutine.
+func Receive[T any](n *Node, channel <-chan T) (value T) {
+	select {
+	case value = <-channel:
+	case <-n.over:
+		runtime.Goexit()
 	}
-	if event.Name != "message" {
+	return value
+}
+
+// Send puts a value into a channel. If the run is over first, it ends the goroutine.
+func Send[T any](n *Node, channel chan<- T, value T) {
+	select {
+	case channel <- value:
+	case <-n.over:
+		runtime.Goexit()
+	}
+}
+
+// HasPaused reports whether a goroutine is paused. Fields that no mutex guards may then disagree with each other.
+func (n *Node) HasPaused() bool { return len(n.paused) > 0 }
+
+func (n *Node) handle(event raftframe.Event) bool {
+	switch event.Name {
+	case "message":
+		n.receive(event)
+	case "disconnected":
+		n.respond(Message{}, func(open *call) bool { return open.to == event.From })
+	case "fail_call":
+		if len(n.calls) == 0 {
+			return false
+		}
+		takeOne(n, &n.calls).response <- Message{}
+	case "finish_write":
+		if len(n.writes) == 0 {
+			return false
+		}
+		close(takeOne(n, &n.writes))
+	case "resume":
+		return n.resume()
+	default:
 		return n.service.Handle(event)
 	}
-	var message Message
-	event.DecodeMessage(&message)
-	if message.Reply != nil {
-		n.respond(message, func(open *call) bool { return open.to == event.From && open.id == message.Call })
-		return true
-	}
-	go func() {
-		reply, err := n.service.Serve(event.From, message.Method, message.Args)
-		if message.Reply = encode(reply); err != nil {
-			message.Error = err.Error()
-		}
-		n.sends = append(n.sends, send{event.From, message})
-	}()
 	return true
 }
 
-// respond ends the open calls that fit.
-func (n *Node) respond(response Message, fits func(*call) bool) {
-	var left []*call
-	for _, open := range n.calls {
-		if fits(open) {
-			open.response <- response
-		} else {
-			left = append(left, open)
-		}
+// takeOne removes the oldest of the things that wait, or any if the order is drawn.
+func takeOne[T any](n *Node, waiting *[]T) T {
+	place := 0
+	if n.settings.Order != "fixed" {
+		place = scheduler.Draw(len(*waiting))
 	}
-	n.calls = left
+	taken := (*waiting)[place]
+	*waiting = slices.Delete(*waiting, place, place+1)
+	return taken
 }
 
-func (n *Node) flush(step *raftframe.Step) {
+func (n *Node) resume() (wasPaused bool) {
+	for _, pause := range n.paused {
+		close(pause)
+	}
+	wasPaused, n.paused = len(n.paused) > 0, nil
+	return wasPaused
+}
+
+// onSwitch is called by a goroutine before which another one may come. It returns whether that should happen.
+//
+// A goroutine that holds a mutex is not paused: Show would see data that nobody else can see.
+func (n *Node) onSwitch(holdsLock bool) bool {
+	if n.untilPause > 0 && !holdsLock {
+		if n.untilPause--; n.untilPause == 0 {
+			n.waitIn(&n.paused)
+		}
+	}
+	return scheduler.Draw(3) == 0
+}
+
+// waitIn blocks until an event takes the goroutine from the queue.
+func (n *Node) waitIn(queue *[]chan struct{}) {
+	turn := make(chan struct{})
+	*queue = append(*queue, turn)
+	n.Wake()
+	<-turn
+}
+
+func (n *Node) onPanic(value any) {
+	if n.panic == nil {
+		n.panic = shared.Catch(value)
+		n.Wake()
+	}
+}
+
+// step lets react begin a step, and reports all that the goroutines do until they are blocked.
+func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bool) (possible bool) {
+	now := occasion{event.Name, event.From}
+	kind := uint64(crc32.ChecksumIEEE([]byte(now.name + " " + now.from)))
+	n.run(func() {
+		scheduler.BeginStep(uint64(n.Seed)<<32 ^ kind*0x9e3779b1 ^ uint64(n.life)<<20 ^ n.seen[now])
+		// A pause in every step would let nothing happen. Steps have few switch points or many, so the scale is drawn.
+		if n.untilPause = 0; n.settings.Order == "paused" && event.Name != "start" && scheduler.Draw(3) == 0 {
+			n.untilPause = 1 + scheduler.Draw(2<<scheduler.Draw(5))
+		}
+		possible = react()
+	})
+	if possible {
+		n.seen[now]++
+	}
 	for _, sent := range n.sends {
 		step.Send(sent.to, sent.message)
 	}
 	for _, output := range n.outputs {
 		step.Output(output)
 	}
-	n.sends, n.outputs = nil, nil
+	for _, mark := range n.marks {
+		step.Mark(mark)
+	}
+	n.sends, n.outputs, n.marks = nil, nil, nil
+	return possible
 }
 
 // begin makes the bubble.
 func (n *Node) begin() {
-	n.serials, n.work, n.done = map[string]int{}, make(chan func()), make(chan struct{})
+	n.DecodeSettings(&n.settings)
+	n.serials, n.seen = map[string]int{}, map[occasion]uint64{}
+	n.work, n.done = make(chan func()), make(chan struct{})
 	go func() {
 		defer func() { recover(); close(n.done) }() // the runtime panics if goroutines of the bubble stay blocked
 		scheduler.RunBubble(func() {
 			scheduler.SeedBubble(uint64(n.Seed)<<20 + uint64(n.life)<<2)
-			n.called, n.over = make(chan struct{}, 1), make(chan struct{})
+			if scheduler.SetHooks(nil, n.onPanic); n.settings.Order != "fixed" {
+				scheduler.SetHooks(n.onSwitch, n.onPanic)
+			}
+			n.news, n.over = make(chan struct{}, 1), make(chan struct{})
 			for f := range n.work {
-				scheduler.BeginStep()
-				f()
+				n.recovering(f)
 				scheduler.WaitUntilBlocked()
 				n.done <- struct{}{}
 			}
@@ -186,11 +230,24 @@ func (n *Node) begin() {
 	}()
 }
 
-// run calls f in the bubble, and returns when all its goroutines are blocked.
+// recovering keeps the main goroutine alive, so that it can end the others after a panic.
+func (n *Node) recovering(f func()) {
+	defer func() {
+		if problem := recover(); problem != nil {
+			n.onPanic(problem)
+		}
+	}()
+	f()
+}
+
+// run calls f in the bubble, and returns when all its goroutines are blocked. It passes a panic of any of them on.
 func (n *Node) run(f func()) {
 	n.work <- f
-	if _, isAlive := <-n.done; !isAlive {
-		panic("the start of the service, Handle or Show waits for ever; let a goroutine wait")
+	_, isAlive := <-n.done
+	if n.panic != nil {
+		panic(n.panic)
+	} else if !isAlive {
+		panic("the start of the service, Handle or Show waits for another goroutine; wait in a goroutine of its own")
 	}
 }
 
@@ -200,12 +257,19 @@ func (n *Node) end() {
 		return
 	default:
 	}
-	n.run(func() {
-		go n.service.Stop()
+	n.work <- func() {
+		scheduler.SetHooks(nil, n.onPanic)
+		for _, turn := range slices.Concat(n.paused, n.writes) {
+			close(turn)
+		}
+		if n.service != nil {
+			go n.service.Stop()
+		}
 		scheduler.WaitUntilBlocked()
 		close(n.over)
 		time.Sleep(10 * time.Second) // a goroutine may look at the end only after a pause
-	})
+	}
+	<-n.done
 	close(n.work)
 	<-n.done
 }

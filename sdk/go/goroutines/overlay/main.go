@@ -18,15 +18,20 @@ import (
 // The changes depend on the inside of the runtime, so each release of Go has to be tested.
 const knownRelease = "go1.26"
 
+const installation = "unpack " + knownRelease + " from https://go.dev/dl beside your Go, and put its bin first on the PATH"
+
 //go:embed bubbles.go.txt
 var bubbles string
+
+//go:embed locks.go.txt
+var locks string
 
 // change replaces a text that its file has once. In the replacement, @ stands for that text.
 type change struct{ file, text, replacement string }
 
 var changes = []change{
 	// A bubble has random numbers of its own: for math/rand, for select, and for timers that are due together.
-	{"runtime/synctest.go", "type synctestBubble struct {", "@\n\tseed, userRandom, orderRandom uint64"},
+	{"runtime/synctest.go", "type synctestBubble struct {", "@\n\tbubbleControl"},
 	{"math/rand/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
 	{"math/rand/v2/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "orderRand() % uint32(norder+1)"},
@@ -40,6 +45,28 @@ var changes = []change{
 	// A goroutine may hold a mutex during a call. Those that wait for it are blocked, and starve by the bubble's clock.
 	{"runtime/runtime2.go", "return isIdleInSynctest[w]", "@ || w.isMutexWait()"},
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.now\n\t}"},
+	// No time passes while the bubble's main goroutine waits for a mutex. A ticker would make that wait endless.
+	{"runtime/synctest.go", "bubble.now = next", "if bubble.main.waitreason.isMutexWait() {\n\t\t\tbreak\n\t\t}\n\t\t@"},
+	// The goroutines of a bubble wait in one queue. Those of the runtime could push them out of the slot before it.
+	{"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "@\n\tif gp.bubble != nil {\n\t\tnext, gp = false, drawPlace(pp, gp)\n\t}"},
+	// Another goroutine may come first wherever one communicates, locks, or has started a goroutine.
+	{"runtime/runtime2.go", "bubble  *synctestBubble", "@\n\tgoroutineControl"},
+	{"runtime/proc.go", "gp.bubble = nil\n\tgp.fipsOnlyBypass", "gp.goroutineControl = goroutineControl{}\n\t@"},
+	{"runtime/proc.go", "runqput(pp, newg, true)\n\n\t\tif mainStarted {\n\t\t\twakep()\n\t\t}\n\t})", "@\n\tswitchPoint()"},
+	{"runtime/chan.go", "func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) bool {", "@\n\tbeforeChannel(c)"},
+	{"runtime/chan.go", "func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {", "@\n\tbeforeChannel(c)"},
+	{"runtime/chan.go", "func closechan(c *hchan) {", "@\n\tbeforeChannel(c)"},
+	{"runtime/select.go", "nsends, nrecvs int, block bool) (int, bool) {", "@\n\tswitchPoint()"},
+	{"sync/mutex.go", "m.mu.Lock()", "beforeLock(m)\n\t@"},
+	{"sync/mutex.go", "return m.mu.TryLock()", "beforeLock(m)\n\treturn afterTry(m.mu.TryLock())"},
+	{"sync/mutex.go", "m.mu.Unlock()", "@\n\truntime_countLocks(-1)"},
+	{"sync/rwmutex.go", "func (rw *RWMutex) RLock() {", "@\n\tbeforeLock(&rw.w)"},
+	{"sync/rwmutex.go", "func (rw *RWMutex) TryRLock() bool {", "@\n\tbeforeLock(&rw.w)\n\treturn afterTry(rw.tryRLock())\n}\n\nfunc (rw *RWMutex) tryRLock() bool {"},
+	{"sync/rwmutex.go", "func (rw *RWMutex) RUnlock() {", "@\n\truntime_countLocks(-1)"},
+	// But not inside a Once: it may fill a cache, which only the first node of a process does.
+	{"sync/once.go", "o.m.Lock()", "runtime_forbidSwitches(1)\n\tdefer runtime_forbidSwitches(-1)\n\t@"},
+	// A panic ends its node, and not the program.
+	{"runtime/panic.go", "\tpreprintpanics(&p)", "\tleaveBubble(e)\n@"},
 }
 
 func main() {
@@ -59,20 +86,24 @@ func run(arguments []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	printed, err := exec.Command("go", "env", "GOVERSION", "GOROOT").Output()
+	printed, err := exec.Command("go", "env", "GOVERSION", "GOROOT", "GOMODCACHE").Output()
 	if err != nil {
 		return "", fmt.Errorf("go env: %w", err)
 	}
-	version, root, _ := strings.Cut(strings.TrimSpace(string(printed)), "\n")
+	values := strings.Split(string(printed), "\n")
+	version, root, modules := values[0], values[1], values[2]
+	if modules != "" && strings.HasPrefix(root, modules+string(filepath.Separator)) {
+		return "", fmt.Errorf("Go allows no overlay for a toolchain that it has fetched itself (%s); %s", root, installation)
+	}
 	return write(version, filepath.Join(root, "src"), folder)
 }
 
 // write puts the changed files of the library in source into folder, and returns the path of their list.
 func write(version, source, folder string) (string, error) {
 	if !strings.HasPrefix(version+".", knownRelease+".") {
-		return "", fmt.Errorf("goroutines need %s, not %s: install it beside yours", knownRelease, version)
+		return "", fmt.Errorf("goroutines need %s, not %s; %s", knownRelease, version, installation)
 	}
-	texts := map[string]string{"runtime/bubbles.go": bubbles}
+	texts := map[string]string{"runtime/bubbles.go": bubbles, "sync/locks.go": locks}
 	for _, change := range changes {
 		if _, isRead := texts[change.file]; !isRead {
 			data, err := os.ReadFile(filepath.Join(source, change.file))

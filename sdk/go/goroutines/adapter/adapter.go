@@ -1,0 +1,266 @@
+// Package adapter runs a Raft with goroutines for raftframe's RaftAdapter. It has the events, turns timers into the
+// passing of time, answers clients, and prints the fields of servers and messages. The caller's contract:
+//
+//  1. Implement [Server], and those of [Reader], [Compactor], [Transferrer] and [Administrator] that the Raft has.
+//  2. Describe each kind of call with [NewCall], and make calls with [Node.Ask].
+//  3. Call [Main], and follow the contract of package goroutines.
+package adapter
+
+import (
+	"encoding/json"
+	"maps"
+	"raftframe"
+	"raftframe/goroutines"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+)
+
+// Program describes a Raft.
+type Program struct {
+	// Settings has the values of each setting, as in [raftframe.Program].
+	Settings map[string][]any
+	// Calls has each kind of call.
+	Calls []Call
+	// These are the longest waits until a follower stands, until a leader has called all peers, and until a leader
+	// steps down or gives a transfer up. Lease is 0 if a leader never checks its quorum.
+	Election, Heartbeat, Lease, Transfer time.Duration
+}
+
+// Server is one life of a server. Only Serve and Command have a goroutine of their own, and may block.
+type Server interface {
+	// Serve answers a call. Both values are pointers to the types of a [Call].
+	Serve(from string, args any) (reply any, err error)
+	// Command gives the leader the command with this number, and returns nil when that has succeeded.
+	Command(number int) error
+	// View is called while all goroutines are blocked.
+	View() View
+	// Log returns the entries behind the snapshot, with those that are being written.
+	Log() []Entry
+	// Stop ends the goroutines when the run is over.
+	Stop()
+}
+
+// Reader is a server with the feature "reads". Read may block. It returns the number of the last command, or nil.
+type Reader interface {
+	CanRead() bool
+	Read() (last any, err error)
+}
+
+// Compactor is a server with the feature "snapshots". Compact may block.
+type Compactor interface {
+	CanCompact() bool
+	Compact()
+}
+
+// Transferrer is a server with the feature "transfer". Transfer blocks until the transfer is over.
+type Transferrer interface{ Transfer(to string) }
+
+// Administrator is a server with the features "membership" and "learners". Change may block.
+type Administrator interface {
+	// Change gets "add", "remove" or "demote", and the name of a server.
+	Change(kind, server string)
+}
+
+// View has the fields of a server. The manual of RaftAdapter defines them.
+type View struct {
+	// Role is "Follower", "Candidate" or "Leader". A candidate is shown as "PreCandidate" until it stands in its term.
+	Role                  string
+	Term, Commit, Applied uint64
+	// Vote and Leader are names, or empty.
+	Vote, Leader                string
+	SnapshotIndex, SnapshotTerm uint64
+	Members, Learners           []string
+	Data                        any
+	// LogVersion saves calls of Log. If it is not 0, it must change whenever the log does.
+	LogVersion int
+}
+
+// Entry is an entry of a log.
+type Entry struct {
+	Term    uint64
+	Command string
+}
+
+// Node is the world of a server.
+type Node struct {
+	*goroutines.Node
+	program  *Program
+	server   Server
+	settings struct {
+		Patience  int `json:"patience"`
+		Outsiders int `json:"outsiders"`
+	}
+	campaigns    int     // its requests for votes and pre-votes
+	lastCampaign Request // the last of them
+	transfers    int     // those that are not over
+	shown        View
+}
+
+// Main is [goroutines.Main] for a Raft. It adds two settings, unless the program has them. With "patience", a call
+// fails at the first or third timer event after it. "outsiders" is the number of servers that are no [Node.Founders].
+func Main[S Server](program Program, start func(*Node) S) {
+	settings := map[string][]any{"patience": {1, 3}}
+	var events []raftframe.EventKind
+	announce := func(numbered bool, names ...string) {
+		for _, name := range names {
+			events = append(events, raftframe.EventKind{Name: name, Budget: name + "s", Numbered: numbered})
+		}
+	}
+	announce(false, "timeout", "heartbeat", "expire", "restart")
+	announce(true, "command")
+	events = append(events, raftframe.EventKind{Name: "tick", Budget: "ticks", Optional: true})
+	server := any(*new(S))
+	if _, ok := server.(Reader); ok {
+		announce(true, "read")
+	}
+	if _, ok := server.(Compactor); ok {
+		announce(false, "compact")
+	}
+	if _, ok := server.(Transferrer); ok {
+		announce(true, "transfer")
+		events = append(events, raftframe.EventKind{Name: "expire_transfer", Budget: "leases"})
+	}
+	if _, ok := server.(Administrator); ok {
+		announce(true, "add", "remove", "demote")
+		settings["outsiders"] = []any{0, 1, 2}
+	}
+	maps.Copy(settings, program.Settings)
+	goroutines.Main(
+		raftframe.Program{Nodes: []string{"s1", "s2", "s3"}, Events: events, Settings: settings},
+		func(life *goroutines.Node) goroutines.Service {
+			node := &Node{Node: life, program: &program}
+			node.DecodeSettings(&node.settings)
+			node.server = start(node)
+			return service{node}
+		},
+	)
+}
+
+// Founders returns the voters of the first configuration. The other servers begin empty, and wait to be added.
+func (n *Node) Founders() []string { return n.Nodes[:max(1, len(n.Nodes)-n.settings.Outsiders)] }
+
+// Name returns the name of the server.
+func (n *Node) Name() string { return n.Start.Node }
+
+// service keeps the methods of a goroutines.Service away from the user's Node.
+type service struct{ *Node }
+
+func (s service) Serve(from, method string, args json.RawMessage) (any, error) {
+	return s.serve(from, method, args)
+}
+
+func (s service) Stop() { s.server.Stop() }
+
+func (s service) Handle(event raftframe.Event) bool {
+	view := s.server.View()
+	switch leads := view.Role == "Leader"; {
+	case event.Name == "timeout" && !leads && (view.Members == nil && s.settings.Outsiders == 0 || slices.Contains(view.Members, s.Name())):
+		s.pass(s.program.Election, s.hasStood())
+	case event.Name == "heartbeat" && leads:
+		s.pass(s.program.Heartbeat, func() bool {
+			return !slices.ContainsFunc(s.Nodes, func(to string) bool { return to != s.Name() && !s.HasSent(to) })
+		})
+	case event.Name == "expire" && leads && s.program.Lease > 0:
+		s.pass(s.program.Lease, func() bool { return s.server.View().Role != "Leader" })
+		s.LoseMessages()
+	case event.Name == "expire" && !leads && view.Leader != "": // a voter may forget its leader only when it stands
+		s.pass(s.program.Election, s.hasStood())
+		s.LoseMessages()
+	case event.Name == "expire_transfer" && leads && s.transfers > 0:
+		s.Pass(s.program.Transfer, func() bool { return s.transfers == 0 })
+	case event.Name == "tick" && !leads:
+		s.Pass(s.program.Heartbeat, nil)
+	case event.Name == "compact" && s.server.(Compactor).CanCompact():
+		go s.server.(Compactor).Compact()
+	default:
+		return leads && s.lead(event)
+	}
+	return true
+}
+
+func (n *Node) pass(duration time.Duration, enough func() bool) {
+	n.FailCalls(n.settings.Patience)
+	n.Pass(duration, enough)
+}
+
+// hasStood returns a test whether the server has asked for votes since now.
+func (n *Node) hasStood() func() bool {
+	before := n.campaigns
+	return func() bool { return n.campaigns > before }
+}
+
+// lead handles the request of a client or an operator.
+func (n *Node) lead(event raftframe.Event) bool {
+	peer := n.Nodes[event.Number%len(n.Nodes)]
+	switch event.Name {
+	case "command":
+		go func() {
+			if n.server.Command(event.Number) == nil {
+				n.Output(map[string]any{"command": event.Number})
+			}
+		}()
+	case "read":
+		if n.HasPaused() || !n.server.(Reader).CanRead() { // the application may be behind the index that Raft shows
+			return false
+		}
+		go func() {
+			if last, err := n.server.(Reader).Read(); err == nil {
+				n.Output(map[string]any{"read": event.Number, "value": last})
+			}
+		}()
+	case "transfer":
+		n.transfers++
+		go func() {
+			n.server.(Transferrer).Transfer(peer)
+			n.transfers--
+			n.Wake()
+		}()
+	case "add", "remove", "demote":
+		go n.server.(Administrator).Change(event.Name, peer)
+	default:
+		return false
+	}
+	return true
+}
+
+func (s service) Show(state *raftframe.State) {
+	view := s.server.View()
+	if view.Role == "Candidate" && !s.stands(view) {
+		view.Role = "PreCandidate"
+	}
+	state.Set("role", view.Role)
+	state.Set("term", view.Term)
+	state.Set("vote", view.Vote)
+	state.Set("commit", max(view.Commit, view.SnapshotIndex))
+	state.Set("snapshot", [2]uint64{view.SnapshotIndex, view.SnapshotTerm})
+	state.Set("members", view.Members)
+	state.Set("learners", view.Learners)
+	if s.HasPaused() { // the goroutine that applies entries may be between the index and the data
+		view.Applied, view.Data = 0, nil
+		state.Set("applied", nil)
+	} else {
+		state.Set("applied", view.Applied)
+	}
+	state.Set("data", view.Data)
+	if state.Whole() || view.LogVersion == 0 || view.LogVersion != s.shown.LogVersion {
+		log := [][2]any{}
+		for _, entry := range s.server.Log() {
+			if !utf8.ValidString(entry.Command) { // JSON would make different commands equal
+				entry.Command = strconv.QuoteToASCII(entry.Command)
+			}
+			log = append(log, [2]any{entry.Term, entry.Command})
+		}
+		state.Set("log", log)
+	}
+	s.shown = view
+}
+
+// stands reports whether a candidate has begun the election of its term, and no round of pre-votes after it.
+func (n *Node) stands(view View) bool {
+	if last := n.lastCampaign; last.Type == "PreVote" && last.Term > view.Term {
+		return false
+	}
+	return view.Vote == n.Name() || n.lastCampaign.Type == "RequestVote" && n.lastCampaign.Term == view.Term
+}

@@ -1,0 +1,93 @@
+package hashicorp
+
+import (
+	"io"
+	"raftframe/goroutines/adapter"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// disk has all three stores. As in BoltDB and FileSnapshotStore, each write is atomic, and returns when it is durable.
+type disk struct {
+	*raft.InmemStore
+	write     func(commit func())
+	snapshots map[string]*raft.InmemSnapshotStore // by their ID; that store would show one that is half written
+	newest    raft.SnapshotMeta
+	writing   []*raft.Log
+	isVoting  bool // the term of a vote is stored, and its candidate is not
+	version   int
+}
+
+func openDisk(node *adapter.Node) *disk {
+	if node.Disk == nil {
+		node.Disk = &disk{InmemStore: raft.NewInmemStore(), snapshots: map[string]*raft.InmemSnapshotStore{}}
+	}
+	d := node.Disk.(*disk)
+	d.write, d.writing, d.isVoting = func(commit func()) { node.Write(func() { commit(); d.version++ }) }, nil, false
+	return d
+}
+
+func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{entry}) }
+
+func (d *disk) StoreLogs(entries []*raft.Log) (err error) {
+	d.writing, d.version = entries, d.version+1
+	d.write(func() { d.writing, err = nil, d.InmemStore.StoreLogs(entries) })
+	return err
+}
+
+// DeleteRange works around a bug of InmemStore: its last index becomes 2^64-1 if an empty log is compacted from 0.
+func (d *disk) DeleteRange(first, last uint64) (err error) {
+	d.write(func() { err = d.InmemStore.DeleteRange(max(first, 1), last) })
+	return err
+}
+
+func (d *disk) Set(key, value []byte) (err error) {
+	d.write(func() { d.isVoting, err = false, d.InmemStore.Set(key, value) })
+	return err
+}
+
+func (d *disk) SetUint64(key []byte, value uint64) (err error) {
+	d.write(func() {
+		d.isVoting, err = d.isVoting || string(key) == "LastVoteTerm", d.InmemStore.SetUint64(key, value)
+	})
+	return err
+}
+
+func (d *disk) shownEntry(index uint64, entry *raft.Log) bool {
+	if at := slices.IndexFunc(d.writing, func(one *raft.Log) bool { return one.Index == index }); at >= 0 {
+		*entry = *d.writing[at]
+		return true
+	}
+	return d.GetLog(index, entry) == nil
+}
+
+type sink struct {
+	raft.SnapshotSink
+	close func()
+}
+
+func (s sink) Close() error { s.close(); return nil }
+
+func (d *disk) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	store := raft.NewInmemSnapshotStore()
+	inner, err := store.Create(v, index, term, c, at, t)
+	return sink{inner, func() {
+		d.write(func() {
+			if d.snapshots[inner.ID()] = store; index >= d.newest.Index {
+				d.newest = *must(store.List())[0]
+			}
+		})
+	}}, err
+}
+
+func (d *disk) List() ([]*raft.SnapshotMeta, error) {
+	if d.newest.ID == "" {
+		return nil, nil
+	}
+	return d.snapshots[d.newest.ID].List()
+}
+
+func (d *disk) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	return d.snapshots[id].Open(id)
+}

@@ -1,0 +1,55 @@
+"""hashicorp/raft runs with its goroutines, the same way each time."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+
+from checker import PipeSystem, build_program
+from checker.model.system import Local
+from examples.hashicorp_raft import adapter
+from tests.unit.pipes.walks import compare_runs
+
+
+@pytest.fixture
+def system():
+    return PipeSystem([build_program(adapter.__file__)])
+
+
+@pytest.mark.parametrize(
+    ("settings", "events"),
+    [
+        ({}, "heartbeat command read remove"),
+        ({"order": "paused", "prevote": False, "pipelines": True, "patience": 3}, "heartbeat command resume"),
+        ({"order": "drawn", "prevote": False, "slow_disk": True}, "finish_write"),
+    ],
+)
+def test_live_servers_answer_like_those_that_repeat_their_histories(settings, events, system):
+    seen = compare_runs(system.with_settings(settings), runs=48, events=160)  # more nodes than can rest
+
+    assert seen.keys() >= {"timeout", "restart", "fail_call", "message", *events.split()}
+
+
+def test_the_seed_selects_the_orders_in_every_process_whatever_ran_before():
+    def orders(seeds):
+        system = PipeSystem([build_program(adapter.__file__)]).with_settings({"order": "paused"})
+        return {seed: compare_runs(system.with_settings({"seed": seed}), runs=1, events=150) for seed in seeds}
+
+    first = orders(range(8))
+
+    assert first == orders(reversed(range(8)))
+    assert any(seen != first[0] for seen in first.values())
+
+
+def test_a_dropped_node_leaves_no_goroutine_behind(system):
+    nodes, process = system.live(), str(system._connection.program().pid)
+
+    def resident_kib(runs):
+        for _ in range(runs):
+            nodes.begin(0)
+            for kind in "timeout", "restart", "timeout":
+                nodes.take([(0, "s1", Local(kind), "")])
+        return int(subprocess.check_output(["ps", "-o", "rss=", "-p", process]))
+
+    assert resident_kib(1_000) + 30_000 > resident_kib(2_000)
