@@ -74,6 +74,15 @@ func (n *Node) FailCalls(patience int) {
 	scheduler.WaitUntilBlocked()
 }
 
+// FailCallsTo gives up the open calls to one peer, and reports whether there were any.
+func (n *Node) FailCallsTo(peer string) bool {
+	before := len(n.calls)
+	n.respond(Message{}, func(open *call) bool { return open.to == peer })
+	hadCalls := len(n.calls) < before
+	scheduler.WaitUntilBlocked()
+	return hadCalls
+}
+
 // HasSent reports whether this step has sent something to the node.
 func (n *Node) HasSent(to string) bool {
 	return slices.ContainsFunc(n.sends, func(sent send) bool { return sent.to == to })

@@ -46,6 +46,12 @@ type Service interface {
 	Stop()
 }
 
+// Settler is a service that finishes the work of an event in a loop that sleeps.
+type Settler interface {
+	// Settle is called at the end of each step, while all goroutines are blocked. It may call Node.Pass.
+	Settle()
+}
+
 // bubbles has what the overlay adds to the runtime.
 type bubbles interface {
 	NoteGlobals()

@@ -191,6 +191,10 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 			n.untilPause = 1 + scheduler.Draw(2<<scheduler.Draw(5))
 		}
 		possible = react()
+		if settler, ok := n.service.(Settler); ok && possible {
+			scheduler.WaitUntilBlocked()
+			settler.Settle()
+		}
 	})
 	if possible {
 		n.seen[now]++
