@@ -1,0 +1,52 @@
+package raftframe;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.stream.Collectors;
+
+/** Turns an exception into the texts of an answer. The same failure reads the same in every run. */
+final class Failures {
+    private static final int MOST_FRAMES = 64;
+    private static final String LIBRARY = Failures.class.getPackageName() + ".";
+
+    private Failures() {}
+
+    /** Returns the exception with its causes, and the stack of the first cause. */
+    static ObjectNode describe(Throwable failure) {
+        List<Throwable> chain = new ArrayList<>();
+        for (Throwable link = unwrap(failure); link != null && !chain.contains(link); link = link.getCause()) {
+            chain.add(link);
+        }
+        String error = chain.stream().map(Throwable::toString).collect(Collectors.joining("; caused by "));
+        return Json.object(
+                "error", error, "stack", stack(chain.get(chain.size() - 1).getStackTrace()));
+    }
+
+    /** Returns the exception that a future has wrapped. */
+    static Throwable unwrap(Throwable failure) {
+        boolean isWrapper = failure instanceof CompletionException || failure instanceof ExecutionException;
+        return isWrapper && failure.getCause() != null ? unwrap(failure.getCause()) : failure;
+    }
+
+    /** Returns the user's frames, the innermost first. */
+    static String stack(StackTraceElement[] frames) {
+        return Arrays.stream(frames)
+                .takeWhile(frame -> !frame.getClassName().equals(Pipe.class.getName()))
+                .filter(frame ->
+                        frame.getModuleName() == null || !frame.getModuleName().startsWith("java."))
+                .filter(frame -> !frame.getClassName().startsWith(LIBRARY))
+                .filter(frame -> frame.getFileName() != null) // The name of a lambda's class has an address.
+                .limit(MOST_FRAMES)
+                .map(frame -> "%s:%d in %s.%s"
+                        .formatted(
+                                frame.getFileName(),
+                                frame.getLineNumber(),
+                                frame.getClassName(),
+                                frame.getMethodName()))
+                .collect(Collectors.joining("\n"));
+    }
+}

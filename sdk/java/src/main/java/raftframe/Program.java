@@ -1,0 +1,151 @@
+package raftframe;
+
+import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.io.UncheckedIOException;
+import java.util.function.Function;
+import java.util.logging.Handler;
+import java.util.logging.Level;
+import java.util.logging.LogRecord;
+import java.util.logging.Logger;
+
+/** Describes a system of nodes, and serves it to raftframe. */
+public final class Program {
+    private static final int SEEDS_OF_SERVICES = 1 << 16;
+
+    private final ObjectNode announcement = Json.object("version", 2);
+
+    /** Names the nodes, unless the {@code PipeSystem} is given others. */
+    public Program nodes(String... names) {
+        announcement.set("nodes", Json.write(names));
+        return this;
+    }
+
+    /** Adds a kind of event. */
+    public Program event(EventKind kind) {
+        announcement.withArrayProperty("events").add(kind.announcement());
+        return this;
+    }
+
+    /** Adds events that each spend the budget with their name. */
+    public Program events(String... names) {
+        for (String name : names) {
+            event(EventKind.of(name));
+        }
+        return this;
+    }
+
+    /** Adds events that have the numbers 0, 1, 2 ... in a run. */
+    public Program numberedEvents(String... names) {
+        for (String name : names) {
+            event(EventKind.of(name).numbered());
+        }
+        return this;
+    }
+
+    /** Adds a setting with its values: texts, numbers or booleans, the default first. Sampled runs draw them. */
+    public Program setting(String name, Object... values) {
+        announcement.withObjectProperty("settings").set(name, Json.write(values));
+        return this;
+    }
+
+    /** Sets the number of seeds that sampled runs draw from. Without it, a plain node has one, and a service 65,536. */
+    public Program seeds(int count) {
+        announcement.put("seeds", count);
+        return this;
+    }
+
+    /** Says that nodes take the event {@code client} of scenarios. */
+    public Program commands() {
+        announcement.put("commands", true);
+        return this;
+    }
+
+    /** Says that the next steps depend on more than {@link Node#state} and {@link Node#details}. */
+    public Program partial() {
+        announcement.put("partial", true);
+        return this;
+    }
+
+    /**
+     * Lets services use {@link Host#call}. The event {@code fail_call} then gives an open call up, and spends the budget
+     * {@code failed_calls}.
+     */
+    public Program calls() {
+        return event(EventKind.of("fail_call").budget("failed_calls").optional().onlyIf("open_calls"));
+    }
+
+    /**
+     * Lets {@link Host#write} take time in runs with the setting {@code slow_disk}. The event {@code finish_write} then
+     * ends a write.
+     */
+    public Program slowWrites() {
+        setting("slow_disk", false, true);
+        return event(EventKind.of("finish_write").budget(null).optional().onlyIf("pending_writes"));
+    }
+
+    /**
+     * Fails a service that catches an exception and logs it as {@code SEVERE} with {@code java.util.logging}. The
+     * library slf4j-jdk14 sends the errors of SLF4J there. Other records are printed only by {@code raftframe replay}.
+     */
+    public Program failOnLoggedExceptions() {
+        Logger root = Logger.getLogger("");
+        if (System.getenv("RAFTFRAME_REPLAY") == null) {
+            root.setLevel(Level.SEVERE);
+        }
+        root.addHandler(new Handler() {
+            @Override
+            public void publish(LogRecord logged) {
+                Host host = Host.current;
+                if (host != null && logged.getThrown() != null && logged.getLevel() == Level.SEVERE) {
+                    host.fail(logged.getThrown());
+                }
+            }
+
+            @Override
+            public void flush() {}
+
+            @Override
+            public void close() {}
+        });
+        return this;
+    }
+
+    /** Serves plain nodes until the standard input ends. What they print goes to standard error. */
+    public void run(Function<Start, Node> factory) {
+        InputStream requests = System.in;
+        System.setIn(InputStream.nullInputStream());
+        System.setOut(System.err);
+        // The script of build_program names another descriptor, which no logger and no warning of the JVM can reach.
+        String path = System.getProperty("raftframe.answers");
+        try (var answers = path == null ? new FileOutputStream(FileDescriptor.out) : new FileOutputStream(path, true)) {
+            serve(factory, requests, answers);
+        } catch (IOException problem) {
+            throw new UncheckedIOException(problem);
+        }
+    }
+
+    /**
+     * Serves services like {@link #run}. The factory is called at first and after each crash, which is the event {@code
+     * restart} if the program has it. With the setting {@code order} at {@code drawn}, the seed selects the next task.
+     */
+    public void runServices(Service.Factory factory) {
+        Guard.watch();
+        run(machines(factory));
+    }
+
+    Function<Start, Node> machines(Service.Factory factory) {
+        partial().setting("order", "fixed", "drawn"); // No state shows where the tasks wait.
+        seeds(announcement.path("seeds").asInt(SEEDS_OF_SERVICES));
+        boolean hasCalls = announcement.path("events").findValuesAsText("name").contains("fail_call");
+        return start -> new Machine(start, factory, hasCalls);
+    }
+
+    void serve(Function<Start, Node> factory, InputStream requests, OutputStream answers) throws IOException {
+        new Pipe(factory).serve(announcement, requests, answers);
+    }
+}

@@ -1,0 +1,64 @@
+package samples;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static raftframe.Run.outputs;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import raftframe.Host;
+import raftframe.Run;
+import raftframe.StandIns;
+
+class AgentTest {
+    private static JsonNode answer(String habit, long seed) throws Exception {
+        var method = Run.guarded(Habits.class).getMethod(habit, Host.class);
+        try (var run = new Run(seed, "fixed", false)) {
+            return run.step(host -> method.invoke(null, host));
+        }
+    }
+
+    @Test
+    void theClocksOfTheJdkShowSimulatedTime() throws Exception {
+        assertEquals("5000000000 true 2000-01-01T00:00:05Z 2000-01-01T00:00:05", outputs(answer("clocks", 0)));
+    }
+
+    @Test
+    void outsideOfAStepTheyShowRealTime() {
+        assertEquals(System.currentTimeMillis(), StandIns.currentTimeMillis(), 60_000);
+    }
+
+    @Test
+    void randomNumbersFollowFromTheSeed() throws Exception {
+        assertEquals(outputs(answer("random", 1)), outputs(answer("random", 1)));
+        assertNotEquals(outputs(answer("random", 1)), outputs(answer("random", 2)));
+    }
+
+    @Test
+    void aTaskMaySleepAndWaitForAPlainFuture() throws Exception {
+        assertEquals("timeout 2000-01-01T00:02:00Z", outputs(answer("waits", 0)));
+    }
+
+    @Test
+    void anExceptionOfRunAsyncIsReported() throws Exception {
+        assertTrue(answer("swallows", 0).path("error").asText().contains("NumberFormatException"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "date, the real clock (java.time.LocalDateTime.now)",
+        "uuid, random numbers without a seed",
+        "latch, a real wait",
+        "file, a real file",
+        "socket, a real socket"
+    })
+    void theRealWorldIsRefusedAtItsLine(String habit, String what) throws Exception {
+        JsonNode answer = answer(habit, 0);
+
+        assertTrue(answer.path("error").asText().startsWith("raftframe cannot model " + what), answer.toString());
+        assertTrue(answer.get("stack").asText().startsWith("Habits.java:"));
+    }
+}
