@@ -14,6 +14,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import zipfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -24,6 +25,14 @@ from checker.errors import UsageError
 from checker.machine import require_unix
 
 KEPT_PROGRAMS: Final = 4  # of one folder; an older one may still be in use
+JAVA_OPTIONS: Final = (
+    "-enableassertions",
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",  # the optimizing compiler takes more time than it saves in a minute
+    "-XX:-OmitStackTraceInFastThrow",
+    "-XX:+UnlockExperimentalVMOptions",
+    "-XX:hashCode=2",  # all identity hashes are equal, so the order of a HashMap of enums is the same in each process
+)
 INSTALLATIONS: Final = {
     "go": "Go 1.26 from https://go.dev/dl",
     "cargo": "Rust from https://rustup.rs",
@@ -129,10 +138,19 @@ def _java(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
         run_tool(folder, "mvn", "compile", "--quiet", "--batch-mode", "-Dstyle.color=never", *listing, *flags)
         shutil.copytree(folder / "target" / "classes", classes, dirs_exist_ok=True)
         path = f"{classes}:{(work / 'libraries').read_text()}".rstrip(":")
-        script.write_text(
-            f'#!/bin/sh\nexec java -XX:+UseSerialGC -cp {shlex.quote(path)} {shlex.quote(main[1])} "$@"\n'
-        )
+        script.write_text(_java_script(classes, "-cp", path, main[1]))
     return script
+
+
+def _java_script(classes: Path, *arguments: str) -> str:
+    """Return the text of a script that runs `java`. A program with the library in its *classes* gets its agent."""
+    command = ["java", *JAVA_OPTIONS]
+    if not (classes / "raftframe" / "Agent.class").exists():
+        return f'#!/bin/sh\nexec {shlex.join([*command, *arguments])} "$@"\n'
+    with zipfile.ZipFile(classes / "agent.jar", "w") as jar:
+        jar.writestr("META-INF/MANIFEST.MF", "Premain-Class: raftframe.Agent\n")
+    command += [f"-javaagent:{classes / 'agent.jar'}", "-Draftframe.answers=/dev/fd/3"]
+    return f'#!/bin/sh\nexec {shlex.join([*command, *arguments])} "$@" 3>&1 1>&2\n'
 
 
 _BUILDERS: Final[dict[str, Callable[[Path, Path, tuple[str, ...]], Path]]] = {
