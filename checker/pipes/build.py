@@ -130,7 +130,8 @@ def _java(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
         raise UsageError(f"{folder / 'pom.xml'} names no main class; add <exec.mainClass> to its <properties>")
     named = re.findall(r"<(?:source|sourceDirectory)>\s*(?:\$\{(?:project\.)?basedir\}/)?(.+?)\s*<", pom)
     files = sorted(path for root in ("src", *named) for path in (folder / root).rglob("*") if path.is_file())
-    classes = work / _digest(pom.encode() + b"".join(bytes(path) + path.read_bytes() for path in files))
+    sources = b"".join(bytes(path) + path.read_bytes() for path in files)
+    classes = work / _digest(f"{JAVA_OPTIONS}{pom}".encode() + sources)
     script = classes / "start"
     if not script.exists():
         shutil.rmtree(folder / "target" / "classes", ignore_errors=True)  # Maven keeps the classes of deleted files
@@ -138,7 +139,7 @@ def _java(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
         run_tool(folder, "mvn", "compile", "--quiet", "--batch-mode", "-Dstyle.color=never", *listing, *flags)
         shutil.copytree(folder / "target" / "classes", classes, dirs_exist_ok=True)
         path = f"{classes}:{(work / 'libraries').read_text()}".rstrip(":")
-        script.write_text(_java_script(classes, "-cp", path, main[1]))
+        script.write_text(_java_script(classes, f"-Draftframe.sources={folder}/src/main/java", "-cp", path, main[1]))
     return script
 
 

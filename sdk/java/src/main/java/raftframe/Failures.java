@@ -1,6 +1,7 @@
 package raftframe;
 
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import java.io.File;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -42,11 +43,18 @@ final class Failures {
                 .filter(frame -> frame.getFileName() != null) // The name of a lambda's class has an address.
                 .limit(MOST_FRAMES)
                 .map(frame -> "%s:%d in %s.%s"
-                        .formatted(
-                                frame.getFileName(),
-                                frame.getLineNumber(),
-                                frame.getClassName(),
-                                frame.getMethodName()))
+                        .formatted(fileOf(frame), frame.getLineNumber(), frame.getClassName(), frame.getMethodName()))
                 .collect(Collectors.joining("\n"));
+    }
+
+    /** Returns the path of a file of the project, whose lines a report can then show, or else its name. */
+    private static String fileOf(StackTraceElement frame) {
+        String sources = System.getProperty("raftframe.sources");
+        if (sources == null) {
+            return frame.getFileName();
+        }
+        File file =
+                new File(new File(sources, frame.getClassName().replace('.', '/')).getParent(), frame.getFileName());
+        return file.isFile() ? file.getPath() : frame.getFileName();
     }
 }
