@@ -1,6 +1,6 @@
 package main
 
-// This test does not use raftframe, and passes while the library has the bug. The library runs server 1 of three.
+// These tests do not use raftframe, and pass while the library has the bug. The library runs server 1 of three.
 
 import (
 	"testing"
@@ -9,16 +9,22 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// After the first read, servers 2 and 3 may have elected another leader, which commits.
-func TestCopiesOfOldMessagesConfirmANewRead(t *testing.T) {
+func newNode(isAsync bool) (*raft.RawNode, *raft.MemoryStorage) {
 	store := raft.NewMemoryStorage()
 	members := raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 	must(store.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: members}}))
 	must(store.SetHardState(raftpb.HardState{Term: 1, Commit: 1}))
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: 1, Storage: store, ElectionTick: 10, HeartbeatTick: 1, MaxSizePerMsg: 4096, MaxInflightMsgs: 8,
+		AsyncStorageWrites: isAsync,
 	})
 	must(err)
+	return node, store
+}
+
+// After the first read, servers 2 and 3 may have elected another leader, which commits.
+func TestCopiesOfOldMessagesConfirmANewRead(t *testing.T) {
+	node, store := newNode(false)
 	var confirmed []raft.ReadState
 	work := func() {
 		for node.HasReady() {
@@ -49,5 +55,37 @@ func TestCopiesOfOldMessagesConfirmANewRead(t *testing.T) {
 
 	if before != 0 || len(confirmed) != 1 || string(confirmed[0].RequestCtx) != "new" {
 		t.Errorf("%d reads were confirmed before the copies, and then %v", before, confirmed)
+	}
+}
+
+// Server 3 is removed at index 2, and is a voter again in the snapshot at index 3.
+func TestAWaitingChangeUndoesALaterSnapshot(t *testing.T) {
+	node, store := newNode(true)
+	var waiting []raftpb.Entry // for the thread that applies
+	receive := func(message raftpb.Message) {
+		message.From, message.To, message.Term = 2, 1, 1
+		must(node.Step(message))
+		for node.HasReady() {
+			for _, job := range node.Ready().Messages {
+				if job.To == raft.LocalApplyThread {
+					waiting = append(waiting, job.Entries...)
+				} else if job.To == raft.LocalAppendThread && job.Snapshot == nil {
+					must(store.Append(job.Entries))
+					must(node.Step(job.Responses[len(job.Responses)-1])) // the last one is for this server
+				}
+			}
+		}
+	}
+	removal, err := (&raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeID: 3}).Marshal()
+	must(err)
+	entry := raftpb.Entry{Type: raftpb.EntryConfChange, Term: 1, Index: 2, Data: removal}
+	later := raftpb.SnapshotMetadata{Index: 3, Term: 1, ConfState: raftpb.ConfState{Voters: []uint64{1, 2, 3}}}
+	receive(raftpb.Message{Type: raftpb.MsgApp, Index: 1, LogTerm: 1, Commit: 2, Entries: []raftpb.Entry{entry}})
+	receive(raftpb.Message{Type: raftpb.MsgSnap, Snapshot: &raftpb.Snapshot{Metadata: later}})
+
+	members := node.ApplyConfChange(changeIn(waiting[0]))
+
+	if commit := node.BasicStatus().Commit; commit != 3 || len(members.Voters) != 2 {
+		t.Errorf("at index %d, the voters are %v", commit, members.Voters)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"raftframe"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,7 +16,12 @@ import (
 
 // Show sets the fields that RaftAdapter reads.
 func (s *Server) Show(state *raftframe.State) {
-	status, base := s.node.BasicStatus(), s.disk.snapshot.Metadata
+	status, base, members := s.node.BasicStatus(), s.disk.snapshot.Metadata, s.members
+	if s.SlowDisk {
+		if unwritten := *privateAs[*raftpb.Snapshot](s.node, "raft", "raftLog", "unstable", "snapshot"); unwritten != nil {
+			base, members = unwritten.Metadata, unwritten.Metadata.ConfState
+		}
+	}
 	state.Set("role", strings.TrimPrefix(status.RaftState.String(), "State"))
 	state.Set("term", status.Term)
 	state.Set("vote", name(status.Vote))
@@ -23,24 +29,29 @@ func (s *Server) Show(state *raftframe.State) {
 	state.Set("commit", status.Commit)
 	state.Set("applied", s.applied)
 	if state.Whole() || s.changed.log {
-		var entries []raftpb.Entry
-		if last, _ := s.cache.LastIndex(); last > base.Index {
-			var err error
-			entries, err = s.cache.Entries(base.Index+1, last+1, math.MaxUint64)
-			must(err)
-		}
-		state.Set("log", pairs(entries))
+		state.Set("log", pairs(s.entriesAfter(base.Index)))
 		state.Set("snapshot", [2]uint64{base.Index, base.Term})
 	}
 	if state.Whole() || s.changed.members {
-		state.Set("members", names(s.members.Voters))
-		state.Set("learners", names(s.members.Learners))
-		state.Set("outgoing_voters", names(s.members.VotersOutgoing))
+		state.Set("members", names(members.Voters))
+		state.Set("learners", names(members.Learners))
+		state.Set("outgoing_voters", names(members.VotersOutgoing))
 	}
 	if state.Whole() || s.changed.values {
 		state.Set("data", s.values)
+		state.Set("executed", s.values)
 	}
 	s.changed = Changed{}
+}
+
+// entriesAfter returns the log as the library sees it: the stored entries, and then those that are being written.
+func (s *Server) entriesAfter(index uint64) (entries []raftpb.Entry) {
+	if end := private(s.node, "raft", "raftLog", "unstable", "offset").Uint(); end > index+1 {
+		var err error
+		entries, err = s.cache.Entries(index+1, end, math.MaxUint64)
+		must(err)
+	}
+	return slices.Concat(entries, *privateAs[[]raftpb.Entry](s.node, "raft", "raftLog", "unstable", "entries"))
 }
 
 // Details returns everything else that the reaction to the next event can depend on.
@@ -58,6 +69,16 @@ func (s *Server) Details() any {
 	)
 	if s.MaxUncommittedEntriesSize > 0 {
 		inner += fmt.Sprint(" ", private(s.node, "raft", "uncommittedSize"))
+	}
+	if status.Lead != raft.None && s.CheckQuorum {
+		inner += fmt.Sprint(" ", *s.elapsed() < electionTicks)
+	}
+	if s.SlowDisk {
+		inner += fmt.Sprint(" ", s.disk.state, s.disk.snapshot.Metadata, private(s.node, "raft", "raftLog", "unstable", "offset"))
+		for _, job := range slices.Concat(s.writes, s.batches) {
+			data, _ := job.Marshal()
+			inner += fmt.Sprintf(" %x", data)
+		}
 	}
 	return map[string]any{"disk": pairs(s.disk.entries), "progress": peers, "inner": inner}
 }
@@ -156,6 +177,11 @@ func private(thing any, path ...string) reflect.Value {
 		value = reflect.Indirect(value).FieldByName(name)
 	}
 	return value
+}
+
+// privateAs returns the address of such a field.
+func privateAs[T any](thing any, path ...string) *T {
+	return (*T)(private(thing, path...).Addr().UnsafePointer())
 }
 
 func name(id uint64) string {

@@ -9,6 +9,9 @@ import (
 // Settings are the same for all servers of a run. The limits are those of raft.Config.
 type Settings struct {
 	PreVote                   bool   `json:"prevote"`
+	Outsiders                 int    `json:"outsiders"` // the last servers begin outside the cluster
+	CheckQuorum               bool   `json:"check_quorum"`
+	SlowDisk                  bool   `json:"slow_disk"` // AsyncStorageWrites
 	MaxSizePerMsg             uint64 `json:"max_size_per_msg"`
 	MaxInflightMsgs           int    `json:"max_inflight_msgs"`
 	MaxUncommittedEntriesSize uint64 `json:"max_uncommitted_entries_size"`
@@ -18,7 +21,7 @@ type Settings struct {
 	AwaitsSnapshots bool `json:"awaits_snapshots"`
 
 	sendsEarly bool // sends messages while the entries of the same batch are being written
-	isUnaided  bool // does without Server.leaveJoint and Server.tellTerm
+	isUnaided  bool // does without leaveJoint, tellTerm and applyAll
 }
 
 func main() {
@@ -32,6 +35,9 @@ func main() {
 		// A command has a byte or two, so only tiny limits take effect. A size of 1 allows one entry at a time.
 		Settings: map[string][]any{
 			"prevote":                      {false},
+			"outsiders":                    {0, 1, 2},
+			"check_quorum":                 {false, true},
+			"slow_disk":                    {false, true},
 			"max_size_per_msg":             {4096, 1},
 			"max_inflight_msgs":            {256, 2, 1},
 			"max_uncommitted_entries_size": {0, 16, 1}, // 0 is no limit
@@ -50,13 +56,18 @@ func main() {
 	for id := range *servers {
 		program.Nodes = append(program.Nodes, name(id+1))
 	}
-	for _, name := range []string{"timeout", "heartbeat", "expire", "restart", "compact"} {
+	for _, name := range []string{"timeout", "heartbeat", "restart", "compact"} {
 		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: name + "s"})
+	}
+	for _, name := range []string{"expire_leader", "expire_quorum", "expire_transfer"} {
+		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: "leases"})
 	}
 	for _, name := range []string{"command", "read", "transfer", "add", "remove", "demote"} {
 		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: name + "s", Numbered: true})
 	}
 	program.Events = append(program.Events,
+		raftframe.EventKind{Name: "write", Free: true},
+		raftframe.EventKind{Name: "apply", Free: true},
 		raftframe.EventKind{Name: "change_voters", Budget: "changes", Numbered: true},
 		raftframe.EventKind{Name: "unreachable", Budget: "reports", Numbered: true},
 		raftframe.EventKind{Name: "snapshot_failed", Budget: "reports", Numbered: true},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math"
 	"raftframe"
 	"slices"
 	"strconv"
@@ -24,7 +23,9 @@ type Server struct {
 	cache *raft.MemoryStorage // what the library reads
 
 	disk    Disk
-	writing []raftpb.Entry // is lost in a restart
+	writing []raftpb.Entry   // is lost in a restart, like the next two
+	writes  []raftpb.Message // wait for the event write
+	batches []raftpb.Message // wait for the event apply
 
 	applied uint64
 	members raftpb.ConfState
@@ -46,11 +47,11 @@ type Disk struct {
 	entries  []raftpb.Entry
 }
 
-// NewServer returns a server that has not started yet.
+// NewServer returns a server that has not started yet. The first voters are in no log, so an outsider knows them too.
 func NewServer(name string, servers int, settings Settings) *Server {
 	server := &Server{Settings: settings, size: uint64(servers)}
 	fmt.Sscanf(name, "s%d", &server.id)
-	for id := 1; id <= servers; id++ {
+	for id := 1; id <= servers-settings.Outsiders; id++ {
 		server.disk.snapshot.Metadata.ConfState.Voters = append(server.disk.snapshot.Metadata.ConfState.Voters, uint64(id))
 	}
 	return server
@@ -82,10 +83,7 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 	case "start", "restart":
 		s.start()
 	case "timeout":
-		if isLeader {
-			return false
-		}
-		s.node.Campaign()
+		return !isLeader && s.stand()
 	case "heartbeat":
 		if !isLeader {
 			return false
@@ -105,11 +103,12 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 		return s.compact()
 	case "transfer":
 		s.node.TransferLeader(peer)
-	case "expire": // the library's own timer is off, and would give a transfer up
-		if status.LeadTransferee == raft.None {
-			return false
-		}
-		s.node.TransferLeader(s.id)
+	case "expire_leader", "expire_quorum", "expire_transfer":
+		return s.expire(event.Name, status)
+	case "write":
+		return s.write()
+	case "apply":
+		return s.applyBatch()
 	case "add", "remove", "demote":
 		return s.changeMember(event.Name, peer)
 	case "change_voters":
@@ -125,13 +124,20 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 		}
 		s.node.ReportSnapshot(peer, raft.SnapshotFailure)
 	case "message":
-		message := Unwrap(event)
-		s.node.Step(message)
-		if message.Term < status.Term && !s.PreVote && !s.isUnaided {
-			s.tellTerm(message, status.Term)
-		}
+		s.receive(Unwrap(event), status.Term)
 	}
 	return true
+}
+
+// receive gives a message to the library, which has the given term.
+func (s *Server) receive(message raftpb.Message, term uint64) {
+	if message.Type == raftpb.MsgSnap && !s.isUnaided {
+		s.applyAll()
+	}
+	s.node.Step(message)
+	if message.Term < term && !s.PreVote && !s.CheckQuorum && !s.isUnaided {
+		s.tellTerm(message, term)
+	}
 }
 
 // awaitedSnapshots returns the peers whose snapshot is on its way.
@@ -148,14 +154,15 @@ func (s *Server) awaitedSnapshots() (peers []uint64) {
 
 // start makes the node from what is on disk.
 func (s *Server) start() {
-	s.writing, s.waiting, s.reads = nil, nil, nil
+	s.writing, s.writes, s.batches, s.waiting, s.reads = nil, nil, nil, nil, nil
+	s.disk.state.Commit = max(s.disk.state.Commit, s.disk.snapshot.Metadata.Index) // its write may have been lost
 	s.cache = raft.NewMemoryStorage()
 	s.restore(s.disk.snapshot)
 	s.cache.SetHardState(s.disk.state)
 	s.cache.Append(s.disk.entries)
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: s.id, Storage: storage{s.cache, s}, Applied: s.applied, PreVote: s.PreVote, StepDownOnRemoval: true,
-		ElectionTick:  math.MaxInt32, // only the event timeout starts an election
+		CheckQuorum: s.CheckQuorum, AsyncStorageWrites: s.SlowDisk, ElectionTick: electionTicks,
 		HeartbeatTick: 1, MaxSizePerMsg: s.MaxSizePerMsg, MaxInflightMsgs: s.MaxInflightMsgs,
 		MaxUncommittedEntriesSize: s.MaxUncommittedEntriesSize, MaxCommittedSizePerReady: s.MaxCommittedSizePerReady,
 		Logger: silent,
@@ -168,41 +175,26 @@ func (s *Server) workAll() {
 	for s.node.HasReady() {
 		s.work(s.node.Ready())
 	}
+	s.reads = slices.DeleteFunc(s.reads, s.answerRead)
 }
 
-// work handles one batch. The numbers are those of the steps in the library's README.
+// work handles one batch. With a slow disk, its writes and its committed entries are among the messages.
 func (s *Server) work(ready raft.Ready) {
-	s.finishWriting() // of the batch before
-
-	// 1. Write the snapshot, entries and HardState.
-	if !raft.IsEmptySnap(ready.Snapshot) {
-		s.disk.snapshot, s.disk.entries = ready.Snapshot, nil
-		s.restore(ready.Snapshot)
-	}
-	s.writing = ready.Entries
-	if !s.sendsEarly || !raft.IsEmptyHardState(ready.HardState) { // entries go first, and HardState before any message
-		s.finishWriting()
-	}
-	if !raft.IsEmptyHardState(ready.HardState) {
-		s.disk.state = ready.HardState
-		s.cache.SetHardState(ready.HardState)
-	}
-	s.cache.Append(ready.Entries)
 	s.changed.log = s.changed.log || len(ready.Entries) > 0
-
-	// 2. Send messages. "Messages may be sent while entries from the same batch are being persisted."
-	for i := 0; i < len(ready.Messages) && !s.step.Quiet(); i++ {
-		s.step.Send(name(ready.Messages[i].To), NewMessage(&ready.Messages[i]))
+	if !raft.IsEmptySnap(ready.Snapshot) {
+		s.changed.log, s.changed.members = true, true
 	}
-
-	// 3. Apply committed entries.
-	for _, entry := range ready.CommittedEntries {
-		s.apply(entry)
+	s.reads = append(s.reads, ready.ReadStates...)
+	if s.SlowDisk {
+		s.route(ready.Messages)
+	} else {
+		s.store(ready.Snapshot, ready.Entries, ready.HardState)
+		s.route(ready.Messages)
+		for _, entry := range ready.CommittedEntries {
+			s.apply(entry)
+		}
+		s.node.Advance(ready)
 	}
-	s.reads = slices.DeleteFunc(append(s.reads, ready.ReadStates...), s.answerRead)
-
-	// 4. Ask for the next batch.
-	s.node.Advance(ready)
 	for _, message := range ready.Messages {
 		if message.Type == raftpb.MsgSnap && !s.AwaitsSnapshots {
 			s.node.ReportSnapshot(message.To, raft.SnapshotFinish)
@@ -210,12 +202,37 @@ func (s *Server) work(ready raft.Ready) {
 	}
 }
 
+// store writes one batch. "Messages may be sent while entries from the same batch are being persisted", says the README.
+func (s *Server) store(snapshot raftpb.Snapshot, entries []raftpb.Entry, state raftpb.HardState) {
+	s.finishWriting() // of the batch before
+	if !raft.IsEmptySnap(snapshot) {
+		s.disk.snapshot, s.disk.entries = snapshot, nil
+		s.restore(snapshot)
+	}
+	s.writing = entries
+	if !s.sendsEarly || !raft.IsEmptyHardState(state) { // entries go first, and HardState before any message
+		s.finishWriting()
+	}
+	if !raft.IsEmptyHardState(state) {
+		s.disk.state = state
+		s.cache.SetHardState(state)
+	}
+	s.cache.Append(entries)
+}
+
 func (s *Server) apply(entry raftpb.Entry) {
+	if s.SlowDisk && entry.Index <= s.applied {
+		return // a snapshot has overtaken it
+	} else if entry.Index != s.applied+1 {
+		panic(fmt.Sprintf("entry %d is to be applied after entry %d", entry.Index, s.applied))
+	}
 	if entry.Type != raftpb.EntryNormal {
 		change := changeIn(entry)
 		s.members, s.changed.members = *s.node.ApplyConfChange(change), true
 	} else if number, err := strconv.Atoi(string(entry.Data)); err == nil {
-		s.values, s.changed.values = append(s.values, number), true
+		if !slices.Contains(s.values, number) { // else its client has repeated it
+			s.values, s.changed.values = append(s.values, number), true
+		}
 		if place := slices.Index(s.waiting, number); place >= 0 {
 			s.waiting = slices.Delete(s.waiting, place, place+1)
 			s.step.Output(map[string]int{"command": number})

@@ -2,30 +2,15 @@
 
 from __future__ import annotations
 
-import shutil
-import subprocess
-from pathlib import Path
-
 import pytest
 
 from checker import Bounds, PipeSystem, check
 from checker.model.system import Deliver, Local
 from examples.etcd_raft import cluster
 from examples.etcd_raft.adapter import build
+from scenarios.adapted.portable import FOLDER
+from scenarios.runner.files import run_file
 from tests.unit.pipes.walks import compare_runs
-
-pytestmark = pytest.mark.slow  # Go compiles its standard library the first time
-
-
-@pytest.fixture(scope="module", autouse=True)
-def _modules() -> None:
-    """Skip the tests if Go or the library is missing. A server that cannot be compiled is an error."""
-    if shutil.which("go") is None:
-        pytest.skip("go is not installed")
-    folder = Path(cluster.__file__).parent
-    download = subprocess.run(["go", "mod", "download"], cwd=folder, capture_output=True, text=True, check=False)
-    if download.returncode:
-        pytest.skip(f"the modules of go.mod cannot be had: {download.stderr.strip()}")
 
 
 def test_a_server_that_stores_entries_before_it_sends_is_safe() -> None:
@@ -49,15 +34,24 @@ def test_a_server_that_sends_while_it_stores_entries_loses_a_committed_one() -> 
 @pytest.mark.parametrize(("flag", "place"), [("-prevote", 0), ("-send-early", 0), ("-prevote", -1)])
 def test_live_servers_answer_like_stepped_ones(flag, place):
     system = PipeSystem([build(), flag])
-    system = system.with_settings({name: values[place] for name, values in system.settings.items()})
+    settings = {name: values[place] for name, values in system.settings.items()}
+    system = system.with_settings(settings | {"slow_disk": False, "outsiders": 0})
 
     seen = compare_runs(system, runs=16, events=400)
 
     assert seen.keys() >= {"timeout", "heartbeat", "command", "read", "compact", "restart", "change_voters", "message"}
 
 
+def test_live_servers_with_slow_disks_answer_like_stepped_ones():
+    system = PipeSystem([build()]).with_settings({"slow_disk": True, "outsiders": 1})
+
+    seen = compare_runs(system, runs=8, events=400)
+
+    assert seen.keys() >= {"timeout", "write", "message"}
+
+
 class Cluster:
-    """Live servers that s1 leads. Messages are delivered in order, unless their receiver is `cut`."""
+    """Live servers that s1 leads. `run` does all work, and delivers all messages whose receiver is not `cut`."""
 
     def __init__(self, *flags, **settings):
         self.nodes = PipeSystem([build(), *flags]).with_settings(settings).live()
@@ -75,6 +69,8 @@ class Cluster:
     def run(self, kind, number=0):
         self.give(Local(kind, number))
         for _ in range(200):
+            if any(self.give(Local(work), actor) for work in ("write", "apply") for actor in self.states):
+                continue
             if not self.flight:
                 return
             target, event = self.flight.pop(0)
@@ -177,7 +173,7 @@ def test_the_library_alone_stays_joint_after_a_transfer_that_failed(flags, outgo
     servers.run("transfer", 1)
 
     servers.cut = set()
-    for kind in "expire", "heartbeat", "heartbeat":
+    for kind in "expire_transfer", "heartbeat", "heartbeat":
         servers.run(kind)
 
     assert servers.states["s1"]["outgoing_voters"] == outgoing
@@ -195,3 +191,62 @@ def test_the_library_alone_never_tells_a_leader_the_later_term_of_a_learner(flag
     servers.run("heartbeat")
 
     assert (servers.states["s3"]["term"], servers.states["s1"]["term"]) == (2, term)
+
+
+def test_a_slow_follower_acknowledges_an_entry_when_it_is_written():
+    servers = Cluster(slow_disk=True)
+    servers.give(Local("command", 5))
+
+    received = servers.give(dict(servers.flight)["s2"], "s2")
+    written = servers.give(Local("write"), "s2")
+
+    assert (received.state["log"][-1], received.sends) == ([1, "5"], ())
+    assert [send.message["type"] for send in written.sends] == ["AppendEntriesResponse"]
+
+
+def test_a_restart_loses_what_waits_for_a_slow_disk():
+    servers = Cluster(slow_disk=True)
+    servers.give(Local("command", 5))
+
+    restarted = servers.give(Local("restart"))
+
+    assert (len(restarted.state["log"]), servers.give(Local("write"))) == (1, None)
+
+
+def test_a_snapshot_outlives_a_commit_index_that_was_not_written():
+    servers = Cluster("-servers=1", slow_disk=True)
+    for kind in "command", "write", "apply", "compact":
+        servers.give(Local(kind, 0))
+
+    restarted = servers.give(Local("restart"))
+
+    assert (restarted.state["commit"], restarted.state["data"]) == (2, [0])
+
+
+def test_a_leader_that_checks_its_quorum_steps_down_without_one():
+    servers = Cluster(check_quorum=True)
+    servers.cut = {"s2", "s3"}
+
+    for _ in range(2):
+        servers.run("expire_quorum")
+
+    assert servers.states["s1"]["role"] == "Follower"
+
+
+def test_a_follower_ignores_candidates_until_its_leader_has_expired():
+    servers = Cluster(check_quorum=True)
+    servers.give(Local("timeout"), "s2")
+    request = dict(servers.flight)["s3"]
+
+    steps = [servers.give(event, "s3") for event in (request, Local("expire_leader"), request)]
+
+    assert [step.state["vote"] for step in steps] == ["s1", "s1", "s2"]
+
+
+@pytest.mark.parametrize(("name", "verdict"), [("raft", "pass"), ("unaided", "fail")])
+def test_the_library_alone_applies_a_waiting_change_on_top_of_a_snapshot(name, verdict):
+    file = FOLDER / "learners" / "waiting_change_undoes_no_snapshot.scenario"
+
+    (result,) = run_file(file, system=f"examples.etcd_raft.adapter:{name}").instances
+
+    assert result.verdict == verdict

@@ -1,0 +1,41 @@
+package main
+
+import "go.etcd.io/raft/v3"
+
+// electionTicks is the election timeout. It is so long that no run has enough heartbeats to make one.
+const electionTicks = 1000
+
+// wait lets time pass, and then fires the timers that are due. The library's random timeout is set to its least value.
+func (s *Server) wait(ticks int) {
+	*privateAs[int](s.node, "raft", "randomizedElectionTimeout") = electionTicks
+	*s.elapsed() += ticks - 1
+	s.node.Tick()
+}
+
+// stand fires the election timer. It returns false if the server does not stand, as a learner does not.
+func (s *Server) stand() bool {
+	before := *s.elapsed()
+	if s.wait(electionTicks); !s.node.HasReady() {
+		*s.elapsed() = before
+	}
+	return s.node.HasReady()
+}
+
+// elapsed returns the library's election timer.
+func (s *Server) elapsed() *int { return privateAs[int](s.node, "raft", "electionElapsed") }
+
+// expire lets an election timeout pass, but starts no election. It returns false if the event would change nothing.
+func (s *Server) expire(event string, status raft.BasicStatus) bool {
+	isLeader, transfers := status.RaftState == raft.StateLeader, status.LeadTransferee != raft.None
+	switch {
+	case event == "expire_leader" && s.CheckQuorum && !isLeader && status.Lead != raft.None && *s.elapsed() < electionTicks:
+		*s.elapsed() = electionTicks
+	case event == "expire_transfer" && transfers && s.CheckQuorum: // the timer would check the quorum too
+		s.node.TransferLeader(s.id)
+	case event == "expire_transfer" && transfers, event == "expire_quorum" && isLeader && s.CheckQuorum:
+		s.wait(electionTicks)
+	default:
+		return false
+	}
+	return true
+}
