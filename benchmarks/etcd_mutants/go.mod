@@ -1,0 +1,3 @@
+module etcd_mutants
+
+go 1.23
