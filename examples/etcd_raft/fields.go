@@ -28,6 +28,8 @@ func (s *Server) Show(state *raftframe.State) {
 	state.Set("leader", name(status.Lead))
 	state.Set("commit", status.Commit)
 	state.Set("applied", s.applied)
+	state.Set("writes", len(s.writes))
+	state.Set("batches", len(s.batches))
 	if state.Whole() || s.changed.log {
 		state.Set("log", pairs(s.entriesAfter(base.Index)))
 		state.Set("snapshot", [2]uint64{base.Index, base.Term})

@@ -66,8 +66,8 @@ func main() {
 		program.Events = append(program.Events, raftframe.EventKind{Name: name, Budget: name + "s", Numbered: true})
 	}
 	program.Events = append(program.Events,
-		raftframe.EventKind{Name: "write", Free: true},
-		raftframe.EventKind{Name: "apply", Free: true},
+		raftframe.EventKind{Name: "write", Free: true, If: "writes"},
+		raftframe.EventKind{Name: "apply", Free: true, If: "batches"},
 		raftframe.EventKind{Name: "change_voters", Budget: "changes", Numbered: true},
 		raftframe.EventKind{Name: "unreachable", Budget: "reports", Numbered: true},
 		raftframe.EventKind{Name: "snapshot_failed", Budget: "reports", Numbered: true},
