@@ -96,7 +96,7 @@ def _enter(folders: Folders, surroundings: _Surroundings) -> None:
 def _leave(folders: Folders, surroundings: _Surroundings) -> None:
     new = sys.modules.keys() - surroundings.names_before
     tops = new - NEVER_REPLACED
-    imported_here = {top for top in tops if top == _top(top) and _home(sys.modules[top]) in folders}
+    imported_here = {top for top in tops if top == _top(top) and _homes(sys.modules[top]).intersection(folders)}
     surroundings.modules = {name: sys.modules[name] for name in new if _top(name) in imported_here}
     for name in surroundings.modules:
         del sys.modules[name]
@@ -129,13 +129,16 @@ def _is_other(name: str, names_in: Mapping[Path, Mapping[str, bool]]) -> bool:
     has_init = getattr(sys.modules[name], "__file__", None) is not None
     hiding = (folder for folder, names in names_in.items() if name in names and (names[name] or not has_init))
     folder = next(hiding, None)
-    return folder is not None and _home(sys.modules[name]) != folder
+    return folder is not None and folder not in _homes(sys.modules[name])
 
 
-def _home(module: ModuleType) -> Path | None:
-    """Return the folder in which Python found the top-level *module*, or None if it is in no file."""
-    places: list[str | None] = [*getattr(module, "__path__", ()), getattr(module, "__file__", None)]
-    return None if places[0] is None else Path(places[0]).resolve().parent
+def _homes(module: ModuleType) -> set[Path]:
+    """Return the folders in which Python found the top-level *module*. A package without __init__.py can have several.
+
+    The module itself may be a link to another folder.
+    """
+    places = [*getattr(module, "__path__", ())] or [getattr(module, "__file__", None)]
+    return {Path(place).parent.resolve() for place in places if place is not None}
 
 
 def _is_standard(path: str) -> bool:
