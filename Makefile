@@ -7,11 +7,12 @@ BIN := $(VENV)/bin
 INSTALLED := $(VENV)/.installed
 WITH_RAY := $(VENV)/.with_ray
 WITH_RAFTS := $(VENV)/.with_rafts
+WITH_DOCS := $(VENV)/.with_docs
 PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures vsix test quick compile test-python test-lowest test-slow test-rafts record-rafts test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures docs vsix test quick compile test-python test-lowest test-slow test-rafts record-rafts test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -51,8 +52,11 @@ browser: $(INSTALLED) ## install Chromium for the tests of pages, if the system 
 	  { apt-get update -qq && apt-get install -qq --no-install-recommends chromium fonts-liberation; } || \
 	  $(BIN)/playwright install chromium
 
-pictures: $(INSTALLED) ## draw the pictures of the documents again, from real runs in Chromium
+pictures: $(WITH_DOCS) ## draw the pictures of the documents again, from real runs in Chromium
 	$(BIN)/python -m tests.tidy.pictures
+
+docs: $(WITH_DOCS) ## build the manual as a site with search, in build/site; a broken link fails
+	$(BIN)/python -m tests.tidy.site
 
 vsix: $(INSTALLED) ## build the extension for VS Code into dist/raftframe.vsix; needs Node.js 20
 	mkdir -p build/vscode/out dist
@@ -92,7 +96,7 @@ bench: $(INSTALLED) ## this engine alone, beside TLC and Stateright; a cluster o
 	$(BIN)/python -m benchmarks.editor
 
 clean: ## remove everything that was made here
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis dist build reports counterexamples
+	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .cache dist build reports counterexamples
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
 
 # PIP_CONSTRAINT also binds the versions that build the package; pip 25.3 and later read PIP_BUILD_CONSTRAINT for that.
@@ -112,6 +116,10 @@ $(WITH_RAY): $(INSTALLED)  # a quarter of the whole installation, which only the
 
 $(WITH_RAFTS): $(INSTALLED) tests/rafts/requirements.txt
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-input --no-deps -r tests/rafts/requirements.txt
+	@touch $@
+
+$(WITH_DOCS): $(INSTALLED)
+	$(INSTALL) '.[docs]'
 	@touch $@
 
 demo: $(INSTALLED) ## run the scenarios, then find a planted bug, shorten it, replay it and draw it

@@ -24,7 +24,7 @@ from scenarios.deprecated.command_line import with_current_flags
 COMMANDS: dict[str, str] = {
     "init": "Write a small project with scenarios, a test and a CI workflow.",
     "run": "Run scenarios.",
-    "check": "Search all runs within bounds for one that violates a property.",
+    "check": "Search for a run that violates a property.",
     "explore": "Click through a run in the browser.",
     "replay": "Run one scenario, and print every step.",
     "show": "Draw a scenario or a recorded run as text, HTML, Mermaid or JSON.",
@@ -73,7 +73,7 @@ class _LazyGroup(click.Group):
 @click.group(cls=_LazyGroup, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 110})
 @click.version_option(package_name="raftframe")
 def raftframe() -> None:
-    """Test Raft, and servers built on it, with scenarios and with searches of all possible runs.
+    """Test Raft, and any service whose parts exchange messages, with scenarios and with searches.
 
     Exit codes: 0 pass, 1 fail, 2 wrong usage or an invalid file, 3 unknown (a limit stopped the search).
     """

@@ -295,7 +295,7 @@ class SupportsFeatures(Protocol, metaclass=Ability):
 
 @runtime_checkable
 class SupportsRenaming(Protocol, metaclass=Ability):
-    """Optional: renames actors inside values. The search needs it for symmetry reduction (docs/search.md)."""
+    """Optional: renames actors inside values. The search needs it for symmetry reduction (docs/proofs.md)."""
 
     def rename(self, thing: Hashable, names: Mapping[ActorId, ActorId]) -> Hashable:
         """Return *thing* with the name of each actor replaced by names[actor].

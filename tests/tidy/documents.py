@@ -131,7 +131,7 @@ def matches(shown: str, output: str) -> bool:
 
 def lay_out(folder: Path, page: Path) -> None:
     """Fill *folder* with a link to each thing at the top of the repository, unless *page* starts a new project."""
-    if "$ raftframe init" in page.read_text(encoding="utf-8"):
+    if re.search(r"\$ raftframe init|file=pyproject\.toml", page.read_text(encoding="utf-8")):
         return
     for name in sorted({path.relative_to(ROOT).parts[0] for path in files()}):
         (folder / name).symlink_to(ROOT / name)

@@ -1,9 +1,9 @@
 """Draws the pictures of the documents from real runs, in a browser: `make pictures`.
 
-A document may show `pictures/NAME.png` if one of its commands writes the page NAME.html. The picture is this page in
-Chromium. NAME.txt beside it has the text of the page, by which a test notices that the picture shows an old run. The
-file `looks` has a digest of the pages' scripts and styles, by which a slow test notices that they look different now.
-`pictures/explorer.png` is the page of `raftframe explore`, which no command writes to a file.
+A document may show `pictures/NAME.png` if a command of some document writes the page NAME.html. The picture is this
+page in Chromium. NAME.txt beside it has the text of the page, by which a test notices that the picture shows an old
+run. The file `looks` has a digest of the pages' scripts and styles, by which a slow test notices that they have
+changed. `pictures/explorer.png` is the page of `raftframe explore`, which no command writes to a file.
 """
 
 from __future__ import annotations
@@ -37,8 +37,9 @@ _END: Final = """Math.max(...[...document.querySelectorAll("[role=option], .clus
 
 
 def pictures_in(document: Path) -> list[str]:
-    """Return the names of the pictures that *document* shows."""
-    return _SHOWN.findall(document.read_text(encoding="utf-8"))
+    """Return the names of the pictures that *document* shows, and whose pages its own commands write."""
+    text = document.read_text(encoding="utf-8")
+    return [name for name in _SHOWN.findall(text) if name == EXPLORER or f"{name}.html" in text]
 
 
 def text_of(page: Path) -> str:
@@ -106,7 +107,9 @@ def draw(documents: Iterable[Path]) -> None:
 
 
 def _photograph(browser: Browser, address: str, picture: Path) -> None:
-    """Draw the page at *address* without the folded parts below the logs."""
+    """Draw the page at *address* without the folded parts below the logs. 256 colours keep the file small."""
+    from PIL import Image  # only `make pictures` installs it
+
     context = browser.new_context(viewport={"width": WIDTH, "height": MOST_HEIGHT}, device_scale_factor=SCALE)
     tab = context.new_page()
     tab.goto(address)
@@ -114,6 +117,7 @@ def _photograph(browser: Browser, address: str, picture: Path) -> None:
     height = min(MOST_HEIGHT, tab.evaluate(_END) + 12)
     tab.screenshot(path=picture, clip={"x": 0, "y": 0, "width": WIDTH, "height": height})
     context.close()
+    Image.open(picture).convert("RGB").quantize(dither=Image.Dither.NONE).save(picture, optimize=True)
     print(f"{shown(picture)}: {picture.stat().st_size / 1000:.0f} kB")
 
 

@@ -12,7 +12,11 @@ from .repository import ROOT, files, shown
 
 PAGES = [path for path in files() if path.suffix == ".md" and path.parent in {ROOT, ROOT / "docs"}]
 PAGES.append(ROOT / "examples" / "pysyncobj" / "README.md")
-NEEDS = {"examples/pysyncobj/README.md": "pysyncobj", "docs/your_code.md": "aiohttp"}  # only the tests install them
+NEEDS = {  # only the tests install them
+    "examples/pysyncobj/README.md": "pysyncobj",
+    "docs/bugs.md": "pysyncobj",
+    "docs/your_code.md": "aiohttp",
+}
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES])

@@ -25,7 +25,7 @@ def test_pictures_are_small_and_used() -> None:
 def test_a_picture_of_another_run_is_old(tmp_path: Path) -> None:
     """The text beside the picture differs from that of the page."""
     document = tmp_path / "page.md"
-    document.write_text("![A run](pictures/oversold.png)\n", encoding="utf-8")
+    document.write_text("oversold.html: ![A run](pictures/oversold.png)\n", encoding="utf-8")
     text = (FOLDER / "oversold.txt").read_text(encoding="utf-8")
     page = tmp_path / "oversold.html"
 

@@ -11,7 +11,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 
-from raftframe.marks import Mark
 from raftframe.states.state_map import TRANSITIONS
 from scenarios.language.header import KEYS
 from scenarios.language.help_text import topics_of
@@ -83,7 +82,6 @@ def lists() -> Iterator[str]:
         ("stages", STAGES),
         ("outcomes", features.OUTCOMES),
         ("facets of `show`", features.FACETS),
-        ("marks", (mark.value for mark in Mark)),
         ("kinds of `vary`", ("deliver", *features.BUDGETS)),
         ("kinds of `limit`", (*SEARCH_LIMITS, *BUILT_IN_RAFT.limits, *features.BUDGETS.values())),
         ("commands of the bank", features.COMMANDS),

@@ -1,0 +1,46 @@
+# The manual as a site. `make docs` writes the pages to build/pages (tests/tidy/site.py), and then runs Zensical.
+site_name: raftframe
+docs_dir: build/pages
+site_dir: build/site
+use_directory_urls: false
+theme:
+  font: false  # the pages load no font from elsewhere
+  features: [navigation.sections, content.code.copy, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey}
+markdown_extensions:
+  - toc: {permalink: true}
+  - pymdownx.highlight
+  - pymdownx.superfences
+validation:
+  links: {anchors: warn, unrecognized_links: warn, absolute_links: warn}
+not_in_nav: "*"
+nav:
+  - raftframe: README.md
+  - Bugs in public Rafts: docs/bugs.md
+  - Guides:
+      - Tutorial: docs/tutorial.md
+      - Debugging: docs/debugging.md
+      - Your application: docs/application.md
+      - Your Raft: docs/your_raft.md
+      - Classes and asyncio: docs/your_code.md
+      - CI: docs/ci.md
+      - Editors: docs/editors.md
+  - Topics:
+      - Scenarios: docs/scenarios.md
+      - Checking a system: docs/checking.md
+      - The searches: docs/search.md
+      - Why they are sound: docs/proofs.md
+      - Recordings: docs/recordings.md
+      - The built-in Raft: docs/raft.md
+      - Real servers: docs/servers.md
+  - Reference:
+      - Python: docs/api.md
+      - The pipe: docs/pipes.md
+      - JSON: docs/json.md
+      - Glossary: docs/glossary.md
+      - Performance: docs/performance.md
+      - Upgrading: docs/upgrading.md
+      - Changelog: CHANGELOG.md
+      - Architecture: ARCHITECTURE.md

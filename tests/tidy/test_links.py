@@ -1,0 +1,24 @@
+"""Links lead somewhere, and each page of the manual can be found. `make docs` checks the links of the site too."""
+
+import re
+
+from .repository import ROOT, shown
+from .site import broken_links, documents
+
+
+def test_each_link_leads_to_a_file_and_a_heading():
+    assert {shown(path): links for path in documents() if (links := broken_links(path))} == {}
+
+
+def test_a_missing_file_and_a_missing_heading_are_broken_links(tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("# The `step`\n[a](#the-step) [`b`](b.md) [c](page.md#c) `d[0](e)`\n```\n# c\nf[1](g)\n```\n")
+
+    assert broken_links(page) == ["b.md", "page.md#c"]
+
+
+def test_the_readme_and_the_menu_of_the_site_name_each_page():
+    pages = {shown(path) for path in (ROOT / "docs").glob("*.md")}
+
+    for index in ("README.md", "mkdocs.yml"):
+        assert set(re.findall(r"docs/\w+\.md", (ROOT / index).read_text(encoding="utf-8"))) == pages, index
