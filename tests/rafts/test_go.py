@@ -115,6 +115,15 @@ def test_time_passes_only_in_the_events_that_let_it(probe):
     assert [step.marks for step in steps(probe, "sleep", "print", "wait", "wait")] == [(), (), (), ("woke",)]
 
 
+def test_loops_that_wait_for_timers_end_with_their_run():
+    nodes, counts = PipeSystem([build_program(PROBE)]).live(), []
+    for _ in range(5):
+        nodes.begin(0)
+        counts += [[nodes.take([(0, "a", Local(event), "")]) for event in ("loop", "census")][-1][0].state["count"]]
+
+    assert len(set(counts)) == 1
+
+
 # --- the disk ---------------------------------------------------------------------------------------------------------
 
 

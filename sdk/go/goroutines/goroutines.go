@@ -42,7 +42,8 @@ type Service interface {
 	Serve(from, method string, args json.RawMessage) (reply any, err error)
 	// Show is called while all goroutines are blocked, so it needs no lock.
 	Show(state *raftframe.State)
-	// Stop ends the goroutines when the run is over. Go cannot free those that stay blocked. A crash does not call it.
+	// Stop ends the goroutines when the run is over. A crash does not call it. Loops that wait for timers end by
+	// themselves, but Go cannot free a goroutine that stays blocked.
 	Stop()
 }
 
@@ -60,6 +61,7 @@ type bubbles interface {
 	SetHooks(onSwitch func(holdsLock bool) (yields bool), onPanic func(value any))
 	BeginStep(seed uint64)
 	Draw(count int) int
+	EndGoroutines(onlySleepers bool)
 	IsMain() bool
 	WithoutSwitches(f func())
 	WaitUntilBlocked()

@@ -115,7 +115,7 @@ func (n *Node) handle(event raftframe.Event) bool {
 	case "message":
 		n.receive(event)
 	case "disconnected":
-		n.respond(Message{}, func(open *call) bool { return open.to == event.From })
+		n.FailCallsTo(event.From)
 	case "fail_call":
 		if len(n.calls) == 0 {
 			return false
@@ -271,7 +271,10 @@ func (n *Node) end() {
 		}
 		scheduler.WaitUntilBlocked()
 		close(n.over)
-		time.Sleep(10 * time.Second) // a goroutine may look at the end only after a pause
+		for _, onlySleepers := range []bool{true, false} { // most goroutines end in order, and then let others end
+			scheduler.EndGoroutines(onlySleepers)
+			time.Sleep(5 * time.Second)
+		}
 	}
 	<-n.done
 	close(n.work)

@@ -15,7 +15,8 @@ type disk struct {
 	snapshots map[string]*raft.InmemSnapshotStore // by their ID; that store would show one that is half written
 	newest    raft.SnapshotMeta
 	writing   []*raft.Log
-	isVoting  bool // the term of a vote is stored, and its candidate is not
+	term      uint64 // the latest one, which may be on its way to the disk
+	isVoting  bool   // the term of a vote is stored, and its candidate is not
 	version   int
 }
 
@@ -24,7 +25,8 @@ func openDisk(node *adapter.Node) *disk {
 		node.Disk = &disk{InmemStore: raft.NewInmemStore(), snapshots: map[string]*raft.InmemSnapshotStore{}}
 	}
 	d := node.Disk.(*disk)
-	d.write, d.writing, d.isVoting = func(commit func()) { node.Write(func() { commit(); d.version++ }) }, nil, false
+	d.write = func(commit func()) { node.Write(func() { commit(); d.version++ }) }
+	d.writing, d.term, d.isVoting = nil, 0, false
 	return d
 }
 
@@ -48,6 +50,7 @@ func (d *disk) Set(key, value []byte) (err error) {
 }
 
 func (d *disk) SetUint64(key []byte, value uint64) (err error) {
+	d.term = max(d.term, value) // both keys have terms
 	d.write(func() {
 		d.isVoting, err = d.isVoting || string(key) == "LastVoteTerm", d.InmemStore.SetUint64(key, value)
 	})

@@ -96,7 +96,7 @@ func (s *server) Change(kind, name string) {
 
 func (s *server) View() adapter.View {
 	view := adapter.View{
-		Role: s.raft.State().String(), Term: s.raft.CurrentTerm(), Commit: s.raft.CommitIndex(), Applied: s.raft.AppliedIndex(),
+		Role: s.raft.State().String(), Term: s.term, Commit: s.raft.CommitIndex(), Applied: s.raft.AppliedIndex(),
 		Leader: string(s.raft.Leader()), SnapshotIndex: s.newest.Index, SnapshotTerm: s.newest.Term, Data: s.app.Data(), LogVersion: s.version,
 	}
 	if vote, _ := s.Get([]byte("LastVoteCand")); must(s.GetUint64([]byte("LastVoteTerm"))) == view.Term && !s.isVoting {

@@ -2,14 +2,17 @@
 package main
 
 import (
+	"encoding/gob"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"maps"
 	"math/rand"
 	"raftframe"
 	"raftframe/goroutines"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -77,7 +80,10 @@ var events = map[string]func(*probe){
 	"shuffle": func(p *probe) {
 		results, keys := make(chan int), map[int]bool{0: true, 1: true, 2: true}
 		for key := range keys {
-			go func() { results <- cached(key)*100 + rand.Intn(100) }()
+			go func() {
+				gob.NewEncoder(io.Discard).Encode(struct{ Key int }{key}) // its first use has further locks
+				results <- cached(key)*100 + rand.Intn(100)
+			}()
 			go p.locked(func() { p.order = append(p.order, -key) })
 		}
 		go func() {
@@ -116,6 +122,18 @@ var events = map[string]func(*probe){
 	"sleep": func(p *probe) {
 		go func() { time.Sleep(time.Hour); p.node.Mark("woke") }()
 	},
+	"loop": func(p *probe) {
+		go func() {
+			for {
+				time.Sleep(time.Second)
+			}
+		}()
+		go func() {
+			for range time.Tick(time.Second) {
+			}
+		}()
+	},
+	"census":        func(p *probe) { p.count = runtime.NumGoroutine() },
 	"wait":          func(p *probe) { p.node.Pass(40*time.Minute, nil) },
 	"panic":         func(p *probe) { go func() { defer p.node.Output("unwound"); p.index(7) }() },
 	"panic_timer":   func(p *probe) { time.AfterFunc(time.Second, func() { p.index(8) }); p.node.Pass(time.Minute, nil) },

@@ -259,8 +259,10 @@ func (s service) Show(state *raftframe.State) {
 
 // stands reports whether a candidate has begun the election of its term, and no round of pre-votes after it.
 func (n *Node) stands(view View) bool {
-	if last := n.lastCampaign; last.Type == "PreVote" && last.Term > view.Term {
+	last := n.lastCampaign
+	if last.Type == "PreVote" && last.Term > view.Term {
 		return false
 	}
-	return view.Vote == n.Name() || n.lastCampaign.Type == "RequestVote" && n.lastCampaign.Term == view.Term
+	hasBegun := view.Vote == n.Name() || last.Type == "RequestVote" && last.Term == view.Term
+	return hasBegun || !n.HasPaused() // only a pause comes between the new role and the new term
 }

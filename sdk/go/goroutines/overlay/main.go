@@ -54,9 +54,9 @@ var changes = []change{
 	{"runtime/proc.go", "gp.bubble = nil\n\tgp.fipsOnlyBypass", "gp.goroutineControl = goroutineControl{}\n\t@"},
 	{"runtime/proc.go", "runqput(pp, newg, true)\n\n\t\tif mainStarted {\n\t\t\twakep()\n\t\t}\n\t})", "@\n\tswitchPoint()"},
 	{"runtime/chan.go", "func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) bool {", "@\n\tbeforeChannel(c)"},
-	{"runtime/chan.go", "func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {", "@\n\tbeforeChannel(c)"},
+	{"runtime/chan.go", "func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {", "@\n\tleaveEnded(false)\n\tbeforeChannel(c)"},
 	{"runtime/chan.go", "func closechan(c *hchan) {", "@\n\tbeforeChannel(c)"},
-	{"runtime/select.go", "nsends, nrecvs int, block bool) (int, bool) {", "@\n\tswitchPoint()"},
+	{"runtime/select.go", "nsends, nrecvs int, block bool) (int, bool) {", "@\n\tleaveEnded(false)\n\tswitchPoint()"},
 	{"sync/mutex.go", "m.mu.Lock()", "beforeLock(m)\n\t@"},
 	{"sync/mutex.go", "return m.mu.TryLock()", "beforeLock(m)\n\treturn afterTry(m.mu.TryLock())"},
 	{"sync/mutex.go", "m.mu.Unlock()", "@\n\truntime_countLocks(-1)"},
@@ -65,6 +65,8 @@ var changes = []change{
 	{"sync/rwmutex.go", "func (rw *RWMutex) RUnlock() {", "@\n\truntime_countLocks(-1)"},
 	// But not inside a Once: it may fill a cache, which only the first node of a process does.
 	{"sync/once.go", "o.m.Lock()", "runtime_forbidSwitches(1)\n\tdefer runtime_forbidSwitches(-1)\n\t@"},
+	// A loop that waits for timers ends with its run. So does one that selects or receives, see above.
+	{"runtime/time.go", "func timeSleep(ns int64) {", "@\n\tleaveEnded(true)"},
 	// A panic ends its node, and not the program.
 	{"runtime/panic.go", "\tpreprintpanics(&p)", "\tleaveBubble(e)\n@"},
 }
