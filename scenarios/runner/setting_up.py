@@ -62,7 +62,8 @@ def code_folders(instance: Instance, state_map: str | None = None) -> Folders:
 def _folders(header: Header, path: str, state_map: str | None = None) -> Folders:
     if header.system is not None:
         files = folders_of_files(reference for _key, reference in _references(header, path))
-        return tuple(dict.fromkeys((*files[:-1], *folders_of(path))))
+        beside = files[:-1] if files[-1] == Path.cwd() else files  # the scenario's folder comes before the current one
+        return tuple(dict.fromkeys((*beside, *folders_of(path))))
     named = [name for name in (header.app, state_map or header.state_map, *header.invariants) if name and ":" in name]
     above = [(Path(path).resolve().parent / up).resolve() for up in map(folder_above, named) if up]
     return tuple(dict.fromkeys((*above, *folders_of(path)))) if named else ()
