@@ -125,10 +125,11 @@ def test_linearizability_is_checked_at_the_end_of_a_run(run):
 
 @pytest.mark.slow
 def test_a_stale_read_is_found(run, tmp_path):
+    """Hypothesis draws constants from all loaded modules, so other tests change its examples. Most need under 300."""
     commands = strategies.sampled_from(["credit 5", "query"])
 
     with pytest.raises(AssertionError, match="FAILED linearizable"):
-        run(300, app="bank", options=["linearizable_reads=on"], state_map="reads_at_any_follower", commands=commands)
+        run(2000, app="bank", options=["linearizable_reads=on"], state_map="reads_at_any_follower", commands=commands)
 
 
 def test_a_rule_of_the_user_can_execute_a_check(run, tmp_path):
