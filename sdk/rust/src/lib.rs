@@ -9,10 +9,12 @@
 //! 4. An impossible event leaves the node as it was.
 //! 5. A panic is a finding. The report shows it with its stack, and the other nodes go on.
 //!
-//! `examples/tally.rs` is a whole program.
+//! `examples/tally.rs` is a whole program. For a service on tokio, see the module `tasks` of the feature `tokio`.
 
 mod panics;
 mod serve;
+#[cfg(feature = "tokio")]
+pub mod tasks;
 
 use serde_json::{json, Value};
 
@@ -40,12 +42,16 @@ pub struct EventKind {
     pub budget: Option<&'static str>,
     /// The events have the numbers 0, 1, 2 ... in a run.
     pub numbered: bool,
+    /// A report warns if the event never happened.
+    pub is_expected: bool,
+    /// A field of the state. While it is false, 0 or empty, the event is impossible, and the checker does not ask.
+    pub condition: Option<&'static str>,
 }
 
 impl EventKind {
     /// Returns a kind that spends the budget of its own name.
     pub fn new(name: &'static str) -> EventKind {
-        EventKind { name, budget: Some(name), numbered: false }
+        EventKind { name, budget: Some(name), numbered: false, is_expected: true, condition: None }
     }
 
     /// Returns a numbered kind that spends the budget of its own name.

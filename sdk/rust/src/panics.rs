@@ -1,46 +1,109 @@
-//! Turns the panic of a node into an answer with its stack.
+//! Turns the panic of a node into a failure with its stack.
 
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
-use std::panic::{self, AssertUnwindSafe};
+use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::Once;
 
-use serde_json::{json, Value};
+/// The frames that no user has written. A trait of these crates may still have the user's implementation.
+const FOREIGN: [&str; 6] = ["std::", "core::", "alloc::", "__rustc::", "tokio::", "raftframe::"];
+
+/// The text and the stack of a panic.
+pub struct Failure {
+    pub error: String,
+    pub stack: String,
+}
 
 thread_local! {
     static IS_IN_STEP: Cell<bool> = const { Cell::new(false) };
-    /// Only the hook of a panic sees its stack.
-    static STACK: RefCell<String> = const { RefCell::new(String::new()) };
+    /// The panics of this step. Only the hook of a panic sees its stack.
+    static PANICS: RefCell<Vec<Failure>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Returns what `answer` returns, or an answer that reports its panic.
-pub fn as_errors(answer: impl FnOnce() -> Value) -> Value {
+/// Returns what `step` returns, or the panic that has ended it. `resume_unwind` passes on a `Failure` of another thread.
+pub fn catch<T>(step: impl FnOnce() -> T) -> Result<T, Failure> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let usual = panic::take_hook();
-        panic::set_hook(Box::new(move |panic| match panic.location() {
-            Some(place) if IS_IN_STEP.get() => STACK.set(format!("{place}\n{}", calls())),
-            _ => usual(panic),
-        }));
+        panic::set_hook(Box::new(move |panic| if IS_IN_STEP.get() { record(panic) } else { usual(panic) }));
     });
     IS_IN_STEP.set(true);
-    let result = panic::catch_unwind(AssertUnwindSafe(answer));
+    let result = panic::catch_unwind(AssertUnwindSafe(step));
     IS_IN_STEP.set(false);
-    result.unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
-        json!({"error": format!("panic: {}", text.unwrap_or("no text")), "stack": STACK.take()})
+    let mut panics = PANICS.take();
+    result.map_err(|payload| match payload.downcast() {
+        Ok(failure) => *failure,
+        Err(_) => panics.pop().unwrap_or(Failure { error: "panic: no text".into(), stack: String::new() }),
     })
 }
 
-/// Returns the calls from the panic up to this crate, with their places if the build has them.
-fn calls() -> String {
-    let trace = Backtrace::force_capture().to_string();
-    let lines = trace.lines().map(|line| line.trim_start().trim_start_matches(|letter: char| letter.is_ascii_digit()));
-    let own = lines
-        .map(|line| line.trim_start_matches(": "))
-        .skip_while(|line| !line.contains("__rust_end_short_backtrace"))
-        .take_while(|line| !line.starts_with("raftframe::serve::answer") && !line.contains("catch_unwind"));
-    let is_of_rust =
-        |line: &str| ["std::", "core::", "__rustc::", "at /rustc/"].iter().any(|own| line.starts_with(own));
-    own.filter(|line| !is_of_rust(line)).collect::<Vec<_>>().join("\n")
+/// Ends the step with its first panic, if something has caught one.
+#[cfg(feature = "tokio")]
+pub fn resume_caught() {
+    if let Some(failure) = PANICS.take().into_iter().next() {
+        panic::resume_unwind(Box::new(failure));
+    }
+}
+
+fn record(panic: &PanicHookInfo) {
+    let payload = panic.payload();
+    let text = payload.downcast_ref::<String>().map(String::as_str).or(payload.downcast_ref::<&str>().copied());
+    let place = panic.location().map(|place| format!("{}:{}", place.file(), place.line()));
+    let stack = stack(place.unwrap_or_default(), &Backtrace::force_capture().to_string());
+    PANICS.with_borrow_mut(|all| all.push(Failure { error: format!("panic: {}", text.unwrap_or("no text")), stack }));
+}
+
+/// Returns the place of a panic, and then a line for each call that led there. Only debug information gives their places.
+fn stack(place: String, trace: &str) -> String {
+    let mut frames: Vec<(&str, Option<&str>)> = Vec::new();
+    for line in trace.lines().map(str::trim_start) {
+        match (line.strip_prefix("at "), frames.last_mut()) {
+            (Some(at), Some(frame)) => frame.1 = at.trim_start_matches("./").rsplit_once(':').map(|(line, _)| line),
+            _ => frames.push((line.split_once(": ").map_or(line, |(_, function)| function), None)),
+        }
+    }
+    let is_foreign = |(function, at): &(&str, Option<&str>)| {
+        let path = function.trim_start_matches(['<', '&']);
+        FOREIGN.iter().any(|name| path.starts_with(name)) || at.is_some_and(|at| at.starts_with("/rustc/"))
+    };
+    let own = (frames.into_iter())
+        .skip_while(|(function, _)| !function.contains("__rust_end_short_backtrace"))
+        .take_while(|(function, _)| {
+            !["raftframe::panics::", "raftframe::serve::"].iter().any(|end| function.starts_with(end))
+        })
+        .take_while(|(function, _)| !function.contains("__rust_begin_short_backtrace"))
+        .filter(|frame| !is_foreign(frame));
+    let mut lines: Vec<String> =
+        own.map(|(function, at)| at.map_or(function.into(), |at| format!("{at} in {function}"))).collect();
+    if !lines.first().is_some_and(|line| line.starts_with(&format!("{place} "))) {
+        lines.insert(0, place);
+    }
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TRACE: &str = "   0: raftframe::panics::record
+   1: std::sys::backtrace::__rust_end_short_backtrace
+             at /rustc/1/library/std/src/sys/backtrace.rs:182:18
+   2: bank::withdraw
+             at ./src/bank.rs:7:5
+   3: <core::pin::Pin<P> as core::future::future::Future>::poll
+   4: <bank::Bank as raftframe::Node>::handle
+   5: raftframe::serve::answer
+   6: bank::main";
+
+    #[test]
+    fn a_stack_has_a_line_for_each_frame_of_the_user() {
+        let stack = stack("src/bank.rs:7".into(), TRACE);
+
+        assert_eq!(stack, "src/bank.rs:7 in bank::withdraw\n<bank::Bank as raftframe::Node>::handle");
+    }
+
+    #[test]
+    fn a_stack_begins_with_the_place_of_the_panic_if_no_frame_has_it() {
+        assert!(stack("src/inlined.rs:3".into(), TRACE).starts_with("src/inlined.rs:3\nsrc/bank.rs:7 in"));
+    }
 }

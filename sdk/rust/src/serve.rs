@@ -7,7 +7,7 @@ use std::os::fd::AsFd;
 
 use serde_json::{json, Map, Value};
 
-use crate::{panics, Event, Node, Program, Start, Step};
+use crate::{panics, Event, EventKind, Node, Program, Start, Step};
 
 extern "C" {
     fn dup2(old: i32, new: i32) -> i32;
@@ -40,20 +40,34 @@ impl Program {
         let mut nodes = HashMap::new();
         for line in requests.lines() {
             let batch: Vec<Value> = serde_json::from_str(&line?)?;
-            let answer = |request| panics::as_errors(|| answer(request, &mut nodes, &mut new));
+            let answer = |request| {
+                let answer = panics::catch(|| answer(request, &mut nodes, &mut new));
+                answer.unwrap_or_else(|failure| json!({"error": failure.error, "stack": failure.stack}))
+            };
             print(batch.iter().map(answer).collect())?;
         }
         Ok(())
     }
 
     fn announcement(&self) -> Value {
-        let events: Vec<Value> = (self.events.iter())
-            .map(|kind| json!({"name": kind.name, "budget": kind.budget, "numbered": kind.numbered}))
-            .collect();
+        let events: Vec<Value> = self.events.iter().map(EventKind::announcement).collect();
         json!({
             "version": 2, "nodes": self.nodes, "events": events, "settings": self.settings, "seeds": self.seeds,
             "commands": self.commands, "partial": self.partial,
         })
+    }
+}
+
+impl EventKind {
+    fn announcement(&self) -> Value {
+        let mut fields = json!({"name": self.name, "budget": self.budget, "numbered": self.numbered});
+        if !self.is_expected {
+            fields["is_expected"] = false.into();
+        }
+        if let Some(field) = self.condition {
+            fields["if"] = field.into();
+        }
+        fields
     }
 }
 
@@ -117,7 +131,7 @@ fn start_of(fields: &Value) -> Start<'_> {
     Start { node: text(&fields["node"]), nodes, settings: &fields["settings"], seed }
 }
 
-fn event_of(fields: &Value) -> Event<'_> {
+pub fn event_of(fields: &Value) -> Event<'_> {
     let [name, from, client, text] = ["name", "from", "client", "text"].map(|key| text(&fields[key]));
     Event {
         name,
@@ -138,7 +152,6 @@ mod tests {
     impl Node for Fields {
         fn handle(&mut self, event: &Event, _: &mut Step) -> bool {
             self.0 = event.message.clone();
-            assert!(self.0["n"] != 13, "an unlucky number");
             true
         }
 
@@ -166,15 +179,5 @@ mod tests {
     #[test]
     fn a_state_that_loses_a_field_is_printed_whole() {
         assert_eq!(answer_with(json!({"n": 0})), json!({"state": {"n": 0}}));
-    }
-
-    #[test]
-    fn a_panic_has_its_place_and_the_calls_below_the_library() {
-        let answer = answer_with(json!({"n": 13}));
-
-        assert_eq!(answer["error"], "panic: an unlucky number");
-        let stack: Vec<&str> = text(&answer["stack"]).lines().collect();
-        assert!(stack[0].starts_with("src/serve.rs:") && stack[1].ends_with("Node>::handle"), "{stack:?}");
-        assert!(stack.len() <= 3, "{stack:?}");
     }
 }

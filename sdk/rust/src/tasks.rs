@@ -1,0 +1,151 @@
+//! Runs a service with tasks on tokio, timers and calls that block as a node.
+//!
+//! Each life of a node has a runtime with a paused clock. A step ends when all its tasks wait. The caller's contract:
+//!
+//! 1. Build with the feature `tokio` and with `--cfg tokio_unstable`, and call [`Program::run_tasks`].
+//! 2. The service talks to others only through its [`Host`], and keeps what survives a crash on its [`Disk`].
+//! 3. Time passes only in [`Host::pass`] and [`Host::pass_until`]. Call them in the events that stand for timers.
+//! 4. The service uses no thread, no real file or socket, and no static or thread-local variable that changes.
+//! 5. A panic of any task is a finding.
+//!
+//! The library adds these to the program, unless it has them:
+//!
+//! | name | meaning |
+//! | --- | --- |
+//! | event `restart` | a crash and a new start. Unfinished writes are lost, and no destructor has an effect |
+//! | event `fail_call` | an open call fails: the oldest, unless the order is drawn. Its request may still arrive |
+//! | event `finish_write` | the oldest unfinished write becomes durable |
+//! | setting `slow_disk` | with `true`, a write waits for `finish_write` |
+//! | setting `order` | `fixed` is tokio's order of tasks. With `drawn`, others may overtake a task at each `await` |
+//! | setting `seed` | decides that order and `select!`; on Linux with glibc also `rand` and the order of a `HashMap` |
+
+#[cfg(not(any(tokio_unstable, doc, doctest)))]
+compile_error!(
+    "the feature tokio needs a flag: write `build.rustflags = [\"--cfg\", \"tokio_unstable\"]` into .cargo/config.toml, \
+     or add `--cfg tokio_unstable` to RUSTFLAGS if that is set"
+);
+
+mod disk;
+mod host;
+mod life;
+mod scheduler;
+mod system;
+
+use std::io::{self, BufRead, Write};
+use std::panic::resume_unwind;
+use std::sync::mpsc::{self, Receiver, Sender};
+use std::thread::{self, JoinHandle};
+
+use serde_json::{json, Value};
+
+use crate::{Event, EventKind, Node, Program, Start, Step};
+pub use disk::Disk;
+use host::Identity;
+pub use host::{Call, CallError, Host};
+
+const SEEDS: u32 = 1 << 16;
+const STACK_BYTES: usize = 8 << 20; // as much as a main thread has
+
+/// One life of a node. It may use `tokio::spawn` and `spawn_local`.
+#[allow(async_fn_in_trait)] // these futures need not be `Send`
+pub trait Service: Sized + 'static {
+    /// The contents of the disk, with the default value before the first write.
+    type Stored: Clone + Default;
+
+    /// Starts the service, at first and after each crash. Until it returns, time passes and writes finish at once.
+    async fn start(host: Host, disk: Disk<Self::Stored>) -> Self;
+
+    /// Reacts to an event of the program, or to a message of [`Host::send`]. If the event is impossible, it returns
+    /// false before it draws a random number or makes a `HashMap`. It must not wait for a call, a write or a timer:
+    /// let a task do that.
+    async fn handle(&self, event: &Event<'_>) -> bool;
+
+    /// Answers a call. It has a task of its own, and may wait.
+    async fn serve(&self, call: Call) -> Result<Value, String> {
+        panic!("{} calls {}, but the service does not implement `serve`", call.from, call.method)
+    }
+
+    /// Returns an object with the fields that properties and traces read. All tasks wait meanwhile, maybe with a lock.
+    fn state(&self) -> Value;
+}
+
+impl Program {
+    /// Is [`Program::run`] for a service.
+    pub fn run_tasks<S: Service>(self) -> io::Result<()> {
+        self.for_tasks().run(NodeThread::new::<S>)
+    }
+
+    /// Is [`Program::serve`] for a service.
+    pub fn serve_tasks<S: Service>(self, requests: impl BufRead, answers: impl Write) -> io::Result<()> {
+        self.for_tasks().serve(requests, answers, NodeThread::new::<S>)
+    }
+
+    fn for_tasks(mut self) -> Program {
+        let optional = |kind, condition| EventKind { is_expected: false, condition: Some(condition), ..kind };
+        let fail_call = EventKind { budget: Some("failed_calls"), ..EventKind::new("fail_call") };
+        for kind in [
+            EventKind { budget: Some("restarts"), ..EventKind::new("restart") },
+            optional(fail_call, "open_calls"),
+            optional(EventKind { budget: None, ..EventKind::new("finish_write") }, "pending_writes"),
+        ] {
+            if self.events.iter().all(|own| own.name != kind.name) {
+                self.events.push(kind);
+            }
+        }
+        for (name, values) in [("slow_disk", json!([false, true])), ("order", json!(["fixed", "drawn"]))] {
+            if self.settings[name].is_null() {
+                self.settings[name] = values;
+            }
+        }
+        let seeds = if self.seeds == 0 { SEEDS } else { self.seeds };
+        Program { seeds, partial: true, ..self } // no state shows where the tasks wait
+    }
+}
+
+/// A node in a thread of its own, because `rand` and `HashMap` keep their random numbers in thread-local variables.
+/// Only one thread runs at a time.
+struct NodeThread {
+    events: Sender<Value>,
+    outcomes: Receiver<life::Outcome>,
+    state: Value,
+    /// Is dropped after `events`, whose end lets the thread end.
+    _thread: Joined,
+}
+
+struct Joined(Option<JoinHandle<()>>);
+
+impl NodeThread {
+    fn new<S: Service>(start: &Start) -> NodeThread {
+        let (identity, (events, inbox), (outbox, outcomes)) = (Identity::new(start), mpsc::channel(), mpsc::channel());
+        let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(|| life::run::<S>(identity, inbox, outbox));
+        let thread = thread.expect("each node needs a thread; raise the limit on processes (ulimit -u)");
+        NodeThread { events, outcomes, state: Value::Null, _thread: Joined(Some(thread)) }
+    }
+}
+
+impl Node for NodeThread {
+    fn handle(&mut self, event: &Event, step: &mut Step) -> bool {
+        let Event { name, number, from, message, client, text } = *event;
+        if name != "start" {
+            let mut fields = json!({"name": name, "number": number, "from": from, "client": client, "text": text});
+            fields["message"] = message.clone();
+            let _ = self.events.send(fields);
+        }
+        let outcome = self.outcomes.recv().expect("the thread of a node answers each event");
+        let Some((own, state)) = outcome.unwrap_or_else(|failure| resume_unwind(Box::new(failure))) else {
+            return false;
+        };
+        (*step, self.state) = (Step { is_quiet: step.is_quiet, ..own }, state);
+        true
+    }
+
+    fn state(&self) -> Value {
+        self.state.clone()
+    }
+}
+
+impl Drop for Joined {
+    fn drop(&mut self) {
+        let _ = self.0.take().map(JoinHandle::join);
+    }
+}
