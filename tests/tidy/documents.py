@@ -8,7 +8,7 @@ What a block does follows from its opening line; a block of any other kind is pr
   line of only `...` for any lines; no lines at all means that any output will do. A command must exit with 0, unless
   the next one is `$ echo $?`, whose output says with what.
 * `file=NAME` after the language, as in ```` ```yaml file=a.scenario ````, writes the block to that file, for the blocks
-  that follow.
+  that follow. A `diff` block with `file=NAME` replaces its lines with `-` by those with `+` in that file.
 
 `raftframe` without a shell's special characters runs in a fork of one process that has imported it: see
 `commands.py`. Everything else runs in a shell.
@@ -36,6 +36,7 @@ from .repository import ROOT, files
 
 RUN = {"raftframe", "python", "cat"}
 TIMEOUT_S = 300
+TOOLCHAIN_PAGES = [ROOT / "docs" / f"{name}.md" for name in ("go", "java", "rust")]  # tests/rafts runs them
 OPENING = re.compile(r"^(?P<indent> *)(?P<fence>`{3,}|~{3,}) *(?P<language>[\w+-]*)(?P<options>[^`]*)$")
 FILE_OPTION = re.compile(r"\bfile=(\S+)")
 
@@ -145,7 +146,10 @@ def run_page(page: Path, folder: Path) -> int:
     namespace: dict[str, object] = {"__name__": "__main__"}
     done = 0
     for block in blocks(page.read_text(encoding="utf-8")):
-        if block.file:
+        if block.file and block.language == "diff":
+            _edit(folder / block.file, block.code.splitlines(keepends=True))
+        elif block.file:
+            (folder / block.file).parent.mkdir(parents=True, exist_ok=True)
             (folder / block.file).write_text(block.code, encoding="utf-8")
         elif block.language == "python":
             exec(compile("\n" * (block.line - 1) + block.code, str(page), "exec"), namespace)
@@ -155,6 +159,14 @@ def run_page(page: Path, folder: Path) -> int:
             continue
         done += 1
     return done
+
+
+def _edit(file: Path, diff: list[str]) -> None:
+    old, new = ("".join(line[1:] for line in diff if line[0] in (sign, " ")) for sign in "-+")
+    text = file.read_text(encoding="utf-8")
+    if text.count(old) != 1:
+        raise Differs(f"{file.name} does not have these lines once:\n{old}")
+    file.write_text(text.replace(old, new), encoding="utf-8")
 
 
 def run_commands(wanted: Iterable[Command], folder: Path, page: str) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from .documents import Block, Differs, blocks, commands, is_run, lay_out, matches, run_page
+from .documents import TOOLCHAIN_PAGES, Block, Differs, blocks, commands, is_run, lay_out, matches, run_page
 from .pictures import refuse_old_pictures
 from .repository import ROOT, files, shown
 
@@ -19,7 +19,7 @@ NEEDS = {  # only the tests install them
 }
 
 
-@pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES])
+@pytest.mark.parametrize("page", [pytest.param(page, id=shown(page)) for page in PAGES if page not in TOOLCHAIN_PAGES])
 def test_each_page_shows_the_real_output(page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The blocks of each page run in order and show what they show."""
     if shown(page) in NEEDS:

@@ -1,0 +1,15 @@
+"""The page of each language shows what happens."""
+
+import pytest
+
+from tests.tidy.documents import TOOLCHAIN_PAGES, lay_out, run_page
+
+PAGES = {page.stem: page for page in TOOLCHAIN_PAGES if page.exists()}
+
+
+@pytest.mark.parametrize("name", PAGES)
+def test_the_page_shows_the_real_output(name, tmp_path, monkeypatch):
+    lay_out(tmp_path, PAGES[name])
+    monkeypatch.chdir(tmp_path)
+
+    assert run_page(PAGES[name], tmp_path) > 0
