@@ -53,12 +53,13 @@ fn record(panic: &PanicHookInfo) {
     PANICS.with_borrow_mut(|all| all.push(Failure { error: format!("panic: {}", text.unwrap_or("no text")), stack }));
 }
 
-/// Returns the place of a panic, and then a line for each call that led there. Only debug information gives their places.
+/// Returns a line `FILE:LINE in FUNCTION` for the `place` of a panic, and for each call that has debug information.
+/// If none has, it returns the place and the names of all functions.
 fn stack(place: String, trace: &str) -> String {
     let mut frames: Vec<(&str, Option<&str>)> = Vec::new();
     for line in trace.lines().map(str::trim_start) {
         match (line.strip_prefix("at "), frames.last_mut()) {
-            (Some(at), Some(frame)) => frame.1 = at.trim_start_matches("./").rsplit_once(':').map(|(line, _)| line),
+            (Some(at), Some(frame)) => frame.1 = at.rsplit_once(':').map(|(line, _)| line),
             _ => frames.push((line.split_once(": ").map_or(line, |(_, function)| function), None)),
         }
     }
@@ -73,10 +74,14 @@ fn stack(place: String, trace: &str) -> String {
         })
         .take_while(|(function, _)| !function.contains("__rust_begin_short_backtrace"))
         .filter(|frame| !is_foreign(frame));
-    let mut lines: Vec<String> =
-        own.map(|(function, at)| at.map_or(function.into(), |at| format!("{at} in {function}"))).collect();
-    if !lines.first().is_some_and(|line| line.starts_with(&format!("{place} "))) {
-        lines.insert(0, place);
+    let own: Vec<_> = own.collect();
+    let absolute = |at: &str| std::path::absolute(at).map_or(at.into(), |path| path.display().to_string());
+    let mut lines: Vec<_> =
+        own.iter().filter_map(|(name, at)| Some(format!("{} in {name}", absolute((*at)?)))).collect();
+    match own.first() {
+        Some((_, Some(at))) if at.ends_with(&place) => {}
+        Some((name, _)) if !lines.is_empty() => lines.insert(0, format!("{place} in {name}")),
+        _ => lines = [place].into_iter().chain(own.iter().map(|(name, _)| name.to_string())).collect(),
     }
     lines.join("\n")
 }
@@ -89,21 +94,23 @@ mod tests {
    1: std::sys::backtrace::__rust_end_short_backtrace
              at /rustc/1/library/std/src/sys/backtrace.rs:182:18
    2: bank::withdraw
-             at ./src/bank.rs:7:5
+             at /bank/src/bank.rs:7:5
    3: <core::pin::Pin<P> as core::future::future::Future>::poll
    4: <bank::Bank as raftframe::Node>::handle
+             at /bank/src/main.rs:20:9
    5: raftframe::serve::answer
    6: bank::main";
+    const HANDLE: &str = "/bank/src/main.rs:20 in <bank::Bank as raftframe::Node>::handle";
 
     #[test]
     fn a_stack_has_a_line_for_each_frame_of_the_user() {
-        let stack = stack("src/bank.rs:7".into(), TRACE);
-
-        assert_eq!(stack, "src/bank.rs:7 in bank::withdraw\n<bank::Bank as raftframe::Node>::handle");
+        assert_eq!(stack("src/bank.rs:7".into(), TRACE), format!("/bank/src/bank.rs:7 in bank::withdraw\n{HANDLE}"));
     }
 
     #[test]
-    fn a_stack_begins_with_the_place_of_the_panic_if_no_frame_has_it() {
-        assert!(stack("src/inlined.rs:3".into(), TRACE).starts_with("src/inlined.rs:3\nsrc/bank.rs:7 in"));
+    fn a_panic_in_a_crate_without_debug_information_has_its_place() {
+        let trace = TRACE.replace("             at /bank/src/bank.rs:7:5\n", "");
+
+        assert_eq!(stack("/crate/lib.rs:3".into(), &trace), format!("/crate/lib.rs:3 in bank::withdraw\n{HANDLE}"));
     }
 }

@@ -31,6 +31,7 @@ mod life;
 mod scheduler;
 mod system;
 
+use std::cell::Cell;
 use std::io::{self, BufRead, Write};
 use std::panic::resume_unwind;
 use std::sync::mpsc::{self, Receiver, Sender};
@@ -107,7 +108,8 @@ impl Program {
 struct NodeThread {
     events: Sender<Value>,
     outcomes: Receiver<life::Outcome>,
-    state: Value,
+    /// The state after the last step, until the loop of the pipe takes it.
+    state: Cell<Value>,
     /// Is dropped after `events`, whose end lets the thread end.
     _thread: Joined,
 }
@@ -119,7 +121,7 @@ impl NodeThread {
         let (identity, (events, inbox), (outbox, outcomes)) = (Identity::new(start), mpsc::channel(), mpsc::channel());
         let thread = thread::Builder::new().stack_size(STACK_BYTES).spawn(|| life::run::<S>(identity, inbox, outbox));
         let thread = thread.expect("each node needs a thread; raise the limit on processes (ulimit -u)");
-        NodeThread { events, outcomes, state: Value::Null, _thread: Joined(Some(thread)) }
+        NodeThread { events, outcomes, state: Cell::default(), _thread: Joined(Some(thread)) }
     }
 }
 
@@ -135,12 +137,12 @@ impl Node for NodeThread {
         let Some((own, state)) = outcome.unwrap_or_else(|failure| resume_unwind(Box::new(failure))) else {
             return false;
         };
-        (*step, self.state) = (Step { is_quiet: step.is_quiet, ..own }, state);
+        (*step, self.state) = (Step { is_quiet: step.is_quiet, ..own }, state.into());
         true
     }
 
     fn state(&self) -> Value {
-        self.state.clone()
+        self.state.take()
     }
 }
 
