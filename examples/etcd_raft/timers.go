@@ -7,7 +7,8 @@ const electionTicks = 1000
 
 // wait lets time pass, and then fires the timers that are due. The library's random timeout is set to its least value.
 func (s *Server) wait(ticks int) {
-	*privateAs[int](s.node, "raft", "randomizedElectionTimeout") = electionTicks
+	timeout := privateAs[int](s.node, "raft", "randomizedElectionTimeout")
+	*timeout = min(*timeout, electionTicks)
 	*s.elapsed() += ticks - 1
 	s.node.Tick()
 }
