@@ -8,7 +8,7 @@ Rules make the mutants: a comparison flipped, its bound moved (< for <=), one ad
 one condition of several dropped, a statement dropped. A check kills a mutant if it fails with it, and passes without.
 The suite and the search run examples/etcd_raft, with the library's own stale read mended.
 
-`survivors.txt` says which survivors break safety or recovery. It is model-labelled.
+`labels.txt` says which of the first 200 mutants do harm. It is model-labelled.
 """
 
 from __future__ import annotations
@@ -21,18 +21,18 @@ from pathlib import Path
 
 from attrs import frozen
 
-from benchmarks.etcd_mutants.checks import Judge, Result, library_checks, search_checks, suite_checks
-from benchmarks.etcd_mutants.mutants import HERE, Mutant, draw, prepare
+from benchmarks.etcd_mutants.checks import CheckResult, CheckRunner, library_checks, search_checks, suite_checks
+from benchmarks.etcd_mutants.mutants import HERE, Mutation, draw, prepare
 from checker import UsageError, build_program
 from checker.errors import did_you_mean
 
 
 @frozen
-class Row:
+class MutantRow:
     """The failure with which each method has killed a mutant, or None. It lacks a method that was not tried."""
 
-    mutant: Mutant
-    kills: Mapping[str, Result | None]
+    mutant: Mutation
+    kills: Mapping[str, CheckResult | None]
 
     @property
     def survives(self) -> bool:
@@ -41,13 +41,13 @@ class Row:
 
 
 def read_labels(text: str) -> dict[str, str]:
-    """Return `harmful` or `harmless` for the name of each mutant in the *text* of `survivors.txt`."""
+    """Return `harmful` or `harmless` for the name of each mutant in the *text* of `labels.txt`."""
     rows = (line.split(" | ") for line in text.splitlines() if line and not line.startswith("#"))
     return {name: label for name, label, _reason in rows}
 
 
-def summary(rows: Sequence[Row], labels: Mapping[str, str]) -> Iterator[str]:
-    """Yield the lines with the counts. A survivor without a label counts as harmful."""
+def summary(rows: Sequence[MutantRow], labels: Mapping[str, str]) -> Iterator[str]:
+    """Yield the lines with the counts. A mutant without a label counts as harmful."""
     for method, title in ("suite", "the suite"), ("search", "the search"), ("tests", "the library's tests"):
         tried = [row.kills[method] for row in rows if method in row.kills]
         which = " that the suite has left" if len(tried) < len(rows) else ""
@@ -56,20 +56,20 @@ def summary(rows: Sequence[Row], labels: Mapping[str, str]) -> Iterator[str]:
     killed = len(rows) - left.total()
     yield f"killed by the suite or the search: {killed} of {len(rows)}"
     yield f"survivors (model-labelled): {', '.join(f'{n} {label}' for label, n in sorted(left.items())) or 'none'}"
-    harmful = [row for row in rows if not row.survives or labels.get(row.mutant.name) != "harmless"]
-    by_tests = sum(bool(row.kills["tests"]) for row in harmful)
-    yield f"without the harmless survivors: suite and search kill {killed} of {len(harmful)}, the tests {by_tests}"
+    harmful = [row for row in rows if labels.get(row.mutant.name) != "harmless"]
+    found, by_tests = sum(not row.survives for row in harmful), sum(bool(row.kills["tests"]) for row in harmful)
+    yield f"without the harmless ones: suite and search kill {found} of {len(harmful)}, the library's tests {by_tests}"
 
 
-def _print_row(row: Row, label: str, files: int) -> None:
+def _print_row(row: MutantRow, label: str, files: int) -> None:
     code = " ".join(row.mutant.code.split())[:70]
     print(f"{'SURVIVES' if row.survives else 'killed':8} {row.mutant.name} in {row.mutant.function}: {code}")
     kills = [f"{kill.check.partition('@')[0]} ({kill.failure[:70]})" for kill in row.kills.values() if kill]
-    notes = [f"{files} files reach it", label] if row.survives else []
+    notes = [label, f"{files} files reach it" if row.survives else ""]
     print(f"{'':8} {'; '.join(filter(None, [*notes, *kills]))}")
 
 
-def _chosen(mutants: Sequence[Mutant], given: argparse.Namespace) -> list[Mutant]:
+def _chosen(mutants: Sequence[Mutation], given: argparse.Namespace) -> list[Mutation]:
     known = [one.name for one in mutants]
     for name in {*given.names} - {*known}:
         raise UsageError(f"no mutant is called {name!r}; {did_you_mean(name, known)}")
@@ -79,20 +79,22 @@ def _chosen(mutants: Sequence[Mutant], given: argparse.Namespace) -> list[Mutant
 
 def _measure(folder: Path, given: argparse.Namespace) -> None:
     mutants, system = prepare(folder), f"{folder}/example/adapter.py:raft"
-    chosen, labels = _chosen(mutants, given), read_labels((HERE / "survivors.txt").read_text())
-    judge = Judge(folder / f"{build_program(folder / 'example').name}.jsonl", given.workers)  # named by its contents
+    chosen, labels = _chosen(mutants, given), read_labels((HERE / "labels.txt").read_text())
+    runner = CheckRunner(
+        folder / f"{build_program(folder / 'example').name}.jsonl", given.workers
+    )  # named by its contents
     suite, search, tests = suite_checks(system), search_checks(system, given.runs), library_checks(folder)
     print(f"{len(chosen)} of {len(mutants)} mutants, {len(suite)} files, a search of {given.runs} runs", flush=True)
-    for result in judge.baseline([*suite, *search, *tests]):
+    for result in runner.baseline([*suite, *search, *tests]):
         if result.failure:
             print(f"left out, because it fails without a mutant: {result.check} ({result.failure})")
     numbers = [one.number for one in chosen]
-    kills = {"suite": judge.kills(numbers, suite)}
-    kills["search"] = judge.kills([one for one in numbers if given.search_all or not kills["suite"][one]], search)
-    kills["tests"] = judge.kills(numbers, tests)
-    rows = [Row(one, {name: of[one.number] for name, of in kills.items() if one.number in of}) for one in chosen]
+    kills = {"suite": runner.kills(numbers, suite)}
+    kills["search"] = runner.kills([one for one in numbers if given.search_all or not kills["suite"][one]], search)
+    kills["tests"] = runner.kills(numbers, tests)
+    rows = [MutantRow(one, {name: of[one.number] for name, of in kills.items() if one.number in of}) for one in chosen]
     for row in rows:
-        _print_row(row, labels.get(row.mutant.name, ""), len(judge.reaching(row.mutant.number, suite)))
+        _print_row(row, labels.get(row.mutant.name, ""), len(runner.reaching(row.mutant.number, suite)))
     print("\n".join(summary(rows, labels)))
 
 

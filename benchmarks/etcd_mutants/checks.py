@@ -35,7 +35,7 @@ TESTS_PROCESSOR_S: Final = 5  # the tests of a package take a tenth of that
 
 
 @frozen
-class Check:
+class KillCheck:
     """`run` returns the reason for a failure, or an empty text. If the check changes, so does its `name`."""
 
     name: str
@@ -43,7 +43,7 @@ class Check:
 
 
 @frozen
-class Result:
+class CheckResult:
     """The result of a check. Without a mutant, `reached` has the mutants that would have changed something."""
 
     mutant: int
@@ -53,7 +53,7 @@ class Result:
     reached: Sequence[int]
 
 
-def suite_checks(system: str) -> list[Check]:
+def suite_checks(system: str) -> list[KillCheck]:
     """Return a check for each file of the portable suite."""
 
     def run(file: Path) -> str:
@@ -65,10 +65,10 @@ def suite_checks(system: str) -> list[Check]:
     files = [file for file in sorted(FOLDER.rglob("*.scenario")) if file.parent.name != "lib"]
     run_file(files[0])  # on the built-in Raft, so that each forked process finds the modules and the grammar loaded
     names = (f"{file.parent.name}/{file.stem}@{hashlib.sha256(file.read_bytes()).hexdigest()[:6]}" for file in files)
-    return [Check(name, partial(run, file)) for name, file in zip(names, files, strict=True)]
+    return [KillCheck(name, partial(run, file)) for name, file in zip(names, files, strict=True)]
 
 
-def search_checks(system: str, runs: int) -> list[Check]:
+def search_checks(system: str, runs: int) -> list[KillCheck]:
     """Return the search without bounds. It takes a number of *runs*, so its result depends on no clock."""
 
     def run() -> str:
@@ -78,10 +78,10 @@ def search_checks(system: str, runs: int) -> list[Check]:
         report = check(raft, properties=raft.properties, network=raft.network, strategy=Unbounded(runs=runs))
         return next((violation.property for violation in report.violations), "")
 
-    return [Check(f"search@{runs}", run)] if runs else []
+    return [KillCheck(f"search@{runs}", run)] if runs else []
 
 
-def library_checks(folder: Path) -> list[Check]:
+def library_checks(folder: Path) -> list[KillCheck]:
     """Return a check for the tests of each package. Some depend on the clock, so they must fail twice."""
 
     def run(program: Path) -> str:
@@ -100,41 +100,41 @@ def library_checks(folder: Path) -> list[Check]:
         failed = re.search(rb"--- FAIL: (\w+)", done.stdout)
         return failed[1].decode() if failed else "a panic or no end"
 
-    return [Check(program.name, partial(run, program)) for program in sorted((folder / "tests").iterdir())]
+    return [KillCheck(program.name, partial(run, program)) for program in sorted((folder / "tests").iterdir())]
 
 
-class Judge:
+class CheckRunner:
     """Runs checks on mutants, in *workers* processes. The file *path* keeps the results, so no check runs twice."""
 
     def __init__(self, path: Path, workers: int = 1) -> None:
         self._path, self._workers = path, workers
-        self._results: dict[tuple[int, str], Result] = {}
+        self._results: dict[tuple[int, str], CheckResult] = {}
         self._bytes_read = 0
         self._read()
 
-    def baseline(self, checks: Sequence[Check]) -> list[Result]:
+    def baseline(self, checks: Sequence[KillCheck]) -> list[CheckResult]:
         """Return the results without a mutant. Each check has a process, because a process remembers its steps."""
         self._run((NO_MUTANT, [one]) for one in checks)
         return [self._results[NO_MUTANT, one.name] for one in checks]
 
-    def reaching(self, mutant: int, checks: Sequence[Check]) -> list[Check]:
+    def reaching(self, mutant: int, checks: Sequence[KillCheck]) -> list[KillCheck]:
         """Return those *checks* that reach *mutant*, and pass without it. The likeliest killer is the first."""
         kills = Counter(result.check for result in self._results.values() if result.failure)
         pairs = [(one, self._results[NO_MUTANT, one.name]) for one in checks]
         fit = [(one, result) for one, result in pairs if not result.failure and mutant in result.reached]
         return [one for one, result in sorted(fit, key=lambda pair: (-kills[pair[0].name], pair[1].seconds))]
 
-    def kills(self, mutants: Sequence[int], checks: Sequence[Check]) -> dict[int, Result | None]:
+    def kills(self, mutants: Sequence[int], checks: Sequence[KillCheck]) -> dict[int, CheckResult | None]:
         """Return the failure that each mutant causes, or None if it survives."""
         self.baseline(checks)
         self._run((one, self.reaching(one, checks)) for one in mutants if not self._failure(one, checks))
         return {one: self._failure(one, checks) for one in mutants}
 
-    def _failure(self, mutant: int, checks: Sequence[Check]) -> Result | None:
+    def _failure(self, mutant: int, checks: Sequence[KillCheck]) -> CheckResult | None:
         results = (self._results.get((mutant, one.name)) for one in checks)
         return next((result for result in results if result and result.failure), None)
 
-    def _run(self, jobs: Iterable[tuple[int, Sequence[Check]]]) -> None:
+    def _run(self, jobs: Iterable[tuple[int, Sequence[KillCheck]]]) -> None:
         running: list[BaseProcess] = []
         for mutant, checks in jobs:
             if missing := [one for one in checks if (mutant, one.name) not in self._results]:
@@ -155,7 +155,7 @@ class Judge:
         self._read()
         return running
 
-    def _work(self, mutant: int, checks: Sequence[Check]) -> None:
+    def _work(self, mutant: int, checks: Sequence[KillCheck]) -> None:
         """Run *checks* up to the first failure, in a process of their own."""
         resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, MEMORY_BYTES))
         resource.setrlimit(resource.RLIMIT_CPU, (PROCESSOR_S, PROCESSOR_S))
@@ -169,7 +169,7 @@ class Judge:
                 failure = str(error).partition("\n")[0]
             reached = sorted({*map(int, record.read_text().split())}) if record.exists() else []
             record.unlink(missing_ok=True)
-            result = Result(mutant, one.name, failure, round(time.process_time() - begin_s, 3), reached)
+            result = CheckResult(mutant, one.name, failure, round(time.process_time() - begin_s, 3), reached)
             with self._path.open("a") as file:
                 file.write(json.dumps(asdict(result)) + "\n")
             if failure:
@@ -179,6 +179,6 @@ class Judge:
         with self._path.open("ab+") as file:
             file.seek(self._bytes_read)
             for line in takewhile(lambda line: line.endswith(b"\n"), file):  # a worker may be writing the last one
-                result = Result(**json.loads(line))
+                result = CheckResult(**json.loads(line))
                 self._results[result.mutant, result.check] = result
                 self._bytes_read += len(line)

@@ -28,7 +28,7 @@ _MEND: Final = _FORGETS_READ + " if mutation.IsMended { break }"
 
 
 @frozen(kw_only=True)
-class Mutant:
+class Mutation:
     """A change of `code`, which begins at the byte `start` of its file. Its switch is `before` and `after` it."""
 
     number: int
@@ -51,7 +51,7 @@ class Mutant:
         return self.start + len(self.code.encode())
 
 
-def instrument(source: bytes, mutants: Iterable[Mutant]) -> bytes:
+def instrument(source: bytes, mutants: Iterable[Mutation]) -> bytes:
     """Return *source* with the switch of each mutant. Switches nest like their code, and lines keep their numbers."""
     nested = sorted(mutants, key=lambda one: (one.start, -one.end, one.rule != "statement dropped"))
     insertions = [(one.start, 1, depth, one.before, one.number) for depth, one in enumerate(nested)]
@@ -62,13 +62,13 @@ def instrument(source: bytes, mutants: Iterable[Mutant]) -> bytes:
     return source[:end] + f'; import "{MODULE}/mutation"'.encode() + source[end:]
 
 
-def draw(mutants: Sequence[Mutant], *, seed: int, skip: int, count: int) -> list[Mutant]:
+def draw(mutants: Sequence[Mutation], *, seed: int, skip: int, count: int) -> list[Mutation]:
     """Return *count* of *mutants* in the order of the source. Another draw that does not *skip* as many shares none."""
     shuffled = Random(seed).sample(mutants, len(mutants))
     return sorted(shuffled[skip : skip + count], key=lambda one: one.number)
 
 
-def prepare(folder: Path) -> list[Mutant]:
+def prepare(folder: Path) -> list[Mutation]:
     """Put the changed `library`, its `tests` and an `example` that uses it into *folder*. Return all mutants."""
     library, example, original = folder / "library", folder / "example", ROOT / "examples" / "etcd_raft"
     shutil.rmtree(example, ignore_errors=True)
@@ -81,7 +81,7 @@ def prepare(folder: Path) -> list[Mutant]:
     shutil.copytree(HERE / "mutation", library / "mutation", dirs_exist_ok=True)
     run_tool(HERE, "go", "build", "-buildvcs=false", "-o", folder / "sites", "./sites")
     lines = run_tool(library, folder / "sites", *FILES).splitlines()
-    mutants = [Mutant(number=number, **json.loads(line)) for number, line in enumerate(lines, 1)]
+    mutants = [Mutation(number=number, **json.loads(line)) for number, line in enumerate(lines, 1)]
     for name in FILES:
         text = instrument((library / name).read_bytes(), (one for one in mutants if one.place.startswith(f"{name}:")))
         (library / name).write_bytes(text.replace(_FORGETS_READ.encode(), _MEND.encode()) if "read_" in name else text)

@@ -5,16 +5,16 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from benchmarks.etcd_mutants.__main__ import Row, read_labels, summary
-from benchmarks.etcd_mutants.checks import Check, Judge, Result
-from benchmarks.etcd_mutants.mutants import HERE, Mutant, draw, instrument
+from benchmarks.etcd_mutants.__main__ import MutantRow, read_labels, summary
+from benchmarks.etcd_mutants.checks import CheckResult, CheckRunner, KillCheck
+from benchmarks.etcd_mutants.mutants import HERE, Mutation, draw, instrument
 
 SOURCE = "// §\npackage raft\n\nfunc f() {\n\tg(a < b)\n}\n".encode()
 
 
 def mutant(number, code="a", before="", after="", rule="comparison flipped"):
     where = {"place": f"raft.go:{number}", "function": "f", "start": SOURCE.index(code.encode())}
-    return Mutant(number=number, rule=rule, code=code, before=before, after=after, **where)
+    return Mutation(number=number, rule=rule, code=code, before=before, after=after, **where)
 
 
 def check(name, *, reaches, kills):
@@ -25,7 +25,7 @@ def check(name, *, reaches, kills):
             Path(os.environ["REACHED"]).write_text(" ".join(map(str, reaches)))
         return "broken" if int(os.environ["MUTANT"]) in kills else ""
 
-    return Check(name, run)
+    return KillCheck(name, run)
 
 
 def test_switches_nest_like_their_code_and_keep_the_lines():
@@ -57,37 +57,37 @@ def test_only_a_check_that_passes_without_the_mutant_and_reaches_it_kills(tmp_pa
         check("sound", reaches=[1, 2], kills=[1, 3]),
     ]
 
-    kills = Judge(tmp_path / "results", workers=2).kills([1, 2, 3], checks)
+    kills = CheckRunner(tmp_path / "results", workers=2).kills([1, 2, 3], checks)
 
     assert {number: kill and kill.check for number, kill in kills.items()} == {1: "sound", 2: None, 3: None}
 
 
-def test_a_second_judge_runs_only_new_checks(tmp_path):
-    Judge(tmp_path / "results").kills([1, 2], [check("old", reaches=[1, 2], kills=[])])
+def test_a_second_runner_runs_only_new_checks(tmp_path):
+    CheckRunner(tmp_path / "results").kills([1, 2], [check("old", reaches=[1, 2], kills=[])])
     checks = [check("old", reaches=[1, 2], kills=[1]), check("new", reaches=[1, 2], kills=[2])]
 
-    kills = Judge(tmp_path / "results").kills([1, 2], checks)
+    kills = CheckRunner(tmp_path / "results").kills([1, 2], checks)
 
     assert (kills[1], kills[2].check) == (None, "new")
 
 
 def test_a_check_whose_process_ends_is_no_kill(tmp_path, capsys):
     sound = check("ends", reaches=[1], kills=[])
-    ends = Check("ends", lambda: os._exit(9) if os.environ["MUTANT"] == "1" else sound.run())
+    ends = KillCheck("ends", lambda: os._exit(9) if os.environ["MUTANT"] == "1" else sound.run())
 
-    kills = Judge(tmp_path / "results").kills([1], [ends])
+    kills = CheckRunner(tmp_path / "results").kills([1], [ends])
 
     assert kills == {1: None}
     assert "mutant 1 ended with the code 9" in capsys.readouterr().out
 
 
 def test_a_survivor_without_a_label_counts_as_harmful():
-    kill = Result(1, "file", "broken", 0.0, [])
+    kill = CheckResult(1, "file", "broken", 0.0, [])
     rows = [
-        Row(mutant(1), {"suite": kill, "tests": kill}),
-        Row(mutant(2), {"suite": None, "search": kill, "tests": None}),
-        Row(mutant(3), {"suite": None, "search": None, "tests": kill}),
-        Row(mutant(4), {"suite": None, "search": None, "tests": None}),
+        MutantRow(mutant(1), {"suite": kill, "tests": kill}),
+        MutantRow(mutant(2), {"suite": None, "search": kill, "tests": None}),
+        MutantRow(mutant(3), {"suite": None, "search": None, "tests": kill}),
+        MutantRow(mutant(4), {"suite": None, "search": None, "tests": None}),
     ]
 
     lines = list(summary(rows, {mutant(3).name: "harmless"}))
@@ -98,9 +98,9 @@ def test_a_survivor_without_a_label_counts_as_harmful():
         "killed by the library's tests: 2 of 4",
         "killed by the suite or the search: 2 of 4",
         "survivors (model-labelled): 1 harmless, 1 without a label",
-        "without the harmless survivors: suite and search kill 2 of 3, the tests 1",
+        "without the harmless ones: suite and search kill 2 of 3, the library's tests 1",
     ]
 
 
 def test_each_label_is_one_that_the_summary_knows():
-    assert set(read_labels((HERE / "survivors.txt").read_text()).values()) <= {"harmful", "harmless"}
+    assert set(read_labels((HERE / "labels.txt").read_text()).values()) <= {"harmful", "harmless"}
