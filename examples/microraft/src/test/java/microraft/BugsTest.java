@@ -1,0 +1,107 @@
+package microraft;
+
+import static microraft.Cluster.sender;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.microraft.MembershipChangeMode;
+import io.microraft.model.message.AppendEntriesRequest;
+import io.microraft.model.message.PreVoteRequest;
+import io.microraft.model.message.VoteRequest;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.logging.Logger;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/** Each test passes while its bug is there. None uses raftframe. */
+class BugsTest {
+    private final List<Throwable> logged = new ArrayList<>();
+
+    @BeforeEach
+    void collectLoggedExceptions() {
+        Logger.getLogger("").getHandlers()[0].setFilter(record -> {
+            if (record.getThrown() != null) {
+                logged.add(record.getThrown());
+            }
+            return false;
+        });
+    }
+
+    /** Lets only this server ask for pre-votes, until it leads. */
+    private static void elect(Cluster cluster, String name) {
+        var network = cluster.arrives;
+        cluster.lose((to, message) -> message instanceof PreVoteRequest && !sender(message).equals(name));
+        assertTrue(cluster.runUntil(() -> cluster.leads(name)));
+        cluster.arrives = network;
+    }
+
+    private static void commit(Cluster cluster, String leader, String command, String follower) {
+        assertTrue(cluster.confirms(leader, command));
+        assertTrue(cluster.runUntil(() -> cluster.commands(follower).contains(command)));
+    }
+
+    private static void takeSnapshot(Cluster cluster, String name) {
+        var taken = cluster.node(name).takeSnapshot();
+        assertTrue(cluster.runUntil(taken::isDone) && !taken.isCompletedExceptionally());
+    }
+
+    @Test
+    void aConfirmedCommandIsLost() {
+        var cluster = new Cluster("a", "b", "c", "d");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "d");
+
+        // The leader is cut off, and begins a removal. d votes for b, but gets none of its entries.
+        cluster.connect("b", "c", "d");
+        cluster.lose((to, message) -> to.equals("d") && message instanceof AppendEntriesRequest);
+        cluster.node("a").changeMembership(new Cluster.Name("b"), MembershipChangeMode.REMOVE_MEMBER, 0);
+        elect(cluster, "b");
+        assertTrue(cluster.confirms("b", "y"), "two of four commit");
+        cluster.connect("a", "d");
+        elect(cluster, "a");
+        assertTrue(cluster.confirms("a", "z"), "two of three commit");
+
+        assertEquals(List.of("x", "y"), cluster.commands("b"));
+        assertEquals(List.of("x", "z"), cluster.commands("a"));
+    }
+
+    @Test
+    void twoOfThreeServersElectNobody() {
+        var cluster = new Cluster("a", "b", "c");
+        // c wins a pre-vote, is cut off, and stands again and again.
+        cluster.lose((to, message) -> message instanceof PreVoteRequest && !sender(message).equals("c"));
+        cluster.lose((to, message) -> message instanceof VoteRequest);
+        assertTrue(cluster.runUntil(() -> cluster.term("c") > 0));
+        cluster.connect("a", "b");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "b");
+        assertTrue(cluster.runUntil(() -> cluster.term("c") >= cluster.term("a") + 2));
+
+        // b has the newer log. c has the later term, which its refusals do not bring to b.
+        cluster.start("c");
+        cluster.connect("b", "c");
+
+        assertFalse(cluster.runUntil(() -> cluster.leads("b") || cluster.leads("c")));
+        assertEquals(List.of(), logged);
+    }
+
+    @Test
+    void aLeaderWithTwoCloseSnapshotsNeverRepairsAFollower() {
+        var cluster = new Cluster("a", "b", "c");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "c");
+        cluster.connect("a", "b");
+        commit(cluster, "a", "y", "b");
+        takeSnapshot(cluster, "b");
+        cluster.start("b"); // Its log now begins behind the snapshot.
+        commit(cluster, "a", "z", "b");
+        takeSnapshot(cluster, "b"); // This one keeps the last entries, although they are gone.
+        cluster.connect("b", "c");
+        elect(cluster, "b");
+
+        assertFalse(cluster.runUntil(() -> cluster.commands("c").contains("z")));
+        assertTrue(logged.get(0) instanceof NullPointerException);
+    }
+}
