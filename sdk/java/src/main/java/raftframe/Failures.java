@@ -36,7 +36,7 @@ final class Failures {
     /** Returns the user's frames, the innermost first. */
     static String stack(StackTraceElement[] frames) {
         return Arrays.stream(frames)
-                .takeWhile(frame -> !frame.getClassName().equals(Pipe.class.getName()))
+                .takeWhile(frame -> !isBottom(frame))
                 .filter(frame ->
                         frame.getModuleName() == null || !frame.getModuleName().startsWith("java."))
                 .filter(frame -> !frame.getClassName().startsWith(LIBRARY))
@@ -45,6 +45,14 @@ final class Failures {
                 .map(frame -> "%s:%d in %s.%s"
                         .formatted(fileOf(frame), frame.getLineNumber(), frame.getClassName(), frame.getMethodName()))
                 .collect(Collectors.joining("\n"));
+    }
+
+    /** Checks whether the frame begins an event or a task. The stack below a task depends on the thread it has got. */
+    private static boolean isBottom(StackTraceElement frame) {
+        String owner = frame.getClassName();
+        return owner.equals(Pipe.class.getName())
+                || (owner.equals(Scheduler.class.getName())
+                        && frame.getMethodName().equals("runBody"));
     }
 
     /** Returns the path of a file of the project, whose lines a report can then show, or else its name. */
