@@ -79,7 +79,8 @@ class PipeState:
     def __reduce__(self) -> Any:
         if self.unsent is not None:
             return PipeSystem.initial, (self.system, self.actor)
-        return _restore_state, (self.system, self.actor, self.text, ",".join(self.first or ()), self.details)
+        history, digest = ",".join(self.first or ()), self.first.digest if self.first else b""
+        return _restore_state, (self.system, self.actor, self.text, history, self.details, digest)
 
     def __repr__(self) -> str:
         return self.text
@@ -412,8 +413,11 @@ def _restore_system(
     return system
 
 
-def _restore_state(system: PipeSystem, actor: ActorId, text: str, history: str, details: str = "") -> PipeState:
-    return system.state(actor, text, history, details)
+def _restore_state(
+    system: PipeSystem, actor: ActorId, text: str, history: str, details: str = "", digest: bytes = b""
+) -> PipeState:
+    """Return a pickled state. The *digest* finds a known one of a `partial` program without reading its history."""
+    return system._states.get((actor, digest)) or system.state(actor, text, history, details)
 
 
 def _state(step: Step) -> PipeState:

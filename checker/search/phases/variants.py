@@ -53,11 +53,8 @@ class VariationChoices(NamedTuple):
 
     def places(self, variation: Variation) -> list[tuple[str, int]]:
         """Return each setting with the place of the value that it has in *variation*."""
-        chosen = {name: repr(value) for name, value in variation.settings}  # 1 is not True
-        return [
-            (name, [*map(repr, values)].index(chosen[name]) if name in chosen else 0)
-            for name, values in self.settings.items()
-        ]
+        chosen = dict(variation.settings)
+        return [(name, _place(chosen[name], values) if name in chosen else 0) for name, values in self.settings.items()]
 
     def never_drawn(self, places: Collection[tuple[str, int]]) -> tuple[str, ...]:
         """Return `name=value` for each value that *places* lack. A range such as the seeds is only a sample anyway."""
@@ -65,6 +62,11 @@ class VariationChoices(NamedTuple):
         return tuple(
             f"{name}={one}" for name, values in listed for at, one in enumerate(values) if (name, at) not in places
         )
+
+
+def _place(value: Any, values: Sequence[Any]) -> int:
+    """Return the place of *value*, where 1 is not True. A range may have millions of seeds, and is not gone through."""
+    return values.index(value) if isinstance(values, range) else [*map(repr, values)].index(repr(value))
 
 
 @frozen(kw_only=True)

@@ -20,6 +20,9 @@ func (n *Node) Write(commit func()) {
 	scheduler.WithoutSwitches(commit)
 }
 
+// IsWriting reports whether a goroutine waits for the disk.
+func (n *Node) IsWriting() bool { return len(n.writes) > 0 }
+
 // ReadFile returns the content of a file, synced or not. It returns nil if there is no such file.
 func (n *Node) ReadFile(name string) []byte { return slices.Clone(n.file(name).current) }
 

@@ -21,12 +21,12 @@ type Node struct {
 		Order    string `json:"order"`
 		SlowDisk bool   `json:"slow_disk"`
 	}
-	life    int
-	service Service
-	files   map[string]*file
-	serials map[string]int // the number of calls to each peer
-	seen    map[occasion]uint64
-	panic   *shared.Panic // the first one
+	life, steps int
+	service     Service
+	files       map[string]*file
+	serials     map[string]int // the number of calls to each peer
+	seen        map[occasion]uint64
+	panic       *shared.Panic // the first one
 
 	// These wait across steps, the oldest first.
 	calls  []*call
@@ -106,6 +106,9 @@ func Send[T any](n *Node, channel chan<- T, value T) {
 		runtime.Goexit()
 	}
 }
+
+// Steps returns the number of steps that this life has finished.
+func (n *Node) Steps() int { return n.steps }
 
 // HasPaused reports whether a goroutine is paused. Fields that no mutex guards may then disagree with each other.
 func (n *Node) HasPaused() bool { return len(n.paused) > 0 }
@@ -187,7 +190,8 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 	n.run(func() {
 		scheduler.BeginStep(uint64(n.Seed)<<32 ^ kind*0x9e3779b1 ^ uint64(n.life)<<20 ^ n.seen[now])
 		// A pause in every step would let nothing happen. Steps have few switch points or many, so the scale is drawn.
-		if n.untilPause = 0; n.settings.Order == "paused" && event.Name != "start" && scheduler.Draw(3) == 0 {
+		// A start has none, since it may wait for its goroutines.
+		if n.untilPause = 0; n.settings.Order == "paused" && n.service != nil && scheduler.Draw(3) == 0 {
 			n.untilPause = 1 + scheduler.Draw(2<<scheduler.Draw(5))
 		}
 		possible = react()
@@ -198,6 +202,7 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 	})
 	if possible {
 		n.seen[now]++
+		n.steps++
 	}
 	for _, sent := range n.sends {
 		step.Send(sent.to, sent.message)

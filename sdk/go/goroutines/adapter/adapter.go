@@ -11,6 +11,7 @@ import (
 	"maps"
 	"raftframe"
 	"raftframe/goroutines"
+	"raftframe/internal/shared"
 	"slices"
 	"strconv"
 	"time"
@@ -26,6 +27,8 @@ type Program struct {
 	// These are the longest waits until a follower stands, until a leader has called all peers, and until a leader
 	// steps down or gives a transfer up. Lease is 0 if a leader never checks its quorum.
 	Election, Heartbeat, Lease, Transfer time.Duration
+	// WaitsForDisk says that no election begins while a write is pending. A search then saves the tries.
+	WaitsForDisk bool
 }
 
 // Server is one life of a server. Only Serve and Command have a goroutine of their own, and may block.
@@ -95,7 +98,10 @@ type Node struct {
 	campaigns    int     // its requests for votes and pre-votes
 	lastCampaign Request // the last of them
 	transfers    int     // those that are not over
-	shown        View
+	stalledAt    int     // the number of steps after the last timeout in vain
+	view         View    // at the end of the last step
+	termBefore   uint64  // its last term in another role than Candidate
+	shownVersion int
 }
 
 // Main is [goroutines.Main] for a Raft. It adds two settings, unless the program has them. With "patience", a call
@@ -154,10 +160,13 @@ func (s service) Serve(from, method string, args json.RawMessage) (any, error) {
 func (s service) Stop() { s.server.Stop() }
 
 func (s service) Handle(event raftframe.Event) bool {
-	view := s.server.View()
+	view := s.view
 	switch leads := view.Role == "Leader"; {
-	case event.Name == "timeout" && !leads && (view.Members == nil && s.settings.Outsiders == 0 || slices.Contains(view.Members, s.Name())):
-		s.pass(s.program.Election, s.hasStood())
+	case event.Name == "timeout" && !leads && s.mayStand(view):
+		hasStood, began := s.hasStood(), time.Now()
+		if s.pass(s.program.Election, hasStood); !hasStood() && time.Since(began) >= s.program.Election {
+			s.stalledAt = s.Steps() + 1
+		}
 	case event.Name == "heartbeat" && leads:
 		s.pass(s.program.Heartbeat, func() bool {
 			return !slices.ContainsFunc(s.Nodes, func(to string) bool { return to != s.Name() && !s.HasSent(to) })
@@ -178,6 +187,13 @@ func (s service) Handle(event raftframe.Event) bool {
 		return leads && s.lead(event)
 	}
 	return true
+}
+
+// mayStand is false for a server without a vote, for one that the disk holds up, and right after a timeout in vain.
+func (n *Node) mayStand(view View) bool {
+	_, hasMembers := n.server.(Administrator)
+	isStalled := n.stalledAt == n.Steps() || n.program.WaitsForDisk && n.IsWriting()
+	return !isStalled && (!hasMembers || slices.Contains(view.Members, n.Name()))
 }
 
 func (n *Node) pass(duration time.Duration, enough func() bool) {
@@ -225,11 +241,29 @@ func (n *Node) lead(event raftframe.Event) bool {
 	return true
 }
 
-func (s service) Show(state *raftframe.State) {
-	view := s.server.View()
-	if view.Role == "Candidate" && !s.stands(view) {
+// Settle reads the server. A pause can come between the changes of two fields that belong together.
+func (s service) Settle() {
+	before, view := s.view, s.server.View()
+	if view.Role != "Candidate" {
+		s.termBefore = view.Term
+	} else if view.Term == s.termBefore || s.lastCampaign.Type == "PreVote" && s.lastCampaign.Term > view.Term {
 		view.Role = "PreCandidate"
 	}
+	if s.HasPaused() && view.Role == before.Role && view.Commit == before.Commit {
+		view.Members, view.Learners = before.Members, before.Learners // the old voters may have committed the change
+	}
+	if s.HasPaused() {
+		view.Applied, view.Data = before.Applied, before.Data // the application may be behind the index
+	} else if data, err := json.Marshal(view.Data); err != nil {
+		panic(err)
+	} else {
+		view.Data = shared.JSON(data)
+	}
+	s.view = view
+}
+
+func (s service) Show(state *raftframe.State) {
+	view := s.view
 	state.Set("role", view.Role)
 	state.Set("term", view.Term)
 	state.Set("vote", view.Vote)
@@ -237,14 +271,9 @@ func (s service) Show(state *raftframe.State) {
 	state.Set("snapshot", [2]uint64{view.SnapshotIndex, view.SnapshotTerm})
 	state.Set("members", view.Members)
 	state.Set("learners", view.Learners)
-	if s.HasPaused() { // the goroutine that applies entries may be between the index and the data
-		view.Applied, view.Data = 0, nil
-		state.Set("applied", nil)
-	} else {
-		state.Set("applied", view.Applied)
-	}
+	state.Set("applied", view.Applied)
 	state.Set("data", view.Data)
-	if state.Whole() || view.LogVersion == 0 || view.LogVersion != s.shown.LogVersion {
+	if state.Whole() || view.LogVersion == 0 || view.LogVersion != s.shownVersion {
 		log := [][2]any{}
 		for _, entry := range s.server.Log() {
 			if !utf8.ValidString(entry.Command) { // JSON would make different commands equal
@@ -254,15 +283,5 @@ func (s service) Show(state *raftframe.State) {
 		}
 		state.Set("log", log)
 	}
-	s.shown = view
-}
-
-// stands reports whether a candidate has begun the election of its term, and no round of pre-votes after it.
-func (n *Node) stands(view View) bool {
-	last := n.lastCampaign
-	if last.Type == "PreVote" && last.Term > view.Term {
-		return false
-	}
-	hasBegun := view.Vote == n.Name() || last.Type == "RequestVote" && last.Term == view.Term
-	return hasBegun || !n.HasPaused() // only a pause comes between the new role and the new term
+	s.shownVersion = view.LogVersion
 }
