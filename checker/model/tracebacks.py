@@ -61,6 +61,8 @@ def explain(error: BaseException) -> tuple[str, ...]:
             lines += _lines_of(_frames_of(one))
             with suppress(Exception):  # the text of a foreign exception
                 lines += [f"  {text}" for text in traceback.format_exception_only(one)[0].splitlines()[:1]]
+    if type(error).__module__.startswith("checker."):  # a deadlock has the stacks of its threads
+        lines += getattr(error, "details", ())
     if type(error) is AssertionError and frames:
         lines += _values_in_assert(frames)
     return tuple(lines)

@@ -71,6 +71,9 @@ class ObjectSystem:
     service's own code, or between "all" turns of the loop, and before all data of all connections. With
     "none", a step runs until all tasks wait for a message or a timer.
 
+    `make` and the events may start threads. One runs at a time. Other threads and events can come where a blocking call
+    returns and before a lock is taken; with *interleave* "lines" also before each line, and with "none" nowhere.
+
     The event `time_jump` spends the budget `time_jumps`: it advances the clock of a node.
 
     With *explore_random*, random numbers are chosen as by `node.choose`, and each is tried. Otherwise they are the
@@ -114,8 +117,8 @@ class ObjectSystem:
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
         self._timer_budget = timer_budget
         self._with_budget = {kind.name for kind in self._kinds if kind.budget} | ({TIMER} if timer_budget else set())
-        if interleave not in ("awaits", "all", "none"):
-            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all' or 'none'")
+        if interleave not in ("awaits", "all", "none", "lines"):
+            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all', 'none' or 'lines'")
         self._allows_time_jumps, self.takes_commands = False, on_command is not None
         self._program = UserProgram(
             make,
@@ -130,6 +133,7 @@ class ObjectSystem:
             explores_random=explore_random,
             timers_in_order=timers == "in order",
             interleave=interleave,
+            free_kinds=frozenset({*self._events, TIMER} - self._with_budget),
         )
         self._forget()
         self.callers = _modules_below(sys._getframe(1))  # one of them gives this object its name
@@ -137,6 +141,7 @@ class ObjectSystem:
     def _forget(self) -> None:
         """Forget all states, because the user's code was changed."""
         self._started_runner: ObjectRunner | None = None
+        self._made_with: object = None  # the nodes that were known to need threads when the initial states were made
         self._initial: dict[ActorId, NodeState] = {}
         self._states: dict[ActorId, dict[tuple[Any, ...], NodeState]] = {actor: {} for actor in self.actors}
         self.read_names: set[str] = set()
@@ -156,9 +161,7 @@ class ObjectSystem:
     @property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """Return the user's events, restarts, and what her code makes possible: timers, and messages at the start."""
-        for actor in self.actors:
-            with suppress(Exception):  # the search calls `initial` too, and reports it
-                self.initial(actor)
+        self._make_all()
         driver, budgets = self.runner.driver, {TIMER: self._timer_budget}
         start = [EventKind(START)] if driver.sends_at_start else []
         waiting = [EventKind(kind, budgets.get(kind), is_expected=False) for kind in driver.runtime.kinds]
@@ -177,8 +180,22 @@ class ObjectSystem:
 
     def initial(self, actor: ActorId) -> NodeState:
         """Return the state in which *actor* begins: `make` has returned, and nothing has happened yet."""
+        self._make_all()
+        return self._made(actor)
+
+    def _make_all(self) -> None:
+        """Make the objects of all nodes, once. If one of them starts a thread, the others may need that runtime too."""
         if self._started_runner is not None and self._started_runner.control.is_outdated:
             self._forget()
+        driver = self.runner.driver
+        while self._made_with is not driver.threaded:
+            self._made_with, self._initial, driver.addresses.is_complete = driver.threaded, {}, False
+            for actor in self.actors:
+                self._states[actor].clear()
+                with suppress(Exception):  # `initial` makes it again, and raises
+                    self._made(actor)
+
+    def _made(self, actor: ActorId) -> NodeState:
         if actor not in self._initial:
             runner = self.runner
             self._judge.try_to_make(actor)

@@ -71,10 +71,9 @@ class Judge:
     def _ask(self, actor: ActorId, events: tuple[NodeEvent, ...]) -> Observation | None:
         if self._process is None:
             return None
+        request = actor, events, vars(self._runner.driver.addresses), self._runner.driver.threaded
         try:
-            answer = self._process.ask(
-                (actor, events, vars(self._runner.driver.addresses)), self._runner.control.imported
-            )
+            answer = self._process.ask(request, self._runner.control.imported)
         except fresh.NoAnswer as error:
             self.gaps.add(f"some steps were not replayed in a fresh process, because {error}")
             return None
@@ -102,7 +101,8 @@ def _observe_failure(error: BaseException | None) -> Observation:
 
 def _answer(runner: ObjectRunner, request: Any) -> Any:
     """Return the observation of a node after its events. This runs in the fresh process."""
-    actor, events, addresses = request
+    actor, events, addresses, threaded = request
+    runner.driver.use_threads(threaded)
     vars(runner.driver.addresses).update(addresses)
     try:
         return runner.replay(actor, events, partial(_observe, runner))

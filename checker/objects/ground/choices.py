@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import _random
 import itertools
+import math
+import random
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias, TypeVar
 
@@ -12,12 +14,15 @@ from attrs import frozen
 from checker.errors import UsageError
 from checker.model.description import describe, shorten
 from checker.model.live import Chooser
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event
 
 MAX_CHOICES: Final = 100  # in one step: a loop that chooses until it is content would never end
 MAX_TEXT: Final = 40  # characters of an option in a trace
-_draw: Final = _random.Random.random  # within a step, the method of `random.Random` gives the numbers of the node
+MAX_POINTS: Final = 16  # at which one step can hold a thread; the step that continues it has the next ones
+HOLD_RATE: Final = 1 / MAX_POINTS  # of a live node, at each point
+_HOLD_OR_GO: Final = -2  # in place of the number of options: there are two, if threads are to be held
 
 T = TypeVar("T")
 Taken: TypeAlias = tuple[tuple[int, int], ...]  # of each choice: the number of the option, and how many there were
@@ -54,7 +59,7 @@ def next_choice(event: Event, taken: Taken) -> Chosen | None:
     """Return *event* with the options that follow those *taken*, or None after the last ones."""
     while taken:
         *before, (number, count) = taken
-        if number + 1 < count:
+        if number + 1 < (abs(count) if PREEMPTION.is_on else count):
             return Chosen(event, (*(one for one, _ in before), number + 1))
         taken = tuple(before)
     return None
@@ -78,12 +83,13 @@ class Choices:
         self.taken: Taken = ()
         self.missed: int | None = None
         self._planned: tuple[int, ...] = ()
+        self._points: list[str] = []  # at which a thread could be held
         self.listing: tuple[list[str], int] | None = None  # the first names that were listed, and their chosen order
 
     def begin(self, event: NodeEvent) -> None:
         """Take the options that belong to *event*."""
         self.is_open, self.texts, self.taken = True, (), ()
-        self.listing = None
+        self.listing, self._points = None, []
         self._planned = event.options if isinstance(event, Chosen) else ()
 
     @property
@@ -98,7 +104,7 @@ class Choices:
         given = list(itertools.islice(options, MAX_OUTCOMES + 1))
         if not given:
             raise UsageError("node.choose() got no options: return False if the event is impossible now")
-        if len(given) > MAX_OUTCOMES or len(self.taken) >= MAX_CHOICES:
+        if len(given) > MAX_OUTCOMES or len(self.taken) - len(self._points) >= MAX_CHOICES:
             raise too_many_choices()
         texts = _distinct([shorten(describe(option).text, MAX_TEXT) for option in given])
         order = sorted(range(len(given)), key=texts.__getitem__)
@@ -106,6 +112,46 @@ class Choices:
         self.taken += ((number, len(given)),)
         self.texts += (texts[order[number]],)
         return given[order[number]]
+
+    def select(self, texts: list[str]) -> int:
+        """Return the place of one of *texts*, whose order is the same in every run."""
+        texts = _distinct(texts)
+        number = self._select(texts)
+        self.taken += ((number, len(texts)),)
+        self.texts += (texts[number],)
+        return number
+
+    @property
+    def can_hold(self) -> bool:
+        """Check whether `holds` has to be asked in this step."""
+        chooser = self.chooser
+        if isinstance(chooser, str):
+            return self.is_open and holds_thread(chooser)
+        return self.is_open and (chooser is None or PREEMPTION.is_on)
+
+    def holds(self, text_of: Callable[[], str]) -> bool:
+        """Return False, and True in another outcome of the step, whose choice is text_of(): a thread is held here."""
+        points, place, chooser = self._points, len(self.taken), self.chooser
+        if not self.is_open or len(points) >= MAX_POINTS or (points and place > len(points) and self._is_crowded()):
+            return False
+        if chooser is None and place >= len(self._planned):  # no later point is chosen, so no text is needed
+            points.append("")
+            self.taken += ((0, _HOLD_OR_GO),)
+            return False
+        points.append(text_of())
+        earlier = points.count(points[-1]) - 1
+        text = f"{points[-1]} #{earlier + 1}" if earlier else points[-1]
+        if isinstance(chooser, random.Random):
+            is_held = PREEMPTION.is_on and _draw(chooser) < HOLD_RATE
+        else:
+            is_held = self._select((None, text)) == 1
+        self.taken += ((int(is_held), _HOLD_OR_GO),)
+        self.texts += (text,) if is_held else ()
+        return is_held
+
+    def _is_crowded(self) -> bool:
+        """Check whether another point could give the step too many outcomes."""
+        return 2 * (len(self._points) + 1) * math.prod(count for _, count in self.taken if count > 0) > MAX_OUTCOMES
 
     def decide(self, text: str, is_sure: Callable[[], bool] | None = None) -> bool:
         """Return False, and True in another outcome of the step, which alone has *text* as its choice.
@@ -138,6 +184,11 @@ class Choices:
         self.taken = (*self.taken[:place], (0, 1), *self.taken[place + 1 :])
         if self.missed == place:
             self.missed = None
+
+
+def _draw(chooser: random.Random) -> float:
+    """Return the next number of *chooser*. Within a step, the method of `random.Random` gives those of the node."""
+    return _random.Random.random(chooser) if type(chooser) is random.Random else chooser.random()
 
 
 def too_many_choices() -> UsageError:

@@ -10,6 +10,7 @@ caller gets the original function.
 
 from __future__ import annotations
 
+import array
 import ctypes
 import gc
 import sys
@@ -19,7 +20,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache, partial
 from threading import get_ident
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
 
@@ -39,14 +40,25 @@ class Running:
     @property
     def is_here(self) -> bool:
         """Check whether the caller is part of a step."""
-        return self.thread == get_ident()
+        return self.thread == real_thread()
+
+
+class Change(NamedTuple):
+    """A change of a function or an attribute that can be made and undone at any time."""
+
+    make: Callable[[], object]
+    undo: Callable[[], object]
 
 
 RUNNING: Final = Running()
+_REPLACEMENTS: Final[dict[int, Function]] = {}  # by the address of the redirected function
 _ORIGINALS: Final[dict[int, tuple[Function, Function]]] = {}  # the redirected function and its original, by address
 _VARARGS_AND_KEYWORDS: Final = 3  # the flags of a C function that takes a tuple and a dict
 _TUPLE_HEADER, _TUPLE_ITEM = tuple.__basicsize__, tuple.__itemsize__
 _WORD: Final = ctypes.c_void_p
+_FLAGS_OFFSET: Final = object.__basicsize__ + 19 * ctypes.sizeof(_WORD)  # of `tp_flags` in a class
+_IS_IMMUTABLE: Final = 1 << 8
+_ABSENT: Final = object()
 
 
 def expect_cpython() -> None:
@@ -59,7 +71,7 @@ def expect_cpython() -> None:
 def outside() -> Iterator[None]:
     """Give the caller the real world, in the middle of a step."""
     thread = RUNNING.thread
-    is_here = thread == get_ident()
+    is_here = thread == real_thread()
     if is_here:
         RUNNING.thread = None
     try:
@@ -74,18 +86,64 @@ def original(function: Function) -> Function:
     return _ORIGINALS.get(id(function), (function, function))[1]
 
 
+def replacement_of(function: Function) -> Function | None:
+    """Return what steps call in place of *function*, or None if it is not redirected."""
+    return _REPLACEMENTS.get(id(function))
+
+
 def redirect(function: Any, replacement: Function) -> Function:
     """Make steps call *replacement* in place of *function*, which is written in C or in Python. Return the original.
 
     If *function* is redirected twice, the later replacement counts.
     """
     real = original(function)
-    if isinstance(function, types.BuiltinFunctionType):
-        real = _redirect_builtin(function, real, replacement)
-    else:
-        real = _redirect_python(function, real, replacement)
-    _ORIGINALS[id(function)] = function, real
+    if real is function:
+        real = _copy_of(function)
+    _in_place(function, _switch(real, replacement)).make()
+    if isinstance(function, types.FunctionType):
+        vars(function).setdefault("__wrapped__", real)  # for `inspect.signature`
+    _ORIGINALS[id(function)], _REPLACEMENTS[id(function)] = (function, real), replacement
     return real
+
+
+def change_of(owner: Any, name: str, wrap: Callable[[Function], Any]) -> Change:
+    """Return the change that puts wrap(function) in the place of a function of a class or a module."""
+    if not isinstance(owner, type):
+        return _in_place(getattr(owner, name), wrap(_copy_of(getattr(owner, name))))
+    before = vars(owner).get(name, _ABSENT)
+    return Change(partial(_set, owner, name, wrap(getattr(owner, name, None))), partial(_set, owner, name, before))
+
+
+def _set(kind: type, name: str, value: Any) -> None:
+    """Set or delete an attribute of a class, even if that is written in C."""
+    flags = ctypes.c_ulong.from_address(id(kind) + _FLAGS_OFFSET)
+    immutable = kind.__flags__ & _IS_IMMUTABLE
+    flags.value &= ~immutable
+    try:
+        if value is _ABSENT:
+            delattr(kind, name)
+        else:
+            setattr(kind, name, value)
+    finally:
+        flags.value |= immutable
+
+
+def _copy_of(function: Any) -> Function:
+    """Return a function that stays as *function* is now."""
+    if isinstance(function, types.FunctionType):
+        copy = types.FunctionType(
+            function.__code__, function.__globals__, None, function.__defaults__, function.__closure__
+        )
+        copy.__kwdefaults__ = function.__kwdefaults__
+        return copy
+    fields = _Builtin.from_address(id(function) + object.__basicsize__)
+    new = _c_function("PyCMethod_New", ctypes.py_object, _WORD, _WORD, _WORD, _WORD)
+    copied: Function = new(fields.definition, fields.owner, fields.module, None)
+    return copied
+
+
+def _in_place(function: Any, switch: Function) -> Change:
+    return (_change_python if isinstance(function, types.FunctionType) else _change_builtin)(function, switch)
 
 
 def redirect_method(kind: type, name: str, replacement: Function) -> Function:
@@ -95,18 +153,9 @@ def redirect_method(kind: type, name: str, replacement: Function) -> Function:
     return real
 
 
-def redirect_c_method(kind: type, name: str, replacement: Function) -> None:
-    """Redirect a method of a C class. *replacement* gets the original method first, and then the object."""
-    namespace = namespace_of(kind)
-    namespace[name] = _switch(namespace[name], partial(replacement, namespace[name]))
-    _c_function("PyType_Modified", None, ctypes.py_object)(kind)
-
-
 def redirect_class_method(kind: type, name: str, replacement: Function) -> None:
     """Redirect a class method of a C class. *replacement* gets the class first."""
-    namespace = namespace_of(kind)
-    namespace[name] = classmethod(_switch(namespace[name], replacement))
-    _c_function("PyType_Modified", None, ctypes.py_object)(kind)
+    _set(kind, name, classmethod(_switch(vars(kind)[name], replacement)))
 
 
 def namespace_of(kind: type) -> dict[str, Any]:
@@ -136,7 +185,7 @@ def rehash_tables() -> None:
 
 
 def _switch(real: Function, replacement: Function) -> Function:
-    running, thread = RUNNING, get_ident  # while Python ends, it clears the globals of modules
+    running, thread = RUNNING, real_thread  # while Python ends, it clears the globals of modules
 
     def switch(*given: Any, **named: Any) -> Any:
         if running.thread is not None and running.thread == thread():
@@ -144,6 +193,13 @@ def _switch(real: Function, replacement: Function) -> Function:
         return real(*given, **named)
 
     switch.__name__ = switch.__qualname__ = getattr(real, "__name__", "function")
+    return switch
+
+
+def rename(switch: Any, name: str) -> Any:
+    """Return *switch* with *name* and code of its own. A snapshot tells it apart by that, and does not look into it."""
+    switch.__name__ = switch.__qualname__ = name
+    switch.__code__, switch.IS_TOOL = switch.__code__.replace(co_name=name), True
     return switch
 
 
@@ -159,24 +215,20 @@ def outer({free}):
 """
 
 
-def _redirect_python(function: types.FunctionType, real: Function, replacement: Function) -> Function:
-    """Give *function* code that calls the switch. The code must have as many free variables as the old one."""
+def _change_python(function: Any, switch: Function) -> Change:
+    """Give *function* code that calls *switch*. The code must have as many free variables as the old one."""
     code = function.__code__
-    if real is function:
-        real = types.FunctionType(code, function.__globals__, None, function.__defaults__, function.__closure__)
-        real.__kwdefaults__ = function.__kwdefaults__
     space: dict[str, Any] = {}
     free = [f"_free{number}" for number in range(len(code.co_freevars))]
-    switch, filename = _switch(real, replacement), "<redirect>"
+    filename = "<redirect>"
     if "importlib._bootstrap" in code.co_filename:  # warnings skip frames of this file, to name the line that imports
         filename = code.co_filename
         switch.__code__ = switch.__code__.replace(co_filename=filename)
     exec(compile(_FORWARDER.format(free=", ".join(free)), filename, "exec"), space)
     forward = space["outer"](*free).__code__
     constants = tuple(switch if one == "target" else one for one in forward.co_consts)
-    function.__code__ = forward.replace(co_consts=constants, co_name=code.co_name, co_qualname=code.co_qualname)
-    vars(function).setdefault("__wrapped__", real)  # for `inspect.signature`
-    return real
+    new = forward.replace(co_consts=constants, co_name=code.co_name, co_qualname=code.co_qualname)
+    return Change(partial(setattr, function, "__code__", new), partial(setattr, function, "__code__", code))
 
 
 # --- functions that are written in C ----------------------------------------------------------------------------------
@@ -194,18 +246,15 @@ class _Builtin(ctypes.Structure):
     _fields_ = tuple((name, _WORD) for name in ("definition", "owner", "module", "weak_references", "vectorcall"))
 
 
-def _redirect_builtin(function: types.BuiltinFunctionType, real: Function, replacement: Function) -> Function:
-    """Make *function* call the switch.
+def _change_builtin(function: Any, switch: Function) -> Change:
+    """Make *function* call *switch*.
 
     CPython calls a C function as `call(owner, arguments, keywords)`. That is the signature of `PyObject_Call`, so the
     new definition has this as its code, and something callable as its owner. The owner is a module, because `repr` and
     pickle take a function with any other owner for a method.
     """
     fields = _Builtin.from_address(id(function) + object.__basicsize__)
-    if real is function:
-        copy = _c_function("PyCMethod_New", ctypes.py_object, _WORD, _WORD, _WORD, _WORD)
-        real = copy(fields.definition, fields.owner, fields.module, None)
-    methods = {"__call__": staticmethod(_switch(real, replacement))}
+    methods = {"__call__": staticmethod(switch)}
     owner = type("module", (types.ModuleType,), methods)(function.__module__ or "builtins")
     old = _Definition.from_address(fields.definition)
     definition = _Definition(
@@ -213,9 +262,13 @@ def _redirect_builtin(function: types.BuiltinFunctionType, real: Function, repla
     )
     for kept in (function, owner, definition):  # they must outlive this module when Python ends
         _c_function("Py_IncRef", None, ctypes.py_object)(kept)
-    new = _Builtin(ctypes.addressof(definition), id(owner), fields.module, fields.weak_references, None)
-    memoryview(fields).cast("B")[:] = bytes(new)  # in one go, since other threads may call the function
-    return real
+
+    def write(definition: int, owner: int, call: int | None) -> None:
+        new = _Builtin(definition, owner, fields.module, fields.weak_references, call)
+        memoryview(fields).cast("B")[:] = bytes(new)  # in one go, since other threads may call the function
+
+    before = fields.definition, fields.owner, fields.vectorcall
+    return Change(partial(write, ctypes.addressof(definition), id(owner), None), partial(write, *before))
 
 
 @cache
@@ -226,7 +279,10 @@ def _c_function(name: str, result: Any, *arguments: Any) -> Any:
 
 # --- other services of the C API --------------------------------------------------------------------------------------
 
+# Return the identity of the calling thread. Within a step, `get_ident` may give that of one of the node's threads.
+real_thread: Callable[[], int] = get_ident
 if sys.implementation.name == "cpython":
+    real_thread = _copy_of(get_ident)
     _read_memory: Final = _c_function("PyBytes_FromStringAndSize", ctypes.py_object, _WORD, ctypes.c_ssize_t)
     _raise_in: Final = _c_function("PyThreadState_SetAsyncExc", ctypes.c_int, ctypes.c_ulong, _WORD)
     set_handled_exception: Final = _c_function("PyErr_SetHandledException", None, ctypes.py_object)
@@ -236,6 +292,17 @@ def addresses_in(things: list[Any]) -> bytes:
     """Return the addresses of *things*. Comparing these is the fastest way to compare many objects by identity."""
     row = tuple(things)
     found: bytes = _read_memory(id(row) + _TUPLE_HEADER, len(row) * _TUPLE_ITEM)
+    return found
+
+
+def read_words(address: int, count: int) -> Any:
+    """Return *count* words of 64 bits from the memory at *address*."""
+    return memoryview(_read_memory(address, 8 * count)).cast("Q")
+
+
+def objects_at(addresses: list[int]) -> list[Any]:
+    """Return the objects at *addresses*. All of them must be alive."""
+    found: list[Any] = (ctypes.py_object * len(addresses)).from_buffer(array.array("Q", addresses))[:]
     return found
 
 

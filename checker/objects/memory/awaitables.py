@@ -102,6 +102,12 @@ def _read_settings(*names: str, can_change: bool = True) -> Callable[[Any], Cont
     return lambda thing: Contents(tuple([getattr(thing, name) for name in names]), can_change, has_attributes=False)
 
 
+def _read_pool(pool: Any) -> Contents:
+    """Read a pool of threads. Only in a node with threads does it have workers and a queue."""
+    workers = (len(pool._threads), pool._idle_semaphore, pool._work_queue) if pool._threads else ()
+    return Contents((pool._max_workers, pool._shutdown, *workers), has_attributes=False)
+
+
 def read_only_attributes(kind: type, *names: str) -> None:
     """Let the attributes *names* stand for all contents of an object of *kind*."""
     _FOREIGN[f"{kind.__module__}.{kind.__name__}"] = _read_settings(*names)
@@ -113,7 +119,9 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
         (tuple(table._addrs_rr), table._timestamps), has_attributes=False
     ),
     "builtins.getset_descriptor": _read_settings("__qualname__", can_change=False),
-    "concurrent.futures.thread.ThreadPoolExecutor": _read_settings("_max_workers", "_shutdown"),
+    "concurrent.futures.thread.ThreadPoolExecutor": _read_pool,
+    "_thread._ThreadHandle": _read_settings(can_change=False),
+    "_thread._local": lambda local: Contents((*vars(local).items(),), has_attributes=False),
     "concurrent.futures.process.ProcessPoolExecutor": _read_settings("_max_workers"),
     "frozenlist._frozenlist.FrozenList": lambda items: Contents((items.frozen, *items)),
     "multidict._multidict.MultiDict": _read_items,

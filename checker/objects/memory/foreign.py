@@ -18,7 +18,7 @@ from checker.objects.memory.awaitables import Contents
 from checker.objects.memory.holders import BASIC, CACHE, Holder, read_cache
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import identity
-from checker.objects.memory.restoring import depth_of, put_lock, put_rlock
+from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock
 from checker.objects.memory.saved_contents import OtherContents, Walk
 
 OF_NODE: Final = "_is_made_by_a_step"  # an attribute of a handler of `logging`
@@ -120,7 +120,7 @@ class ForeignObjects:
 
     def _lock(self, thing: Any) -> None:
         if not self._is_known(thing):
-            locked = thing.locked()
+            locked = is_locked(thing)
             self._others.append((put_lock, thing, locked))
             self._out += (_LOCK, int(locked))
 

@@ -15,10 +15,12 @@ import types
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
+from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.redirects import exchange_bodies
 
 Items = tuple[Any, ...]
 CACHE: Final = type(functools.cache(len))
+_QUEUE: Final = C_METHODS[queue.SimpleQueue]
 
 
 class Holder(NamedTuple):
@@ -85,17 +87,17 @@ def _write_array(numbers: array.array[Any], items: Items) -> None:
 
 
 def _read_queue(simple: queue.SimpleQueue[Any]) -> Items:
-    items = tuple([queue.SimpleQueue.get_nowait(simple) for _ in range(simple.qsize())])
+    items = tuple([_QUEUE["get_nowait"](simple) for _ in range(_QUEUE["qsize"](simple))])
     for item in items:
-        queue.SimpleQueue.put(simple, item)
+        _QUEUE["put"](simple, item)
     return items
 
 
 def _write_queue(simple: queue.SimpleQueue[Any], items: Items) -> None:
-    while simple.qsize():
-        queue.SimpleQueue.get_nowait(simple)
+    while _QUEUE["qsize"](simple):
+        _QUEUE["get_nowait"](simple)
     for item in items:
-        queue.SimpleQueue.put(simple, item)
+        _QUEUE["put"](simple, item)
 
 
 def _read_numbers(numbers: Any) -> Items:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import collections
 import contextvars
 import ctypes
+import dis
 import enum
 import functools
 import gc
@@ -27,6 +28,7 @@ from typing import Any, Final
 from attrs import define, evolve, frozen
 
 from checker.model.description import show
+from checker.model.real_types import codes_in
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.redirects import body_of, namespace_of
@@ -34,7 +36,7 @@ from checker.objects.ground.values import ATOMS
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import identity, is_python_class, is_value_class, slots_of
-from checker.objects.memory.restoring import depth_of, put_lock, put_rlock
+from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
 C_FUNCTION: Final[Any] = vars(ctypes)["_CFuncPtr"]
@@ -43,9 +45,10 @@ _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 # Objects of these packages are tools, not data: they keep records and caches that decide nothing.
 _TOOLS: Final = LIBRARIES | {"checker", "_pytest", "hypothesis", "numba", "typing", "unittest", "mock", "asyncio"}
 _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
+_STARTERS: Final = frozenset({"Thread", "Timer", "ThreadPoolExecutor"})
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
 _LOCKS: Final = {
-    type(threading.Lock()): Holder(lambda lock: (lock.locked(),), lambda lock, items: put_lock(lock, *items)),
+    type(threading.Lock()): Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
     type(threading.RLock()): Holder(lambda lock: (depth_of(lock),), lambda lock, items: put_rlock(lock, *items)),
 }
 
@@ -101,6 +104,7 @@ class PlaceFinder:
         self.foreign: set[str] = set()  # the packages at which the walk has stopped
         self.names: set[str] = set()  # that the code has
         self.has_finalizers = False
+        self.names_threads = False  # the user's own code reads a name that starts threads, or has such a subclass
         self._visited: dict[int, Any] = {}
         self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
@@ -229,6 +233,7 @@ class PlaceFinder:
         module = str(kind.__module__)
         source = sys.modules.get(module)
         file = getattr(source, "__file__", None) if module != "__main__" and source is not None else "<string>"
+        self.names_threads |= issubclass(kind, threading.Thread) and is_user_file(file)
         if not self.is_tracked(module, file) or getattr(kind, "IS_ENVIRONMENT", False):
             self.foreign.add("Timer" if kind is threading.Timer else module.partition(".")[0])
             return
@@ -282,6 +287,8 @@ class PlaceFinder:
             for value, way in self._waiting.pop(name, ()):
                 self._push(value, way)
         self.names |= names
+        if not _STARTERS.isdisjoint(names) and is_user_file(code.co_filename):
+            self.names_threads |= not _STARTERS.isdisjoint(_names_read_by(code))
 
     # --- data ---------------------------------------------------------------------------------------------------------
 
@@ -383,6 +390,13 @@ def _names_in(code: types.CodeType) -> Iterator[str]:
             yield from _names_in(constant)
         elif isinstance(constant, str) and constant.replace(".", "_").isidentifier():
             yield constant
+
+
+def _names_read_by(code: types.CodeType) -> Iterator[str]:
+    """Yield the variables and attributes that *code* reads. Those that it only replaces are left out."""
+    for step in (step for one in codes_in(code) for step in dis.get_instructions(one)):
+        if step.opname.startswith("LOAD_") and "CONST" not in step.opname:
+            yield step.argval
 
 
 def _read_iterator(iterator: Any) -> Items:

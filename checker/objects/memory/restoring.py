@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import _thread
 import collections
 import types
 from typing import Any, Final
 
+from checker.objects.ground.loans import C_METHODS
 from checker.objects.memory.paths import identity
 
+# Within a step, the methods of locks may be those of the node's threads, which keep their locks to themselves.
+_LOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[_thread.LockType])
+_RLOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[vars(_thread)["RLock"]])
+is_locked: Final = _LOCK.locked
 _PADDING: Final = [[one + 0.5 for one in range(size)] for size in (5, 20)]
 """Members that make the table of a small set grow to 32 and 128 places."""
 
@@ -76,10 +82,10 @@ def put_cell(target: types.CellType, contents: Any) -> None:
 
 def put_lock(target: Any, locked: bool) -> None:
     """Lock or release a lock."""
-    if target.locked() and not locked:
-        target.release()
+    if is_locked(target) and not locked:
+        _LOCK.release(target)
     elif locked:
-        target.acquire(blocking=False)
+        _LOCK.acquire(target, blocking=False)
 
 
 def depth_of(lock: Any) -> int:
@@ -90,7 +96,7 @@ def depth_of(lock: Any) -> int:
 def put_rlock(target: Any, depth: int) -> None:
     """Take or release such a lock, until it was taken *depth* times."""
     present = depth_of(target)
-    for _ in range(present - depth if target._is_owned() else 0):
-        target.release()
+    for _ in range(present - depth if _RLOCK._is_owned(target) else 0):
+        _RLOCK.release(target)
     for _ in range(depth - present):
-        target.acquire(blocking=False)
+        _RLOCK.acquire(target, blocking=False)

@@ -610,7 +610,7 @@ class Snapshotter(ForeignObjects):
         """
         known = self._functions.get(identity(thing))
         if known is None:
-            parts = thing.__defaults__, thing.__kwdefaults__, thing.__closure__
+            parts = () if hasattr(thing, "IS_TOOL") else (thing.__defaults__, thing.__kwdefaults__, thing.__closure__)
             if len(self._functions) >= MAX_KNOWN:
                 self._functions.clear()
             known = self._functions[identity(thing)] = thing, self._mark(thing.__code__), parts if any(parts) else ()

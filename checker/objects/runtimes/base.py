@@ -7,7 +7,7 @@ three run in the node's world. One runtime serves all nodes of a system, so it k
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from typing import Any, Final, Protocol
 
 from checker.objects.world.node import Node
@@ -32,11 +32,11 @@ class Runtime(Protocol):
     def start(self, node: Node, make: Action) -> Any:
         """Start a process, and return the object that *make* gives."""
 
-    def handle(self, node: Node, act: Action, name: str | None) -> Any:
+    def handle(self, node: Node, act: Action, name: str | None, sender: Hashable = None) -> Any:
         """Call *act*, and run the node until all of its code waits. Return False if *act* did.
 
         Raise the first exception that the code does not handle. *name* is that of the event. It is None for an
-        action of the sockets or of the runtime itself.
+        action of the sockets or of the runtime itself. *sender* is the peer from which the event comes.
         """
 
     def pending_events(self, node: Node) -> Mapping[str, Action]:

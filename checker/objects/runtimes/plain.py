@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import types
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from typing import Any
 
 from checker.errors import UsageError
@@ -21,7 +21,7 @@ class PlainRuntime:
         """Return the object that *make* gives."""
         return self.handle(node, make, "make")
 
-    def handle(self, node: Node, act: Action, name: str | None) -> Any:
+    def handle(self, node: Node, act: Action, name: str | None, sender: Hashable = None) -> Any:
         """Return what *act* returns. Raise UsageError for a coroutine, which nobody would run."""
         result = act()
         if type(result) is types.CoroutineType:

@@ -13,7 +13,6 @@ import io
 import mmap
 import pickle
 import sys
-import threading
 import types
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
@@ -23,13 +22,15 @@ from typing import Any, Final
 from checker.errors import UsageError, did_you_mean
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
-from checker.objects.ground.redirects import RUNNING, Function, original, outside, redirect
+from checker.objects.ground.loans import LENDER, Loan
+from checker.objects.ground.redirects import RUNNING, Function, original, outside, real_thread, redirect
 from checker.objects.memory import lifetimes
 from checker.objects.memory.holders import Holder
 from checker.objects.memory.places import C_FUNCTION, PlaceFinder, Way
 from checker.objects.memory.survey import Survey
 from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, Variables, is_same
 from checker.objects.world import boundary
+from checker.objects.world.clocks import timed_waits
 from checker.objects.world.file_maps import REAL_MAP
 from checker.objects.world.guard import GUARD, BlockingCallError, StepInterrupted, refuse
 from checker.objects.world.node import Node
@@ -37,7 +38,7 @@ from checker.objects.world.output import OUTPUT
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.refusals import REPLACE, refusal
 
-_ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio", "Timer"}
+_ASYNCHRONOUS: Final = LIBRARIES | {"asyncio", "_asyncio"}
 _FILE_METHODS: Final = ("read", "readinto", "readline", "readlines", "seek", "truncate", "write", "writelines", "close")
 _BOOTSTRAP: Final[Any] = vars(importlib)["_bootstrap"]
 _NUMPY_GAP: Final = "numpy.random gave each node one sequence of numbers: to try others, draw them with node.choose"
@@ -88,14 +89,26 @@ class Control:
         self.context = self._context
         self.imported: list[str] = []  # the libraries that steps have imported
         self._outer: list[Any] = []
+        self.loan = timed_waits()  # a runtime with threads has a larger one
+
+    def use_loan(self, loan: Loan) -> None:
+        """Put *loan* in force for all later steps, and for the one that runs."""
+        self.loan = loan
+        LENDER.lend(_ENTERED[-1].loan if _ENTERED else None)
+
+    @property
+    def uses_asyncio(self) -> bool:
+        """Check whether a function that the handlers can reach refers to asyncio, or to a library on top of it."""
+        return not _ASYNCHRONOUS.isdisjoint(self.finder.foreign)
 
     @property
     def names_asyncio(self) -> bool:
-        """Check whether the code refers to asyncio, to a library on top of it, or to `threading.Timer`."""
+        """Check whether such a function or its module does so, or refers to `threading.Timer`."""
         values = [value for module in self._named or self._own for value in vars(module).values()]
         names = {getattr(one, "__name__" if isinstance(one, types.ModuleType) else "__module__", "") for one in values}
         packages = self.finder.foreign | {str(name).partition(".")[0] for name in names}
-        return not _ASYNCHRONOUS.isdisjoint(packages) or ("threading" in packages and "Timer" in self.finder.names)
+        names_timer = "Timer" in packages or ("threading" in packages and "Timer" in self.finder.names)
+        return names_timer or not _ASYNCHRONOUS.isdisjoint(packages)
 
     @property
     def is_outdated(self) -> bool:
@@ -140,13 +153,15 @@ class Control:
         for way, resource in self.finder.resources:
             _fence(resource, way)
         OUTPUT.begin_step()
-        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, threading.get_ident()
+        LENDER.lend(self.loan)
+        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, real_thread()
 
     def leave(self) -> None:
         """End the step. Call `save` before: here the global variables get their first values."""
         RUNNING.thread = None
         OUTPUT.end_step()
         _ENTERED.pop()
+        LENDER.lend(_ENTERED[-1].loan if _ENTERED else None)
         for _, resource in self.finder.resources:
             _fence(resource, None)
         self.variables.reset()
@@ -161,7 +176,8 @@ class Control:
         """
         _ENTERED.append(self)
         OUTPUT.begin_step()
-        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, threading.get_ident()
+        LENDER.lend(self.loan)
+        RUNNING.node, RUNNING.watch, RUNNING.thread = node, self.variables.watch, real_thread()
         try:
             return question(node.memory.object)
         except StepInterrupted as interruption:
@@ -170,6 +186,7 @@ class Control:
             RUNNING.thread = None
             OUTPUT.end_step()
             _ENTERED.pop()
+            LENDER.lend(None)
 
     def can_peek(self, node: Node) -> bool:
         """Check whether the process looks like the machine of *node* as it is."""

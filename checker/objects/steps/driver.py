@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import gc
 import inspect
 import os
 import tempfile
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping
 from contextlib import suppress
 from functools import lru_cache, partial
 from pathlib import Path
@@ -18,6 +19,9 @@ from attrs import evolve, frozen
 from checker.errors import CheckerError
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
+from checker.objects.ground.redirects import outside
+from checker.objects.memory.key_parts import Marker
+from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.runtimes.aio.runtime import AsyncioRuntime
 from checker.objects.runtimes.aio.stand_ins import redirect_loops
 from checker.objects.runtimes.base import Action, Runtime
@@ -36,7 +40,8 @@ from checker.objects.world.time_jumps import TIME_JUMP, jump, restart_monotonic_
 
 RESTART: Final = "restart"
 POWER_FAILURE: Final = "power_failure"
-START: Final = "start"  # a node sends what its object has sent while it was made
+START: Final = "start"  # a node sends what its object has sent while it was made, and its threads start
+_SCHEDULER: Final = Marker("scheduler")
 _LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
 _OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
 
@@ -60,6 +65,7 @@ class UserProgram:
     explores_random: bool
     timers_in_order: bool
     interleave: str
+    free_kinds: frozenset[str]  # of the user's events and `timer`, those without a budget
 
     def for_class(self, kind: type) -> UserProgram:
         """Return the program with the handlers that objects of the class *kind* have."""
@@ -78,6 +84,10 @@ class UserProgram:
         )
 
 
+class _MakeNeedsThreads(BaseException):
+    """Ends a `make` that needs another runtime."""
+
+
 class NodeDriver:
     """Runs the program of one system on any of its nodes. `begin` and `handle` must be called within `controlled`."""
 
@@ -91,21 +101,97 @@ class NodeDriver:
         handlers = program.on_message, program.on_disconnect, program.on_command, *program.events.values()
         functions = [one for one in (program.make, *handlers) if one]
         self.control = Control(functions, program.packages, program.ignore, self._order)
-        self.runtime: Runtime = PlainRuntime()
-        if self.control.names_asyncio or any(map(inspect.iscoroutinefunction, functions)):
-            self.runtime = AsyncioRuntime(timers_in_order=program.timers_in_order)
         redirect_loops()
+        self._poll_snapshotter = Snapshotter(program.ignore)
+        self._threads: Any = None  # the runtime with threads, once it is needed
+        self.threaded: dict[ActorId, bool] = {}  # the nodes whose `make` needs it, and whether they need a loop too
+        self.runtime = self._first_runtime(has_coroutines=any(map(inspect.iscoroutinefunction, functions)))
         self.addresses = AddressBook(self._order)
-        self.hears_of_connections = program.on_disconnect is not None or self.runtime.has_sockets
         self.sends_at_start = self.listens_at_start = self.has_read_clock = False
         self.gaps: set[str] = set()  # what the steps of all nodes have left out
         self.crashes = frozenset({RESTART, POWER_FAILURE} - program.events.keys())
+
+    # --- runtimes -----------------------------------------------------------------------------------------------------
+
+    def _first_runtime(self, *, has_coroutines: bool) -> Runtime:
+        """Return the runtime that the names in the code suggest. A `make` that starts a thread replaces it."""
+        control, program = self.control, self.program
+        if program.interleave == "lines" or (
+            control.finder.names_threads and not has_coroutines and not control.uses_asyncio
+        ):
+            return self._thread_runtime()
+        if has_coroutines or control.names_asyncio:
+            return AsyncioRuntime(timers_in_order=program.timers_in_order)
+        return PlainRuntime()
+
+    def _thread_runtime(self) -> Runtime:
+        if self._threads is None:
+            with outside():
+                from checker.objects.runtimes.threads.runtime import ThreadRuntime  # it imports greenlet
+
+                program = self.program
+                self._threads = ThreadRuntime(
+                    self.control.finder,
+                    self._fingerprint,
+                    interleave=program.interleave,
+                    timers_in_order=program.timers_in_order,
+                    free_kinds=program.free_kinds,
+                )
+            self.control.use_loan(self._threads.loan)
+        runtime: Runtime = self._threads
+        return runtime
+
+    def use_threads(self, threaded: Mapping[ActorId, bool]) -> None:
+        """Run more nodes with threads. All others follow, unless they have an event loop. See `threaded`."""
+        if threaded:
+            runtime = self._thread_runtime()
+            self.runtime = self.runtime if self.runtime.kinds else runtime
+            self.threaded = {**self.threaded, **threaded}
+            self._threads.is_threaded = True
+            self._threads.with_loop = {actor for actor, needs_loop in self.threaded.items() if needs_loop}
+
+    def _runtime_of(self, node: Node) -> Runtime:
+        runtime: Runtime = self._threads if self.threaded and node.name in self.threaded else self.runtime
+        return runtime
+
+    def _need_threads(self, node: Node, *, is_first_make: bool) -> None:
+        """Let the process of *node* have threads. Its first `make` can begin again for that."""
+        has_them = self._runtime_of(node) is self._threads
+        if is_first_make and not (has_them and self._threads.is_threaded):
+            loop = None if has_them else node.memory.runtime
+            raise _MakeNeedsThreads(loop is not None and bool(loop.tasks or loop.timers))
+        if has_them:
+            node.memory.runtime.become_threaded()
+
+    def _fingerprint(self, scheduler: Any, stack: list[Any]) -> Hashable:
+        """Return a key for all that a thread with *stack* can change, or None if that cannot be read."""
+        node, snapshotter = scheduler.node, self._poll_snapshotter
+        snapshotter.statics = collections.ChainMap({id(scheduler): _SCHEDULER}, self.control.finder.statics)
+        variables = self.control.variables.read()[0]
+        self.control.variables.forget_reading()
+        waits = [(thread.condition, thread.is_ready) for thread in scheduler.threads]
+        root = [vars(node.memory), variables, stack, scheduler.claims, waits, len(node.sends), len(node.replies)]
+        try:
+            key = snapshotter.take(root, node.now).key
+            return None if snapshotter.is_opaque else key
+        except (CannotSnapshot, RecursionError):
+            return None
+        finally:
+            snapshotter.release()
+
+    @property
+    def hears_of_connections(self) -> bool:
+        """Check whether nodes are told that a connection was lost."""
+        return self.program.on_disconnect is not None or self.runtime.has_sockets
+
+    # --- nodes --------------------------------------------------------------------------------------------------------
 
     def new_node(self, actor: ActorId) -> Node:
         """Return a machine for *actor*, on which nothing runs yet."""
         node = Node(actor)
         node.interleave, node.explores_random = self.program.interleave, self.program.explores_random
         node.folder, node.given_folders, node.gaps = self._folder, self._given_folders, self.gaps
+        node.need_threads = partial(self._need_threads, node, is_first_make=False)
         return node
 
     def is_crash(self, event: NodeEvent) -> bool:
@@ -117,7 +203,7 @@ class NodeDriver:
         """Return the events of the runtime that are impossible for *node* now."""
         if not self.runtime.kinds:
             return ()
-        pending = self.runtime.pending_events(node)
+        pending = self._runtime_of(node).pending_events(node)
         return tuple([kind for kind in self.runtime.kinds if kind not in pending and kind not in self.program.events])
 
     def sends_of(self, node: Node) -> tuple[Send, ...]:
@@ -158,16 +244,30 @@ class NodeDriver:
 
     def begin(self, node: Node) -> None:
         """Make a new object on a new disk. What it sends goes out with the node's first event."""
+        later, node.need_threads = node.need_threads, partial(self._need_threads, node, is_first_make=True)
+        try:
+            self._make(node)
+        except _MakeNeedsThreads as interruption:
+            self.end_waiting_code(node)
+            self.use_threads({node.name: interruption.args[0]})
+            node.begin_step()
+            self._make(node)
+        finally:
+            node.need_threads = later
+        if node.sends:
+            node.memory.unsent = node.sends
+            self.sends_at_start = True
+        if self._threads is not None and self._runtime_of(node) is self._threads and self._threads.races_at_start(node):
+            node.memory.is_new = self.sends_at_start = True
+        node.begin_step()
+
+    def _make(self, node: Node) -> None:
         node.reset()
         disk.fill(node, self.program.files)
         self.control.variables.reset()
         self.control.begin_process()
         FIXED.begin_step()
         self._start(node)
-        if node.sends:
-            node.memory.unsent = node.sends
-            self.sends_at_start = True
-        node.begin_step()
 
     def _start(self, node: Node) -> None:
         memory = node.memory
@@ -175,12 +275,12 @@ class NodeDriver:
         if self.runtime.has_sockets:
             memory.sockets = Sockets(node, self.addresses) if memory.sockets is None else memory.sockets.after_crash()
         make = partial(self.program.make, node.name, node)
-        memory.object = self.control.context.run(self.runtime.start, node, make)
+        memory.object = self.control.context.run(self._runtime_of(node).start, node, make)
         self.listens_at_start |= memory.sockets is not None and bool(memory.sockets.servers)
 
     def end_waiting_code(self, node: Node) -> bool:
         """End the tasks of *node*. Return whether this may have changed objects."""
-        has_changed = self.runtime.crash(node)
+        has_changed = self._runtime_of(node).crash(node)
         if has_changed:
             self.control.variables.forget_reading()
         return has_changed
@@ -225,14 +325,30 @@ class NodeDriver:
                 restart_monotonic_clock(node)
             self._start(node)
             return True
+        memory = node.memory
+        if memory.is_new and type(event) is Local and event.kind == START and START not in self.program.events:
+            self._start_again(node, chosen)
+            return True
         node.choices.begin(chosen)
-        if node.memory.unsent:
-            node.sends += node.memory.unsent
-            del node.memory.unsent
+        if memory.unsent:
+            node.sends += memory.unsent
+            del memory.unsent
         act, name = self._own_action(node, event) if self.runtime.kinds else None, None
         if act is None:
             act, name = self._action(node, event, unpack), getattr(event, "kind", "on_message")
-        return self.control.context.run(self.runtime.handle, node, act, name) is not False
+        runtime, sender = self.runtime, None
+        if self._threads is not None:
+            runtime, sender = self._runtime_of(node), getattr(event, "source", getattr(event, "peer", None))
+        is_possible = self.control.context.run(runtime.handle, node, act, name, sender) is not False
+        if is_possible and memory.is_new:
+            del memory.is_new
+        return is_possible
+
+    def _start_again(self, node: Node, chosen: NodeEvent) -> None:
+        """Make the object once more, so that its threads can be held. Nobody has heard of the first one."""
+        self._crash(node)
+        node.choices.begin(chosen)
+        self._make(node)
 
     def _own_action(self, node: Node, event: Event) -> Action | None:
         """Return the action for an event of the sockets or of the runtime, and None for any other."""
@@ -240,7 +356,7 @@ class NodeDriver:
             is_packet = type(event.message) in (Datagram, Segment)
             return partial(node.memory.sockets.receive, event.source, event.message) if is_packet else None
         if type(event) is Local and event.kind in self.runtime.kinds and event.kind not in self.program.events:
-            return self.runtime.pending_events(node).get(event.kind, _impossible)
+            return self._runtime_of(node).pending_events(node).get(event.kind, _impossible)
         return None
 
     def _action(self, node: Node, event: Event, unpack: Callable[[Any], Any]) -> Action:

@@ -209,7 +209,7 @@ class LiveNode:
         self.node.context = self._control.context
         self.state = LiveState(self, type(memory.object))
         self.idle_kinds = driver.idle_kinds(self.node) if driver.runtime.kinds else ()
-        if driver.sends_at_start and not memory.unsent and START not in driver.program.events:
+        if driver.sends_at_start and not (memory.unsent or memory.is_new) and START not in driver.program.events:
             self.idle_kinds += (START,)
 
     def _check_variables(self, before: Changes) -> None:

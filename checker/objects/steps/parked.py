@@ -10,6 +10,7 @@ import weakref
 from collections.abc import Hashable
 from typing import Final
 
+from checker.objects.ground.redirects import real_thread
 from checker.objects.memory.lifetimes import Finalizers
 from checker.objects.steps.driver import NodeDriver
 from checker.objects.world.node import Node
@@ -23,14 +24,19 @@ class ParkedNodes:
     def __init__(self, driver: NodeDriver) -> None:
         self._driver = driver
         self._nodes: dict[Hashable, Node] = {}  # the oldest first
+        self._thread = real_thread()  # a greenlet cannot go on in another one
         self._finalizers: set[Finalizers] = set()  # unlike a history, they do not refer to this object
         weakref.finalize(self, _abandon, self._finalizers)
 
     def __contains__(self, history: Hashable) -> bool:
-        return history in self._nodes
+        return history in self._nodes and self._thread == real_thread()
 
     def add(self, history: Hashable, node: Node) -> None:
         """Keep *node*, and end the oldest one if there are too many."""
+        if self._thread != real_thread():
+            self._thread = real_thread()
+            for old in list(self._nodes):
+                self._driver.end(self.take(old))
         self._nodes[history] = node
         self._finalizers.add(node.finalizers)
         if len(self._nodes) > MAX_PARKED:

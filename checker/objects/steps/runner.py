@@ -122,7 +122,7 @@ class ObjectRunner:
 
         def act() -> History:
             self._begin(node)
-            return History(node, self._snapshot(node, None, None))
+            return History(node, self._snapshot(node, None, None), idle_kinds=self._driver.idle_kinds(node))
 
         history: History = self._controlled(node, act)
         return history
@@ -381,7 +381,8 @@ class ObjectRunner:
         kind = self._snapshotter.last_opaque
         if self._opaque_states > MAX_OPAQUE_STATES and kind is not None:
             raise CannotCheckError(
-                f"a node has a {kind.__module__}.{kind.__qualname__}, whose contents cannot be read, so every order "
+                getattr(kind, "WHY_UNREADABLE", None)
+                or f"a node has a {kind.__module__}.{kind.__qualname__}, whose contents cannot be read, so every order "
                 f"of its events is a state of its own, and these are too many: lower the bounds, or name the "
                 f"attribute in ignore="
             )

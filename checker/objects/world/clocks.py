@@ -15,15 +15,15 @@ import threading
 import time
 import types
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from typing import Any, Final
 
+from checker.objects.ground.loans import Loan, borrow
 from checker.objects.ground.redirects import (
     RUNNING,
     Function,
     original,
     redirect,
-    redirect_c_method,
     redirect_class_method,
     referrers,
 )
@@ -86,15 +86,18 @@ def install() -> None:
     redirect(time.strftime, lambda form, moment=None: original(time.strftime)(form, moment or time.localtime()))
     redirect(time.sleep, _sleep)
     redirect(select.select, _select)
-    redirect(threading.Condition.wait, _wait)
-    redirect_c_method(type(threading.Lock()), "acquire", _acquire)
-    redirect_c_method(queue.SimpleQueue, "get", _get)
     methods = {"now": _now, "utcnow": _utcnow, "today": _today}
     for found in referrers(datetime.datetime, datetime.date):  # such as `default_factory=datetime.now`
         if type(found) is types.BuiltinFunctionType and found.__name__ in methods:
             redirect(found, partial(methods[found.__name__], found.__self__))
     for name, method in methods.items():
         redirect_class_method(datetime.date if name == "today" else datetime.datetime, name, method)
+
+
+@cache
+def timed_waits() -> Loan:
+    """Return the loan that lets the time of a wait run out, in a node without threads."""
+    return [borrow(kind, name, partial(partial, replacement)) for (kind, name), replacement in TIMED_WAITS.items()]
 
 
 def _in_nanoseconds(clock: Callable[..., float], *given: Any) -> int:
@@ -118,13 +121,18 @@ def _today(kind: Any) -> Any:
 
 
 def _sleep(seconds: float, /) -> None:
+    RUNNING.node.advance(checked_duration(seconds))
+
+
+def checked_duration(seconds: float) -> float:
+    """Return *seconds*. Raise what `time.sleep` raises for them."""
     if not isinstance(seconds, float):
         seconds = operator.index(seconds)
     if math.isinf(seconds):
         raise OverflowError("timestamp too large to convert to C _PyTime_t")
     if not seconds >= 0:
         raise ValueError("sleep length must be non-negative")
-    RUNNING.node.sleep(seconds)
+    return seconds
 
 
 def _select(read: Any, write: Any, error: Any, timeout: float | None = None) -> tuple[Any, Any, Any]:
@@ -135,22 +143,30 @@ def _select(read: Any, write: Any, error: Any, timeout: float | None = None) -> 
     return [], [], []
 
 
-def _wait(condition: threading.Condition, timeout: float | None = None) -> Any:
+def _wait(real: Function, condition: threading.Condition, timeout: float | None = None) -> Any:
     """Wait for another thread. A node has none, so the time runs out."""
     if timeout is not None:
-        RUNNING.node.sleep(timeout)
-    return original(threading.Condition.wait)(condition, None if timeout is None else 0)
+        RUNNING.node.advance(timeout)
+    return real(condition, None if timeout is None else 0)
 
 
 def _acquire(real: Function, lock: Any, blocking: bool = True, timeout: float = -1) -> Any:
     if blocking and 0 < timeout <= threading.TIMEOUT_MAX and lock.locked():
-        RUNNING.node.sleep(timeout)
+        RUNNING.node.advance(timeout)
         return False
     return real(lock, blocking, timeout)
 
 
 def _get(real: Function, items: Any, block: bool = True, timeout: float | None = None) -> Any:
     if block and timeout is not None and timeout > 0 and items.empty():
-        RUNNING.node.sleep(timeout)
+        RUNNING.node.advance(timeout)
         raise queue.Empty
     return real(items, block, timeout)
+
+
+# Each replacement gets the real method first.
+TIMED_WAITS: Final[dict[tuple[Any, str], Function]] = {
+    (threading.Condition, "wait"): _wait,
+    (type(threading.Lock()), "acquire"): _acquire,
+    (queue.SimpleQueue, "get"): _get,
+}

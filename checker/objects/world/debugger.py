@@ -5,14 +5,13 @@ from __future__ import annotations
 import bdb
 import pdb
 import sys
-import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
 from types import FrameType, TracebackType
 from typing import Any
 
 from checker.objects.ground.libraries import is_service_module
-from checker.objects.ground.redirects import RUNNING, outside
+from checker.objects.ground.redirects import RUNNING, outside, real_thread
 from checker.objects.world.guard import GUARD
 
 
@@ -81,7 +80,7 @@ class StepDebugger(pdb.Pdb):
 
 @contextmanager
 def _on_the_node() -> Iterator[None]:
-    thread, RUNNING.thread = RUNNING.thread, threading.get_ident()
+    thread, RUNNING.thread = RUNNING.thread, real_thread()
     try:
         yield
     finally:

@@ -140,7 +140,7 @@ class BinaryWriter(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  
     """Does what `io.BufferedWriter` does, in fewer calls than its base class."""
 
     REAL = io.BufferedWriter
-    _write_lock = contextlib.nullcontext()  # a node has one thread
+    _write_lock = contextlib.nullcontext()  # no other thread runs during a write
 
     def __init__(self, raw: RawFile, buffer_size: int) -> None:
         self._raw, self.buffer_size, self._write_buf = raw, buffer_size, b""

@@ -27,9 +27,10 @@ from typing import Any, Final, NoReturn
 from checker.errors import CheckerError
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
-from checker.objects.ground.redirects import original, outside, raise_in_thread, set_handled_exception
+from checker.objects.ground.redirects import original, outside, raise_in_thread, real_thread, set_handled_exception
 
 _PLACE: Final = ": it stands in "
+_OVERDUE: Final = "has not returned for"
 _SIGNAL: Final[int | None] = signal.SIGVTALRM if hasattr(signal, "setitimer") else None  # Windows has no timer
 _SPARED: Final = ("checker", "raftframe", "attr", "_pytest")
 _BEGINS_HANDLER: Final = dis.opmap["PUSH_EXC_INFO"]  # an exception here would skip the end of a `with` block
@@ -81,6 +82,7 @@ class StepGuard:
         self.limit_s = 5.0
         self.interruption: StepInterrupted | None = None  # of the step that runs now
         self.overdue_text = ""
+        self.overdue_advice = ""  # that the runtime has for the code that runs now
         self.is_paused = False  # while a module is imported
         self.on_pause: Callable[[bool], None] | None = None
         self.caller: types.FrameType | None = None  # of `begin`; the frames of the step are below it
@@ -97,8 +99,8 @@ class StepGuard:
     def begin(self) -> None:
         """Watch the step that begins now."""
         self._steps += 1
-        self.interruption, self.caller = None, sys._getframe(1)
-        self._thread, self._handled = threading.get_ident(), sys.exception()
+        self.interruption, self.caller, self.overdue_advice = None, sys._getframe(1), ""
+        self._thread, self._handled = real_thread(), sys.exception()
         if self._watchdog is None or not self._has_timer:
             self._start()
 
@@ -122,6 +124,22 @@ class StepGuard:
             if self.on_pause is not None:
                 self.on_pause(was_paused)
 
+    @contextmanager
+    def unwinding(self) -> Iterator[None]:
+        """Let an interruption end the code within this context, and not the whole step."""
+        outer, outer_tracer, place, tracer = self.interruption, self._tracer, self._place, sys.gettrace()
+        self.interruption = None
+        try:
+            yield
+        finally:
+            self.interruption, self._tracer, self._place = outer, outer_tracer, place
+            if sys.gettrace() is not tracer:
+                sys.settrace(tracer)
+
+    def restore_tracer(self, tracer: Any) -> None:
+        """Make *tracer* the trace function when the interrupted step has ended."""
+        self._tracer = tracer
+
     def error_for(self, interruption: BaseException) -> BlockingCallError:
         """Return the error for a step that was interrupted, with the place in the user's code.
 
@@ -129,11 +147,12 @@ class StepGuard:
         """
         set_handled_exception(self._handled)
         text = str(interruption)
-        return BlockingCallError(text if _PLACE in text else f"{text}{self._place}")
+        advice = self.overdue_advice if text.startswith(_OVERDUE) else ""
+        return BlockingCallError((text if _PLACE in text else f"{text}{self._place}") + advice)
 
     def note(self, interruption: StepInterrupted) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
-        if self.interruption is None and self._thread == threading.get_ident():
+        if self.interruption is None and self._thread == real_thread():
             self.interruption, self._tracer = interruption, sys.gettrace()
             sys.settrace(_trace_call)
             frame: types.FrameType | None = sys._getframe(1)
@@ -200,7 +219,7 @@ class StepGuard:
     def _on_signal(self, _number: int, frame: types.FrameType | None) -> None:
         """Interrupt a step that is overdue. Stop the timer if there are no more steps."""
         count = self._processor_ticks.count(-1 if self.is_paused else self._steps)
-        if self._thread != threading.get_ident():
+        if self._thread != real_thread():
             if count and self._has_timer:
                 self._has_timer = False
                 signal.setitimer(signal.ITIMER_VIRTUAL, 0)
@@ -210,7 +229,7 @@ class StepGuard:
             StepInterrupted(self._text_of(None))  # the event loop runs: the user's next line raises it
 
     def _text_of(self, frame: types.FrameType | None) -> str:
-        return f"has not returned for {self.limit_s:g} seconds{_place_of(frame)}"
+        return f"{_OVERDUE} {self.limit_s:g} seconds{_place_of(frame)}"
 
 
 class _Tripwire:
@@ -251,6 +270,7 @@ def _release_locks(frame: types.FrameType | None) -> None:
     if frame is None:
         return
     values = [*frame.f_locals.values(), *(frame.f_globals.get(name) for name in frame.f_code.co_names)]
+    values += [one for given in values if type(given) is tuple for one in given]  # the arguments of a redirected method
     for value in [*values, *(one for owner in values for one in getattr(owner, "__dict__", {}).values())]:
         if isinstance(value, _thread.LockType):
             with suppress(RuntimeError):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Hashable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import Context
 from typing import Any, TypeVar
@@ -18,6 +18,10 @@ from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.node_memory import NodeMemory
 
 T = TypeVar("T")
+
+
+def _do_nothing() -> None:
+    pass
 
 
 class Node:
@@ -37,6 +41,10 @@ class Node:
         self.gaps: set[str] = set()  # what the steps so far have left out, as sentences for the report
         self.interleave = "awaits"  # see ObjectSystem
         self.has_read_clock = False
+        self.on_clock: Callable[[Node], None] | None = None  # a thread that only reads the clock has to wait
+        self.on_sleep: Callable[[Node, float], None] = Node.advance
+        self.can_start_threads = False
+        self.need_threads: Callable[[], None] = _do_nothing  # within `make`, it begins again in a runtime with threads
         self._first_lead_s = START - monotonic_start(name)
         self.explores_random = False
         self.is_in_thread = False  # the running code would have a thread of its own
@@ -49,9 +57,7 @@ class Node:
         """Become a new machine, with an empty disk."""
         self.memory = NodeMemory()
         self.now = START
-        self.context: Context | None = (
-            None  # of a node that stays alive; a token of a variable is valid in only one context
-        )
+        self.context: Context | None = None  # of a node that stays alive: a token is valid in only one context
 
     def begin_step(self) -> None:
         """Forget what the step before has sent, marked and replied."""
@@ -80,6 +86,8 @@ class Node:
         """Return the time of this node's wall clock, in seconds."""
         if not self.has_read_clock:
             self.has_read_clock = is_called_by_service()
+        if self.on_clock is not None:
+            self.on_clock(self)
         return Instant(self.now)
 
     @property
@@ -91,10 +99,20 @@ class Node:
         """Return the time of this node's monotonic clock, which says nothing about that of any other clock."""
         if not self.has_read_clock:
             self.has_read_clock = is_called_by_service()
+        if self.on_clock is not None:
+            self.on_clock(self)
+        return Instant(self.now - self.lead_s)
+
+    def monotonic_now(self) -> float:
+        """Return the same for a runtime, whose look at the clock is none of the service's."""
         return Instant(self.now - self.lead_s)
 
     def sleep(self, seconds: float) -> None:
-        """Advance this node's clocks. Nothing else happens in the meantime."""
+        """Do what `time.sleep` does in a step. Unless the node has threads, nothing else happens in the meantime."""
+        self.on_sleep(self, seconds)
+
+    def advance(self, seconds: float) -> None:
+        """Advance this node's clocks."""
         self.now += max(0.0, float(seconds))
 
     def sleep_until(self, monotonic_time: float) -> None:

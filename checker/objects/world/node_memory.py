@@ -11,7 +11,7 @@ from typing import Any, Final
 from checker.model.system import Send
 from checker.objects.memory.variables import Changes, IgnoredChanges
 
-_OF_THE_PROCESS: Final = ("open", "databases", "folder", "random", "context", "unsent", "maps", "umask")
+_OF_THE_PROCESS: Final = ("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask")
 
 
 class NodeMemory:
@@ -28,6 +28,7 @@ class NodeMemory:
     ignored = IgnoredChanges(())  # the same for those that `ignore` names
     context: tuple[tuple[Any, Any], ...] = ()  # context variables with their values
     unsent: Sequence[Send] = ()  # what `make` has sent; it goes out with the first event
+    is_new = False  # it has had no event, and its threads could have started in another order
     folder: str | None = None  # the working directory, once it has changed
     databases: Any = None  # what the connections of sqlite3 share
     draws = 0  # of unique bytes

@@ -7,10 +7,12 @@ announced access to the outside, whichever code makes it: a modelled call never 
 
 from __future__ import annotations
 
+import itertools
 import os
 import socket
 import sys
 import threading
+import traceback
 import types
 from collections.abc import Callable, Collection
 from typing import Any, Final, NoReturn
@@ -22,11 +24,15 @@ from checker.objects.world.guard import refuse
 REPLACE: Final = "replace the call while the class is checked"
 _SEND: Final = "let the object send through node.send(target, message), and hand what arrives to on_message"
 _NO_ANSWER: Final = "and nobody would answer during a search"
-THREAD: Final = "starts a thread, which no search controls: let an event (events=) do what the thread does"
+THREAD: Final = (
+    "starts a thread where none can run: use threading.Thread, and start the first one in make=, or write "
+    'interleave="lines"; in an asyncio service, await asyncio.to_thread'
+)
+_NO_PROCESS: Final = f"{REPLACE}; a part of your service can be a node of its own, or a thread"
 _PROCESSES: Final = ("exec", "fork", "posix_spawn", "spawn", "startfile", "system")
 _EVENTS: Final = {
     "builtins.input": ("waits for input", REPLACE),
-    "subprocess.Popen": ("starts a process", REPLACE),
+    "subprocess.Popen": ("starts a process", _NO_PROCESS),
     "socket.bind": ("opens a socket", _SEND),
     "socket.connect": ("opens a connection", _SEND),
     "socket.getaddrinfo": ("asks for an address", _SEND),
@@ -71,8 +77,9 @@ def install() -> None:
 
     sys.addaudithook(on_audit_event)
     starts = [one for name, one in vars(sys.modules["_thread"]).items() if name.startswith("start_")]
-    for start in (threading.Thread.start, *starts):
+    for start in starts:
         redirect(start, refusal(THREAD))
+    redirect(threading.Thread.start, _start_thread)
     for name in _SOCKET_METHODS:
         if hasattr(socket.socket, name):
             redirect_method(socket.socket, name, refusal(f"uses a real socket ({name}), {_NO_ANSWER}: {_SEND}"))
@@ -83,13 +90,19 @@ def allow(event: str, is_modelled: Callable[..., bool]) -> None:
     _EXCEPTIONS[event] = is_modelled
 
 
+def _start_thread(_thread: threading.Thread) -> NoReturn:
+    """Refuse a thread in a runtime that has none, unless the node can still begin again in one that has."""
+    RUNNING.node.need_threads()
+    refuse(THREAD)
+
+
 def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> None:
     """Refuse each C function of *module* that is neither redirected nor *harmless*."""
     shown = "os" if module.__name__ == os.name else module.__name__.lstrip("_")
     for name, function in list(vars(module).items()):
         if isinstance(function, types.BuiltinFunctionType) and name not in harmless and original(function) is function:
             if name.startswith(_PROCESSES):
-                text = f"starts a process ({shown}.{name}), {_NO_ANSWER}: {REPLACE}"
+                text = f"starts a process ({shown}.{name}), {_NO_ANSWER}: {_NO_PROCESS}"
             elif name in ("_exit", "abort"):
                 text = f"ends the process ({shown}.{name}): raise an exception instead"
             else:
@@ -101,7 +114,10 @@ def refusal(text: str) -> Function:
     """Return a function that ends the step with *text*."""
 
     def refuse_call(*_given: Any, **_named: Any) -> NoReturn:
-        refuse(text)
+        modules = (str(frame.f_globals.get("__name__")) for frame, _ in traceback.walk_stack(sys._getframe()))
+        of_step = itertools.takewhile(lambda name: not name.startswith("checker.objects.runtimes."), modules)
+        is_for_process = any(name.startswith(("multiprocessing.", "concurrent.futures.process")) for name in of_step)
+        refuse(f"starts a process (multiprocessing), {_NO_ANSWER}: {_NO_PROCESS}" if is_for_process else text)
 
     return refuse_call
 

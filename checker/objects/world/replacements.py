@@ -74,7 +74,8 @@ class LoopTimer:
 
 
 def _new_timer(kind: type[threading.Timer], *given: Any, **named: Any) -> Any:
-    return LoopTimer(*given, **named) if kind is threading.Timer and RUNNING.is_here else object.__new__(kind)
+    is_replaced = kind is threading.Timer and RUNNING.is_here and not RUNNING.node.can_start_threads
+    return LoopTimer(*given, **named) if is_replaced else object.__new__(kind)
 
 
 def _as_completed(fs: Iterable[Any], *, timeout: float | None = None) -> Any:

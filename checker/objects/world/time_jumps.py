@@ -73,7 +73,7 @@ def jump(node: Node) -> None:
     if len(amounts) > MAX_AMOUNTS:
         node.gaps.add(f"a time jump could end behind more than {MAX_AMOUNTS} deadlines; the later ones were not tried")
     seconds = node.choose([Amount(seconds) for seconds in (*amounts[:MAX_AMOUNTS], LONG_S)]).seconds
-    node.sleep(seconds)
+    node.advance(seconds)
     node.memory.jumped_s = round(node.memory.jumped_s + seconds, 6)
 
 

@@ -182,7 +182,7 @@ def _full_path(name: bytes, size: int, target: int) -> int:
 
 def _sleep(microseconds: int) -> int:
     RUNNING.node.gaps.add(WAIT_GAP)
-    RUNNING.node.sleep(microseconds / 1e6)
+    RUNNING.node.advance(microseconds / 1e6)
     return microseconds
 
 

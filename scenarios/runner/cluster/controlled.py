@@ -29,6 +29,7 @@ from attrs import evolve, frozen
 
 from checker.model.channels import ExactMessage
 from checker.model.network import Traffic, traffic_of_disconnect
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.step_runner import Outcomes, StepObservers, StepOutcome, StepViolation, describe_event, run_step
@@ -217,14 +218,21 @@ class Cluster:
         return Local(kind, self.used.get(own.budget or "", 0) if own.numbered else 0)
 
     def outcomes(self, name: str, event: Event) -> Outcomes:
-        """Return the steps that *name* can take on *event*, without taking one."""
+        """Return the steps that *name* can take on *event*, without taking one. None of them holds a thread."""
         state = self.servers[name]
         if name not in self._outcomes or self._outcomes[name][0] is not state:
             self._outcomes[name] = state, {}
         known, key = self._outcomes[name][1], ExactMessage(event)
         if key not in known:
-            known[key] = run_step(self.system, self.setup.actors[name], state, event, StepObservers())
+            with PREEMPTION.only_if(False):
+                known[key] = run_step(self.system, self.setup.actors[name], state, event, StepObservers())
         return known[key]
+
+    def outcomes_for(self, name: str, event: Event, choice: str | None) -> Outcomes:
+        """Return the steps among which *choice* selects. Only a line that asks for it holds a thread."""
+        if not holds_thread(choice):
+            return self.outcomes(name, event)
+        return run_step(self.system, self.setup.actors[name], self.servers[name], event, StepObservers())
 
     def outcomes_to_choose(self, name: str, event: Event) -> Outcomes:
         """Return the outcomes of which a line must select one. A cluster whose steps have only one returns none."""
@@ -487,7 +495,7 @@ class Cluster:
 
         The empty choice selects the outcome without one, or else the first.
         """
-        outcomes = self.outcomes(name, event)
+        outcomes = self.outcomes_for(name, event, choice)
         if not outcomes:
             raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
         if choice is None:

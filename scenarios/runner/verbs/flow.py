@@ -28,7 +28,8 @@ def event(run: AnyRun, statement: tree.Event) -> None:
     def objection(name: str) -> str | None:
         if name in cluster.pauses.paused or (name in cluster.down and "crash" not in run.setup.kinds):
             return not_running(run)(name)
-        return None if cluster.outcomes(name, cluster.local_event(kind)) else f"`{kind}` is impossible at {name} now"
+        is_possible = cluster.outcomes_for(name, cluster.local_event(kind), statement.choice)
+        return None if is_possible else f"`{kind}` is impossible at {name} now"
 
     for name in acting(run, statement, statement.servers, objection):
         choice = chosen_outcome(run, name, cluster.local_event(kind), statement.choice)

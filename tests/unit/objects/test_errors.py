@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import asyncio
 import inspect
 import queue
@@ -38,7 +39,7 @@ def failure_of(kind: type[Toy]) -> str:
 class StartsThread(Toy):
     def go(self) -> None:
         with suppress(Exception):  # careful code must not hide the reason
-            threading.Thread(target=print).start()
+            _thread.start_new_thread(print, ())
 
 
 class Connects(Toy):
@@ -77,7 +78,7 @@ class HidesInTask(Toy):
     [
         (Hides, "starts a process (subprocess.Popen)", "replace the call"),
         (HidesInTask, "opens a connection (socket.connect)", "node.send(target, message)"),
-        (StartsThread, "starts a thread", "let an event (events=)"),
+        (StartsThread, "starts a thread", "use threading.Thread"),
         (Connects, "opens a connection (socket.connect)", "node.send(target, message)"),
         (RunsCommand, "starts a process (subprocess.Popen)", "replace the call"),
         (Asks, "waits for input (builtins.input)", "replace the call"),

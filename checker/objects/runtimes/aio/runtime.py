@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from functools import partial
 from typing import Any
 
@@ -35,7 +35,7 @@ class AsyncioRuntime:
             )
         return made.result()
 
-    def handle(self, node: Node, act: Action, name: str | None) -> Any:
+    def handle(self, node: Node, act: Action, name: str | None, sender: Hashable = None) -> Any:
         """Call *act* in the loop. A coroutine that it returns becomes a task."""
         return node.memory.runtime.run(act, is_service=name is not None)
 

@@ -1,0 +1,17 @@
+"""Runs code that starts threads. Each thread is a greenlet, one runs at a time, and a step ends when all of them wait.
+
+At each *point* that a thread passes, the step has another outcome, in which it ends there. All threads that could go on
+are then *held*: other events can come, and the event `loop_turn` continues any one of them. So every order of the
+pieces between two points is a run of the search.
+
+    scheduler    decides which thread runs, and where one can be held
+    thread       one thread, and its name in traces
+    locks        locks and conditions; Python's own events, semaphores, queues and futures run on top of them
+    primitives   threads, sleeps, pools and `threading.local`
+    silence      finds the points that add nothing
+    polling      finds out that a loop only polls
+    deadlocks    finds threads that wait for each other
+    tracing      makes each line a point, and lets debuggers and coverage.py follow a switch
+    stacks       tells waiting threads apart
+    loop         an event loop in a thread
+"""

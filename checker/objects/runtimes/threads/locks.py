@@ -1,0 +1,288 @@
+"""Locks and conditions within the steps of a node with threads.
+
+The objects stay Python's own, also those that a module has made when it was imported. But their methods leave them
+untouched: the scheduler notes which thread of its node holds which lock. So each node has every lock to itself, even
+that of `logging`, and a held thread keeps no real thread waiting.
+
+While a node is read, a lock that is taken says so, and yet lets every caller pass.
+"""
+
+from __future__ import annotations
+
+import _thread
+import dis
+import itertools
+import queue
+import sys
+import types
+from functools import lru_cache, partial
+from typing import Any, Final
+
+from checker.objects.ground.loans import C_METHODS
+from checker.objects.ground.redirects import Function
+from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, caller
+from checker.objects.runtimes.threads.stacks import passes_on
+from checker.objects.runtimes.threads.thread import never
+
+LOCK: Final[Any] = _thread.LockType
+RLOCK: Final[Any] = vars(_thread)["RLock"]
+_OWN_MODULES: Final = (__name__, "checker.objects.ground.loans", "checker.objects.runtimes.threads.primitives")
+
+
+def _is_free(scheduler: Scheduler, lock: Any) -> bool:
+    return lock not in scheduler.claims
+
+
+def _number_in(scheduler: Scheduler) -> int:
+    return ENDED if scheduler.current is None else scheduler.current.number
+
+
+@passes_on
+def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is_kept: bool) -> bool:
+    """Take a lock. That is a point if the service does it, or a queue, an event or the like for the service."""
+    claims, thread, step = scheduler.claims, scheduler.current, scheduler.step
+    claim, number = claims.get(lock), ENDED if thread is None else thread.number
+    if not step.is_open:
+        return blocking or claim is None
+    if claim is not None and claim.owner == number and type(lock) is not LOCK:
+        claims[lock] = Claim(number, claim.count + 1, True, claim.is_inner)
+        return True
+    scheduler.poll()
+    is_service, is_inner = caller()
+    if not blocking or timeout == 0:
+        if is_service:
+            scheduler.point()
+        if lock in scheduler.claims:
+            return False
+    elif (
+        lock in scheduler.claims
+        or (is_service and step.may_hold and _is_held(scheduler, is_inner))
+        or _is_wanted(scheduler, lock)
+    ):
+        deadline = None if timeout == -1 else scheduler.deadline_in(timeout)
+        if not scheduler.block(partial(_is_free, scheduler, lock), deadline, lock):
+            return False
+    scheduler.claims[lock] = Claim(number, 1, is_kept, is_inner)
+    if is_inner and thread is not None:
+        thread.inner_locks += 1
+    return True
+
+
+def _is_held(scheduler: Scheduler, is_inner: bool) -> bool:
+    return not _will_wait() and scheduler.is_held_here() if is_inner else scheduler.is_held_before_lock()
+
+
+def _is_wanted(scheduler: Scheduler, lock: Any) -> bool:
+    """Check whether another thread waits for *lock*. That one comes first, or a busy thread would starve it."""
+    for other in scheduler.threads:
+        if other.awaited is lock and not other.is_held:
+            return scheduler.current is not None and scheduler.current.inner_locks == 0
+    return False
+
+
+def _calling_frame() -> types.FrameType:
+    frame = sys._getframe(1)
+    while frame.f_globals.get("__name__") in _OWN_MODULES and frame.f_back is not None:
+        frame = frame.f_back
+    return frame
+
+
+def _will_wait() -> bool:
+    """Check whether the running call is that of `get` on an empty queue. To hold it first would add nothing."""
+    frame = _calling_frame()
+    if frame.f_code is not queue.Queue.get.__code__:
+        return False
+    variables = frame.f_locals
+    will_wait = variables["block"] and variables["timeout"] is None and not variables["self"]._qsize()
+    if sys.version_info < (3, 13):
+        variables.clear()  # the frame keeps this copy
+    return bool(will_wait)
+
+
+def enter(scheduler: Scheduler, lock: Any, blocking: bool = True, timeout: float = -1) -> bool:
+    """Begin a `with` block."""
+    return _take(scheduler, lock, blocking, timeout, is_kept=True)
+
+
+def acquire(scheduler: Scheduler, lock: Any, blocking: bool = True, timeout: float = -1) -> bool:
+    """Take a lock, which may serve as a signal that another thread releases."""
+    if timeout != -1 and (not blocking or timeout < 0):
+        raise ValueError("timeout value must be a non-negative number, and needs a blocking call")
+    is_kept = type(lock) is not LOCK or _releases_too(_calling_frame().f_code)
+    return _take(scheduler, lock, blocking, timeout, is_kept=is_kept)
+
+
+@lru_cache(maxsize=1024)
+def _releases_too(code: types.CodeType) -> bool:
+    """Check whether a function releases each lock that it acquires, as far as their names tell."""
+    names: dict[str, set[str]] = {"acquire": set(), "release": set()}
+    for before, step in itertools.pairwise(dis.get_instructions(code)):
+        if step.opname in ("LOAD_ATTR", "LOAD_METHOD") and step.argval in names:
+            names[step.argval].add(before.argrepr.rpartition(", ")[2])
+    return code.co_name == "__enter__" or names["acquire"] <= names["release"]
+
+
+def release(scheduler: Scheduler, lock: Any, *_error: object) -> None:
+    """Release a lock. Behind that of a queue, an event or the like is a point, since another thread may wake."""
+    if not scheduler.step.is_open:
+        return
+    claim, thread = scheduler.claims.get(lock), scheduler.current
+    if claim is None or (type(lock) is not LOCK and claim.owner != _number_in(scheduler)):
+        raise RuntimeError("release unlocked lock" if type(lock) is LOCK else "cannot release un-acquired lock")
+    if claim.count > 1:
+        scheduler.claims[lock] = claim._replace(count=claim.count - 1)
+        return
+    del scheduler.claims[lock]
+    if claim.is_inner and thread is not None and claim.owner == thread.number:
+        thread.inner_locks -= 1
+        point_behind_call(scheduler)
+
+
+def locked(scheduler: Scheduler, lock: Any) -> bool:
+    """Check whether a thread of the node holds *lock*."""
+    scheduler.poll()
+    return lock in scheduler.claims
+
+
+def is_owned(scheduler: Scheduler, lock: Any) -> bool:
+    """Check whether the running thread holds *lock*. Of a plain lock, Python knows only that somebody does."""
+    claim = scheduler.claims.get(lock)
+    is_own = claim is not None and (type(lock) is LOCK or claim.owner == _number_in(scheduler))
+    return is_own or not scheduler.step.is_open
+
+
+# --- conditions -------------------------------------------------------------------------------------------------------
+
+
+class MethodOfLock:
+    """Stands before the method that a condition has taken from its lock, which may have been before the search."""
+
+    def __init__(self, name: str, inherited: Function | None) -> None:
+        self._name, self._inherited = name, inherited
+
+    def __get__(self, condition: Any, _kind: type | None = None) -> Any:
+        if condition is None:
+            return self._inherited or self
+        if self._inherited is not None and self._name not in vars(condition):
+            return types.MethodType(self._inherited, condition)
+        return getattr(condition._lock, self._name)
+
+    def __set__(self, condition: Any, method: Any) -> None:
+        methods = C_METHODS.get(type(getattr(method, "__self__", None)))
+        if methods is None:
+            vars(condition)[self._name] = method
+        elif self._name in methods:  # the condition may outlast the step
+            vars(condition)[self._name] = methods[self._name].__get__(method.__self__)
+
+
+def enter_condition(scheduler: Scheduler, condition: Any) -> Any:
+    """Begin a `with` block. Python's own method would look like a go-between."""
+    lock = condition._lock
+    return _take(scheduler, lock, True, -1, is_kept=True) if type(lock) in C_METHODS else lock.__enter__()
+
+
+def exit_condition(scheduler: Scheduler, condition: Any, *error: Any) -> Any:
+    """End a `with` block."""
+    lock = condition._lock
+    return release(scheduler, lock) if type(lock) in C_METHODS else lock.__exit__(*error)
+
+
+def _expect_owner(scheduler: Scheduler, condition: Any, verb: str) -> None:
+    if not (
+        is_owned(scheduler, condition._lock) if isinstance(condition._lock, LOCK | RLOCK) else condition._is_owned()
+    ):
+        raise RuntimeError(f"cannot {verb} on un-acquired lock")
+
+
+def wait(scheduler: Scheduler, condition: Any, timeout: float | None = None) -> bool:
+    """Release the lock of *condition*, wait for `notify`, and take the lock again."""
+    _expect_owner(scheduler, condition, "wait")
+    thread, lock = scheduler.current, condition._lock
+    if thread is None or not scheduler.step.is_open:
+        return scheduler.suspend()  # it refuses
+    claim = scheduler.claims.pop(lock, None)
+    saved = condition._release_save() if claim is None else None  # a lock of the user's own class
+    inner_locks, thread.inner_locks = thread.inner_locks, 0
+    thread.ticket = sum([other.condition is condition for other in scheduler.threads])
+    thread.condition = condition
+    if timeout is not None and timeout <= 0:
+        scheduler.give_way()
+        is_notified = thread.condition is None
+    else:
+        is_notified = scheduler.block(never, scheduler.deadline_in(timeout))
+    if claim is None:
+        condition._acquire_restore(saved)
+    else:
+        while lock in scheduler.claims:
+            scheduler.block(partial(_is_free, scheduler, lock), None, lock)
+        scheduler.claims[lock] = claim
+    thread.inner_locks = inner_locks
+    if thread.condition is not None:  # until here it could still use up a `notify`, as in Python
+        _dismiss(scheduler, thread)
+    return is_notified
+
+
+def _dismiss(scheduler: Scheduler, thread: Any) -> None:
+    for other in scheduler.threads:
+        if other.condition is thread.condition and other.ticket > thread.ticket:
+            other.ticket -= 1
+    thread.condition, thread.ticket = None, 0
+
+
+def notify(scheduler: Scheduler, condition: Any, n: int = 1) -> None:
+    """Let the *n* threads that have waited longest go on, as soon as they get the lock."""
+    _expect_owner(scheduler, condition, "notify")
+    if scheduler.step.is_open:
+        for thread in [one for one in scheduler.threads if one.condition is condition and one.ticket < n]:
+            _dismiss(scheduler, thread)
+            if thread.is_ready is never and not thread.is_due:
+                thread.is_ready, thread.deadline = partial(_is_free, scheduler, condition._lock), None
+                thread.awaited = condition._lock
+
+
+def notify_all(scheduler: Scheduler, condition: Any) -> None:
+    """Let all threads go on that wait for *condition*."""
+    notify(scheduler, condition, len(scheduler.threads))
+
+
+# --- the queue that is written in C -----------------------------------------------------------------------------------
+
+
+def get(scheduler: Scheduler, items: Any, block: bool = True, timeout: float | None = None) -> Any:
+    """Take the first item of a `SimpleQueue`."""
+    if block and timeout is not None and timeout < 0:
+        raise ValueError("'timeout' must be a non-negative number")
+    size = partial(C_METHODS[queue.SimpleQueue]["qsize"], items)
+    if size() or not block or timeout == 0:
+        look_at_queue("empty", scheduler, items)
+    if block and timeout != 0 and not size() and not scheduler.block(size, scheduler.deadline_in(timeout)):
+        raise queue.Empty
+    item = C_METHODS[queue.SimpleQueue]["get_nowait"](items)
+    point_behind_call(scheduler)
+    return item
+
+
+def put(scheduler: Scheduler, items: Any, item: Any, block: bool = True, timeout: float | None = None) -> None:
+    """Add *item* to a `SimpleQueue`, which never waits."""
+    point_of_service(scheduler)
+    C_METHODS[queue.SimpleQueue]["put"](items, item, block, timeout)
+    point_behind_call(scheduler)
+
+
+def look_at_queue(name: str, scheduler: Scheduler, items: Any) -> Any:
+    """Return the result of the method *name* of a `SimpleQueue`."""
+    scheduler.poll()
+    point_of_service(scheduler)
+    return C_METHODS[queue.SimpleQueue][name](items)
+
+
+def point_behind_call(scheduler: Scheduler) -> None:
+    """Let the running thread be held where a call of the service returns."""
+    if scheduler.step.may_hold and scheduler.step.is_open and caller()[0]:
+        scheduler.point_behind_call()
+
+
+def point_of_service(scheduler: Scheduler) -> None:
+    """Let the running thread be held, if the service has made the running call."""
+    if scheduler.step.may_hold and scheduler.step.is_open and caller()[0]:
+        scheduler.point()

@@ -1,0 +1,166 @@
+"""An asyncio event loop that a thread runs. While it has nothing to do, that thread waits like any other."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache, partial
+from typing import Any
+
+from checker.objects.ground.redirects import original
+from checker.objects.runtimes.aio.event_loop import VirtualLoop
+from checker.objects.runtimes.aio.turns import surely_runs_service
+from checker.objects.runtimes.threads.primitives import in_threads
+from checker.objects.runtimes.threads.scheduler import Scheduler
+
+
+class ThreadLoop(VirtualLoop):
+    """A loop that runs only within `run_forever` or `run_until_complete`. Its thread can be held between two turns."""
+
+    def __init__(self, scheduler: Scheduler) -> None:
+        super().__init__(scheduler.node, scheduler.sockets)
+        self._scheduler = scheduler
+        self._is_running = self._is_stopped = self._is_closed = False
+        self._executor: Any = None
+        scheduler.loops.append(self)
+
+    def run_forever(self) -> None:
+        """Run callbacks until `stop`. Raise the first exception that nobody handles."""
+        if self._is_closed:
+            raise RuntimeError("Event loop is closed")
+        if self._is_running or asyncio._get_running_loop() is not None:
+            raise RuntimeError("Cannot run the event loop while it or another loop is running")
+        self._is_running = True
+        asyncio._set_running_loop(self)
+        try:
+            self._run_until_stopped()
+        finally:
+            self._is_running = self._is_stopped = False
+            asyncio._set_running_loop(None)
+
+    def _run_until_stopped(self) -> None:
+        scheduler = self._scheduler
+        while True:
+            if not self.has_work():
+                scheduler.wait(self.has_work, self.timers[0].when() if self.timers else None)
+            else:
+                scheduler.poll()
+                if scheduler.step.may_hold and any(map(surely_runs_service, self._ready)):
+                    scheduler.point()
+            while self.timers and self.timers[0].when() <= self.node.monotonic_now():
+                self._due.append(self.timers.pop(0))
+            self._run_turn()
+            if not self._ready:
+                self._forget_finished_tasks()
+            if self._errors:
+                raise self._errors.pop(0)
+            if self._is_stopped:
+                return
+
+    def has_work(self) -> bool:
+        """Check whether the next turn can begin."""
+        return bool(self._ready or self._due or self._is_stopped)
+
+    def run_until_complete(self, future: Any) -> Any:
+        """Return the result of *future*."""
+        task = asyncio.ensure_future(future, loop=self)
+        task.add_done_callback(self._stop_behind)
+        self.run_forever()
+        if not task.done():
+            task.remove_done_callback(self._stop_behind)
+            raise RuntimeError("Event loop stopped before Future completed.")
+        return task.result()
+
+    def _stop_behind(self, task: Any) -> None:
+        if not task.cancelled():
+            task.exception()  # the caller gets it, so it is handled
+        self.stop()
+
+    def stop(self) -> None:
+        """End `run_forever` after its next turn."""
+        self._is_stopped = True
+
+    def close(self) -> None:
+        """Refuse to run again."""
+        self._is_closed = True
+        if self._executor is not None:
+            self._executor.shutdown(wait=False)
+        if self in self._scheduler.loops and all(task.done() for task in self.tasks):
+            self._scheduler.loops.remove(self)
+
+    def is_running(self) -> bool:
+        """Check whether a thread runs this loop."""
+        return self._is_running
+
+    def is_closed(self) -> bool:
+        """Check whether `close` was called."""
+        return self._is_closed
+
+    def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
+        """Return the future of func(*args), which runs in a thread of a pool."""
+        if executor is None:
+            executor = self._executor = self._executor or ThreadPoolExecutor(32, "asyncio")
+        return asyncio.wrap_future(executor.submit(func, *args), loop=self)
+
+    def set_default_executor(self, executor: Any) -> None:
+        """Use *executor* for the calls that name none."""
+        self._executor = executor
+
+
+def main_loop(scheduler: Scheduler) -> ThreadLoop:
+    """Return the loop of an asyncio service that has threads too. It runs on a thread of its own."""
+    if scheduler.main_loop is None:
+        scheduler.main_loop = ThreadLoop(scheduler)
+        scheduler.add(scheduler.main_loop.run_forever)
+    loop: ThreadLoop = scheduler.main_loop
+    return loop
+
+
+def make_object(scheduler: Scheduler, make: Callable[[], Any], needs_loop: bool) -> Any:
+    """Return the object that *make* or its coroutine gives."""
+    made = _make_in_loop(make) if needs_loop else make()
+    if not asyncio.iscoroutine(made):
+        return made
+    task = main_loop(scheduler).create_task(made)
+    task.add_done_callback(asyncio.Task.exception)  # the caller gets it, so it is handled
+    scheduler.wait(task.done)
+    return task.result()
+
+
+async def _make_in_loop(make: Callable[[], Any]) -> Any:
+    made = make()
+    return await made if asyncio.iscoroutine(made) else made
+
+
+def call_handler(scheduler: Scheduler, act: Callable[[], Any]) -> Any:
+    """Call a handler in the main loop. Return False if it has said at once that its event is impossible."""
+    loop, results = scheduler.main_loop, list[Any]()
+    idle = [one for one in scheduler.threads if one.is_ready == loop.has_work and not one.is_held]
+    loop.call_soon(_call_in_loop, loop, act, results)
+    if idle:
+        scheduler.switch_to(idle[0])
+    return results.pop() if results else None
+
+
+def _call_in_loop(loop: ThreadLoop, act: Callable[[], Any], results: list[Any]) -> None:
+    result = act()
+    if asyncio.iscoroutine(result):
+        loop.create_task(result)
+    elif result is False:
+        results.append(result)
+
+
+@cache
+def install() -> None:
+    """Let asyncio make these loops. Its policy keeps one for each thread, in a `threading.local`."""
+    policy = next(kind for name, kind in vars(asyncio.events).items() if name.endswith("BaseDefaultEventLoopPolicy"))
+    in_threads(policy.new_event_loop, lambda scheduler, _policy: ThreadLoop(scheduler))
+    for function in (asyncio.run, asyncio.new_event_loop, asyncio.set_event_loop):
+        in_threads(function, partial(_call_original, function))
+    if hasattr(asyncio, "get_child_watcher"):  # before Python 3.14, Unix attaches the main thread's loop to a watcher
+        in_threads(asyncio.DefaultEventLoopPolicy.set_event_loop, lambda _, *given: policy.set_event_loop(*given))
+
+
+def _call_original(function: Any, _scheduler: Scheduler, *given: Any, **named: Any) -> Any:
+    return original(function)(*given, **named)

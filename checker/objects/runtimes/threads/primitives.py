@@ -1,0 +1,276 @@
+"""Leads the functions with which threads start and wait to the scheduler of the running node."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import concurrent.futures.thread
+import gc
+import queue
+import re
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import cache, partial
+from typing import Any, Final
+
+from checker.objects.ground.loans import C_METHODS, Loan, borrow
+from checker.objects.ground.redirects import RUNNING, Change, Function, change_of, original, redirect, replacement_of
+from checker.objects.runtimes.threads import locks
+from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
+from checker.objects.runtimes.threads.stacks import frames_from, passes_on
+from checker.objects.runtimes.threads.thread import NodeThread, never
+from checker.objects.world.clocks import TIMED_WAITS, checked_duration
+
+FIRST_IDENT: Final = 1_000  # of the main thread
+_NUMBERED_NAME: Final = re.compile(r"^Thread-0\b")
+_ABSENT: Final = object()
+_MAKE_THREAD: Final = threading.Thread.__init__
+_MAKE_FUTURE: Final[Function] = Future.__init__
+_LOCAL: Final = C_METHODS[threading.local]
+
+
+def in_threads(function: Any, replacement: Function, *, from_start: bool = True) -> None:
+    """Call replacement(scheduler, ...) for *function* in nodes with threads. Other nodes keep what they have.
+
+    Without *from_start*, that begins when the process has become threaded.
+    """
+    before = replacement_of(function)
+
+    @passes_on
+    def call(*given: Any, **named: Any) -> Any:
+        scheduler = running_scheduler()
+        if scheduler is not None and (from_start or scheduler.is_threaded):
+            return replacement(scheduler, *given, **named)
+        return (before or original(function))(*given, **named)
+
+    redirect(function, call)
+
+
+@cache
+def install() -> Loan:
+    """Redirect what is rarely called or slow anyway. Return the loan of all the rest."""
+    in_threads(threading.Thread.start, _start)
+    in_threads(ThreadPoolExecutor.submit, _submit)
+    in_threads(time.sleep, sleep, from_start=False)
+    condition = threading.Condition
+    return [
+        *(borrow(owner, name, partial(_with_scheduler, owner, name, one)) for owner, name, one in _replacements()),
+        *(_method_of_lock(condition, name) for name in ("acquire", "release", "locked", "_is_owned")),
+    ]
+
+
+def _method_of_lock(kind: type, name: str) -> Change:
+    return change_of(kind, name, partial(locks.MethodOfLock, name))
+
+
+def _with_scheduler(owner: Any, name: str, replacement: Function, real: Function) -> Function:
+    """Return a function that calls replacement(scheduler, ...), or in a node without one what that has."""
+    otherwise = partial(TIMED_WAITS[owner, name], real) if (owner, name) in TIMED_WAITS else real
+
+    @passes_on
+    def call(*given: Any, **named: Any) -> Any:
+        scheduler = RUNNING.node.memory.runtime
+        if type(scheduler) is Scheduler:
+            return replacement(scheduler, *given, **named)
+        return otherwise(*given, **named)
+
+    return call
+
+
+def _replacements() -> Iterator[tuple[Any, str, Function]]:
+    of_locks = {"acquire": locks.acquire, "__enter__": locks.enter, "locked": locks.locked}
+    of_locks |= dict.fromkeys(("release", "__exit__"), locks.release)
+    tables: dict[Any, dict[str, Any]] = {
+        locks.LOCK: of_locks,
+        locks.RLOCK: {**of_locks, "_is_owned": locks.is_owned},
+        threading.Condition: {
+            **{"__enter__": locks.enter_condition, "__exit__": locks.exit_condition},
+            **{"wait": locks.wait, "notify": locks.notify, "notify_all": locks.notify_all},
+        },
+        queue.SimpleQueue: {
+            **{"get": locks.get, "get_nowait": partial(locks.get, block=False)},
+            **dict.fromkeys(("put", "put_nowait"), locks.put),
+            **{name: partial(locks.look_at_queue, name) for name in ("empty", "qsize")},
+        },
+        threading.Event: {"is_set": _is_set},
+        threading.Thread: {"__init__": _make_thread, "join": _join, "is_alive": _is_alive},
+        threading.local: {"__getattribute__": _get_local, "__setattr__": _set_local, "__delattr__": _set_local},
+        threading: {
+            **{"get_ident": _ident, "current_thread": _current_thread, "enumerate": _all_threads},
+            "active_count": lambda scheduler: len(_all_threads(scheduler)),
+            "_newname": lambda _scheduler, pattern="Thread-%d": pattern % 0,
+            **({"get_native_id": _ident} if hasattr(threading, "get_native_id") else {}),
+        },
+        Future: {"__init__": _make_future},
+        vars(concurrent.futures._base)["_AcquireFutures"]: {"__init__": _keep_order},
+    }
+    return ((owner, name, one) for owner, table in tables.items() for name, one in table.items())
+
+
+# --- waits ------------------------------------------------------------------------------------------------------------
+
+
+def _is_set(scheduler: Scheduler, event: Any) -> bool:
+    scheduler.poll()
+    locks.point_of_service(scheduler)
+    return bool(event._flag)
+
+
+def sleep(scheduler: Scheduler, seconds: float) -> None:
+    """Let the running thread sleep."""
+    deadline = scheduler.deadline_in(checked_duration(seconds))
+    if not scheduler.step.is_open and not scheduler.step.is_over:  # a property calls a method that sleeps
+        return
+    if deadline == scheduler.deadline_in(0):
+        scheduler.give_way()
+    else:
+        scheduler.block(never, deadline)
+    scheduler.mark()
+
+
+# --- threads ----------------------------------------------------------------------------------------------------------
+
+
+def _ident(scheduler: Scheduler) -> int:
+    return FIRST_IDENT + (0 if scheduler.current is None else scheduler.current.number)
+
+
+def _current_thread(scheduler: Scheduler) -> threading.Thread:
+    return (scheduler.current and scheduler.current.thread) or threading.main_thread()
+
+
+def _all_threads(scheduler: Scheduler) -> list[threading.Thread]:
+    return [threading.main_thread(), *(one.thread for one in scheduler.threads if one.thread is not None)]
+
+
+def _make_thread(_scheduler: Scheduler, thread: Any, *given: Any, **named: Any) -> None:
+    _MAKE_THREAD(thread, *given, **named)
+    thread._stderr = thread._invoke_excepthook = None  # they belong to the real process
+
+
+def _start(scheduler: Scheduler, thread: Any) -> None:
+    scheduler.node.need_threads()
+    if not thread._initialized:
+        raise RuntimeError("thread.__init__() not called")
+    if thread._started._flag:
+        raise RuntimeError("threads can only be started once")
+    if not scheduler.step.is_open:
+        return
+    started = scheduler.add(thread.run, thread)
+    if getattr(thread, "_context", None) is not None:  # from Python 3.14 on
+        started.stack.gr_context = thread._context
+    thread._ident = thread._native_id = FIRST_IDENT + started.number
+    thread._name = _NUMBERED_NAME.sub(f"Thread-{started.number}", thread._name)
+    thread._started._flag = thread._is_stopped = True  # outside of a step, it is a thread that has ended
+    locks.point_behind_call(scheduler)
+
+
+def _running(scheduler: Scheduler, thread: Any) -> NodeThread | None:
+    return next((one for one in scheduler.threads if one.thread is thread), None)
+
+
+def _is_alive(scheduler: Scheduler, thread: Any) -> bool:
+    scheduler.poll()
+    locks.point_of_service(scheduler)
+    return not _has_ended(scheduler, thread)
+
+
+def _has_ended(scheduler: Scheduler, thread: Any) -> bool:
+    return thread is not threading.main_thread() and _running(scheduler, thread) is None
+
+
+def _join(scheduler: Scheduler, thread: Any, timeout: float | None = None) -> None:
+    if not thread._started._flag:
+        raise RuntimeError("cannot join thread before it is started")
+    if thread is _current_thread(scheduler):
+        raise RuntimeError("cannot join current thread")
+    scheduler.wait(partial(_has_ended, scheduler, thread), scheduler.deadline_in(timeout), _running(scheduler, thread))
+
+
+# --- `threading.local` ------------------------------------------------------------------------------------------------
+
+
+def _values_in(thread: NodeThread, local: Any) -> dict[str, Any]:
+    """Return the attributes that *local* has for *thread*. A subclass is initialized once for each thread."""
+    values = next((values for one, values in thread.locals if one is local), None)
+    if values is None:
+        kind, real = type(local), _LOCAL["__getattribute__"](local, "__dict__")
+        inherits = thread.number == 0 and bool(real) and not kind.__module__.startswith("asyncio")
+        values = dict(real) if inherits else {}
+        thread.locals.append((local, values))
+        code = getattr(kind.__init__, "__code__", None)
+        if code is not None and not inherits and all(one.f_code is not code for one in frames_from(sys._getframe())):
+            parts = gc.get_referents(local)
+            given = next((one for one in parts if type(one) is tuple), ())
+            named = (one for one in parts if type(one) is dict and all(type(name) is str for name in one))
+            kind.__init__(local, *given, **next((one for one in named if one and one is not real), {}))
+    return values
+
+
+def _is_stored_by_class(local: Any, name: str) -> bool:
+    return name == "__class__" or hasattr(type(getattr(type(local), name, None)), "__set__")
+
+
+def _get_local(scheduler: Scheduler, local: Any, name: str) -> Any:
+    if scheduler.current is None:
+        return _LOCAL["__getattribute__"](local, name)
+    values = _values_in(scheduler.current, local)
+    if name == "__dict__":
+        return values
+    return values[name] if name in values else object.__getattribute__(local, name)
+
+
+def _set_local(scheduler: Scheduler, local: Any, name: str, value: Any = _ABSENT) -> None:
+    if scheduler.current is None or _is_stored_by_class(local, name):
+        _LOCAL["__delattr__"](local, name) if value is _ABSENT else _LOCAL["__setattr__"](local, name, value)
+    elif value is not _ABSENT:
+        _values_in(scheduler.current, local)[name] = value
+    elif _values_in(scheduler.current, local).pop(name, _ABSENT) is _ABSENT:
+        raise AttributeError(name)
+
+
+# --- pools and futures ------------------------------------------------------------------------------------------------
+
+
+class _Future(Future[Any]):
+    """A future whose hash is no address, so `wait` and `as_completed` have the same order in every run."""
+
+    _number: int
+
+    def __hash__(self) -> int:
+        return self._number
+
+
+_Future.__name__ = "Future"
+
+
+class _Workers(list[threading.Thread]):
+    """Takes the place of the set of a pool's threads, whose order would depend on addresses."""
+
+    add = list.append
+
+
+def _make_future(scheduler: Scheduler, future: Any) -> None:
+    _MAKE_FUTURE(future)
+    if type(future) is Future:
+        future.__class__, future._number = _Future, next(scheduler.node.numbers)
+
+
+def _keep_order(_scheduler: Scheduler, lock_of_all: Any, futures: Any) -> None:
+    """Leave *futures* in their order. Python sorts them by address against a deadlock, which needs a switch."""
+    lock_of_all.futures = list(futures)
+
+
+def _submit(scheduler: Scheduler, pool: Any, /, *given: Any, **named: Any) -> Future[Any]:
+    scheduler.node.need_threads()
+    if type(pool._threads) is set:
+        pool._threads = _Workers()
+        pool._thread_name_prefix = re.sub(r"^(ThreadPoolExecutor-)\d+$", r"\g<1>0", pool._thread_name_prefix)
+    try:
+        future: Future[Any] = original(ThreadPoolExecutor.submit)(pool, *given, **named)
+    finally:
+        for thread in pool._threads:  # Python would join them when it ends
+            vars(concurrent.futures.thread)["_threads_queues"].pop(thread, None)
+    return future

@@ -1,0 +1,243 @@
+"""Runs each node with a scheduler of its own."""
+
+from __future__ import annotations
+
+import itertools
+import types
+from collections.abc import Callable, Hashable, Mapping
+from functools import partial
+from typing import Any, Final
+
+from greenlet import getcurrent
+
+from checker.errors import UsageError
+from checker.objects.ground.choices import Unfinished
+from checker.objects.memory.places import PlaceFinder
+from checker.objects.runtimes.aio.stand_ins import STAND_INS
+from checker.objects.runtimes.aio.turns import STEP
+from checker.objects.runtimes.base import LOOP_TURN, TIMER, Action
+from checker.objects.runtimes.threads import loop, primitives
+from checker.objects.runtimes.threads.deadlocks import raise_for_deadlock
+from checker.objects.runtimes.threads.locks import LOCK
+from checker.objects.runtimes.threads.polling import Fingerprint
+from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, Settings
+from checker.objects.runtimes.threads.thread import NodeThread
+from checker.objects.runtimes.threads.tracing import Follower
+from checker.objects.world.node import Node
+
+MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
+MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a queue could grow for ever meanwhile
+_LOCK_GAP: Final = (
+    "threads were switched only where a blocking call returns, before your code takes a lock, and around its calls of "
+    'queues, events and the like: ObjectSystem(..., interleave="lines") also tries each line'
+)
+_SWITCH_GAPS: Final = {
+    "lines": "threads were switched at locks, blocking calls and before each line of your code, but not within a line",
+    "none": (
+        "threads were switched only where they wait, and in one order, so no race between two waits was looked for: "
+        'ObjectSystem(..., interleave="awaits") does that'
+    ),
+}
+_OVERTAKING_GAP: Final = (
+    f"at most {MAX_OVERTAKERS} timers or other events without a budget came while threads were held: a budget, such as "
+    f"timer_budget=, lifts that limit"
+)
+_SENDER_GAP: Final = (
+    "the handler of a message did not overtake a held one of the same sender: if your server handles each request in a "
+    "thread, let on_message start it"
+)
+_MAKE_GAP: Final = "while make= ran, only one thread was held, and only until all others waited"
+
+
+class ThreadRuntime:
+    """The `Runtime` of code that starts threads. `node.memory.runtime` is the scheduler.
+
+    If it `is_threaded`, a `make` is known to start threads. Otherwise a process becomes threaded with its first one.
+    The nodes in `with_loop` are asyncio services, whose `make` needs a running loop. *free_kinds* have no budget.
+    """
+
+    kinds = (TIMER, LOOP_TURN)
+    has_sockets = True
+
+    def __init__(
+        self,
+        finder: PlaceFinder,
+        fingerprint: Fingerprint,
+        *,
+        interleave: str,
+        timers_in_order: bool,
+        free_kinds: frozenset[str],
+    ) -> None:
+        self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
+        follower = Follower(finder.is_tracked if interleave == "lines" else None)
+        self._settings = Settings(_SWITCH_GAPS.get(interleave, _LOCK_GAP), fingerprint, follower)
+        self.is_threaded = interleave == "lines"
+        self.with_loop: set[Hashable] = set()
+        self.loan = primitives.install()
+        loop.install()
+
+    def start(self, node: Node, make: Action) -> Any:
+        """Return the object that *make* gives. Raise UsageError if that waits for a later event."""
+        scheduler = node.memory.runtime = Scheduler(node, self._settings)
+        node.on_clock, node.on_sleep, node.can_start_threads = _poll, _sleep, True
+        if self.is_threaded:
+            scheduler.become_threaded()
+        for place in self._finder.places:
+            if type(place.thing) is LOCK and place.first == (True,):  # its module has taken it
+                scheduler.claims[place.thing] = Claim(ENDED)
+        return self._step(scheduler, partial(self._make, scheduler, make))
+
+    def _make(self, scheduler: Scheduler, make: Action) -> Any:
+        step, needs_loop = scheduler.step, scheduler.node.name in self.with_loop
+        step.may_hold = scheduler.node.interleave != "none"  # to learn whether there are points
+        maker = step.maker = self._add_handler(scheduler, partial(loop.make_object, scheduler, make, needs_loop))
+        scheduler.switch_to(maker)
+        for _ in range(MAX_TIMERS_OF_MAKE):
+            scheduler.run()
+            held = [thread for thread in scheduler.threads if thread.is_held]
+            if maker.stack.dead or not (held or scheduler.timers()):
+                break
+            if held:
+                scheduler.node.gaps.add(_MAKE_GAP)
+                scheduler.switch_to(held[0])
+            else:
+                scheduler.fire(scheduler.timers()[0])
+        step.maker = None
+        if not maker.stack.dead:
+            raise_for_deadlock(scheduler)
+            raise UsageError(
+                f"make({scheduler.node.name!r}, node) waits for something that comes later: let it start what runs for "
+                f"long in a thread, and return the object"
+            )
+        return maker.result
+
+    def races_at_start(self, node: Node) -> bool:
+        """Check whether the threads of a process that has just started could have run in another order."""
+        scheduler: Scheduler = node.memory.runtime
+        return scheduler.step.could_race and node.interleave != "none"
+
+    def handle(self, node: Node, act: Action, name: str | None, sender: Hashable = None) -> Any:
+        """Call *act*, on a thread if it is the user's code. An event that waits or is held has been possible."""
+        scheduler: Scheduler = node.memory.runtime
+        is_overtaker = name in self._free_kinds and self._has_held(scheduler)
+        if is_overtaker and not self._may_overtake(scheduler):
+            return False
+        return self._step(scheduler, partial(self._react, scheduler, act, name, sender, is_overtaker))
+
+    def _react(self, scheduler: Scheduler, act: Action, name: str | None, sender: Hashable, overtakes: bool) -> Any:
+        if name is None:
+            scheduler.step.skips_library = True
+            if act() is False:
+                return False
+            scheduler.wake_dozers()
+        elif scheduler.main_loop is not None:
+            if loop.call_handler(scheduler, act) is False:
+                return False
+        else:
+            handler = self._add_handler(scheduler, act)
+            if sender is not None and scheduler.queue_behind(handler, sender):
+                scheduler.node.gaps.add(_SENDER_GAP)
+            else:
+                scheduler.switch_to(handler)
+            if handler.result is False:
+                return False
+        scheduler.overtakers += overtakes
+        scheduler.run()
+        return None
+
+    def _add_handler(self, scheduler: Scheduler, act: Action) -> NodeThread:
+        handler = scheduler.add(partial(_call_handler, scheduler, act))
+        if handler.number == 0:
+            handler.stack.gr_context = getcurrent().gr_context  # events share the context variables of their node
+        else:
+            handler.stack.gr_context = getcurrent().gr_context.copy()
+        return handler
+
+    def _step(self, scheduler: Scheduler, act: Callable[[], Any]) -> Any:
+        scheduler.node.numbers = itertools.count()
+        STEP.begin()
+        scheduler.begin_step()
+        try:
+            with STAND_INS:
+                if self._settings.follower.traces_lines:
+                    with self._settings.follower.tracing_lines():
+                        result = act()
+                else:
+                    result = act()
+        finally:
+            scheduler.step.is_open = scheduler.step.may_hold = False
+        scheduler.end_step()
+        raise_for_deadlock(scheduler)
+        return result
+
+    # --- events of the runtime ----------------------------------------------------------------------------------------
+
+    def pending_events(self, node: Node) -> Mapping[str, Action]:
+        """Return `timer` if a thread has a deadline, and `loop_turn` if one is held or data is unread."""
+        scheduler: Scheduler = node.memory.runtime
+        pending: dict[str, Action] = {}
+        has_held = self._has_held(scheduler)
+        if has_held or any(True for _ in node.memory.sockets.unfinished()):
+            pending[LOOP_TURN] = partial(self._proceed, scheduler)
+        overtakes = has_held and TIMER in self._free_kinds
+        if scheduler.timers() and (not overtakes or self._may_overtake(scheduler)):
+            pending[TIMER] = partial(self._fire, scheduler, overtakes)
+        return pending
+
+    def _has_held(self, scheduler: Scheduler) -> bool:
+        return True in [thread.is_held for thread in scheduler.threads]
+
+    def _may_overtake(self, scheduler: Scheduler) -> bool:
+        if scheduler.overtakers >= MAX_OVERTAKERS:
+            scheduler.node.gaps.add(_OVERTAKING_GAP)
+        return scheduler.overtakers < MAX_OVERTAKERS
+
+    def _fire(self, scheduler: Scheduler, overtakes: bool) -> None:
+        threads = scheduler.timers()[: 1 if self._timers_in_order else None]
+        scheduler.overtakers += overtakes
+        scheduler.step.skips_library = False
+        scheduler.fire(threads[scheduler.node.choices.select([thread.timer_name for thread in threads])])
+
+    def _proceed(self, scheduler: Scheduler) -> None:
+        work = [
+            Unfinished(f"{thread.title(thread.own_frames())} continues", partial(scheduler.switch_to, thread))
+            for thread in scheduler.threads
+            if thread.is_held
+        ]
+        work += scheduler.node.memory.sockets.unfinished()
+        scheduler.step.skips_library = False
+        work[scheduler.node.choices.select([one.name for one in work])].finish()
+
+    def crash(self, node: Node) -> bool:
+        """Unwind the threads. Return whether there were any."""
+        scheduler = node.memory.runtime
+        if not isinstance(scheduler, Scheduler) or not (scheduler.threads or scheduler.loops):
+            return False
+        scheduler.sockets.forget()
+        with STAND_INS:
+            scheduler.end()
+        return True
+
+
+def _call_handler(scheduler: Scheduler, act: Action) -> Any:
+    """Call a handler. A coroutine that it returns becomes a task of the main loop."""
+    result = act()
+    if type(result) is types.CoroutineType:
+        loop.main_loop(scheduler).create_task(result)
+        return None
+    return result
+
+
+def _poll(node: Node) -> None:
+    scheduler = node.memory.runtime
+    if type(scheduler) is Scheduler:
+        scheduler.step.clock_reads += 1
+        scheduler.poll()
+
+
+def _sleep(node: Node, seconds: float) -> None:
+    scheduler = node.memory.runtime
+    if type(scheduler) is Scheduler and scheduler.is_threaded and scheduler.current is not None:
+        primitives.sleep(scheduler, max(0.0, seconds))
+    else:
+        node.advance(seconds)

@@ -1,0 +1,444 @@
+"""The threads of one process. They take turns in the order of their numbers, each until it waits.
+
+An event runs on a thread too, so its handler can wait for what a later event brings. That is the main thread, or a
+further one while an earlier handler has not returned.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import sys
+import threading
+import types
+from collections.abc import Callable, Hashable
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final, NamedTuple
+
+from greenlet import getcurrent
+
+from checker.model.preemption import HELD
+from checker.objects.ground.clock import NEVER_S
+from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.redirects import RUNNING, real_thread
+from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollWatch, Verdict
+from checker.objects.runtimes.threads.silence import is_silent_since, only_returns
+from checker.objects.runtimes.threads.stacks import frames_from
+from checker.objects.runtimes.threads.thread import NodeThread, always, never, place_of
+from checker.objects.runtimes.threads.tracing import Follower
+from checker.objects.world.guard import GUARD, refuse
+from checker.objects.world.node import Node
+
+DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
+MAX_ROUNDS: Final = 1_000  # of one step; threads that keep waking each other are left for `loop_turn` then
+ENDED: Final = -1  # in place of the number of a lock's owner
+_SPIN_ADVICE: Final = (
+    "; only one thread runs at a time, so a loop that waits for another one needs a call: time.sleep(0), or "
+    "threading.Event.wait"
+)
+_GO_BETWEENS: Final = frozenset({"threading", "queue", "concurrent", "socket", "selectors"})
+OWN, GO_BETWEEN, SERVICE, LIBRARY = range(4)
+
+
+class _Sorts(dict[Any, int]):
+    """Says for each name of a module whose code it has."""
+
+    def __missing__(self, name: Any) -> int:
+        package = str(name).partition(".")[0]
+        others = SERVICE if is_service_module(name) else LIBRARY
+        self[name] = OWN if package in ("checker", "contextlib") else GO_BETWEEN if package in _GO_BETWEENS else others
+        return self[name]
+
+
+_SORTS: Final = _Sorts()
+
+
+def caller() -> tuple[bool, bool]:
+    """Return whether the service has made the running call, and whether a queue or the like stands between."""
+    frame: types.FrameType | None = sys._getframe(2)
+    is_indirect = False
+    while frame is not None and (sort := _SORTS[frame.f_globals.get("__name__")]) < SERVICE:
+        is_indirect |= sort == GO_BETWEEN
+        frame = frame.f_back
+    return frame is not None and sort == SERVICE, is_indirect
+
+
+class Claim(NamedTuple):
+    """A lock is taken `count` times by the thread `owner`. Unless it `is_kept`, another thread may release it."""
+
+    owner: int
+    count: int = 1
+    is_kept: bool = False
+    is_inner: bool = False  # it is part of a queue, an event or the like
+
+
+class Settings(NamedTuple):
+    """What all processes of a system share. `gap` tells the user where threads are switched."""
+
+    gap: str
+    fingerprint: Fingerprint
+    follower: Follower
+
+
+class _Step:
+    """Notes on the step that runs now, and the settings. They are no part of a state."""
+
+    IS_ENVIRONMENT = True
+
+    def __init__(self, settings: Settings) -> None:
+        self.fingerprint, self.follower, self.gap = settings.fingerprint, settings.follower, settings.gap
+        self.is_open = False  # else the node is read, or its process is over
+        self.is_over = self.is_stopped = False
+        self.could_race = False  # a thread has come to a point beside another one, as behind a call of `start`
+        self.may_hold = False
+        self.skips_library = False  # the first thread that wakes is not held if it runs only a library
+        self.maker: NodeThread | None = None  # the thread of `make`, until the object exists
+        self.clock_reads = 0
+
+
+class Scheduler:
+    """The threads of one process that have not ended, and the locks that are taken.
+
+    Until the process `is_threaded`, its events sleep and time out as those of a plain object do.
+    """
+
+    def __init__(self, node: Node, settings: Settings) -> None:
+        self.node, self.step, self.sockets = node, _Step(settings), node.memory.sockets
+        self.is_threaded = False
+        self.threads: list[NodeThread] = []
+        self.current: NodeThread | None = None
+        self.claims: dict[Any, Claim] = {}
+        self.loops: list[Any] = []  # that were not closed
+        self.main_loop: Any = None  # in which the handlers of an asyncio service run
+        self.main_locals: list[tuple[Any, dict[str, Any]]] = []
+        self.overtakers = 0  # events without a budget since no thread was held
+
+    # --- what the runtime calls ---------------------------------------------------------------------------------------
+
+    def begin_step(self) -> None:
+        """Let the threads run, and be held."""
+        step, node = self.step, self.node
+        step.is_open, step.is_stopped, step.skips_library = True, False, False
+        step.may_hold = node.interleave != "none" and node.choices.can_hold
+        for thread in self.threads:
+            thread.polls, thread.poll_watch = 0, None
+
+    def end_step(self) -> None:
+        """Hold the threads that could go on."""
+        self.step.is_open = is_any_held = False
+        for thread in self.threads:
+            thread.is_held = thread.can_run()
+            is_any_held |= thread.is_held
+        if not is_any_held:
+            self.overtakers = 0
+        if len(self.claims) > 1:
+            self.claims = dict(sorted(self.claims.items(), key=lambda item: item[1].owner))
+
+    def become_threaded(self) -> None:
+        """Let every later wait take a step of its own."""
+        if not self.is_threaded:
+            self.is_threaded = True
+            self.node.gaps.add(self.step.gap)
+
+    def add(self, function: Callable[[], Any], thread: threading.Thread | None = None) -> NodeThread:
+        """Return a new thread, which is ready."""
+        if thread is not None:
+            self.become_threaded()
+        new = NodeThread(function, self.free_number(0 if thread is None else 1), thread)
+        if not new.number:
+            new.locals = self.main_locals
+        self.threads.insert(sum([one.number < new.number for one in self.threads]), new)
+        return new
+
+    def free_number(self, least: int) -> int:
+        """Return the lowest number that no thread has. A counter would make every state a new one."""
+        taken = {thread.number for thread in self.threads}
+        return next(number for number in itertools.count(least) if number not in taken)
+
+    def queue_behind(self, handler: NodeThread, sender: Hashable) -> bool:
+        """Keep the *handler* of a message from overtaking earlier ones of its *sender*. Return whether it waits."""
+        earlier = [one for one in self.threads if one.sender == sender]
+        handler.sender = sender
+        if earlier:
+            handler.is_ready = partial(self._are_waiting, earlier)
+        return not handler.can_run()
+
+    def _are_waiting(self, threads: list[NodeThread]) -> bool:
+        """Check whether each of *threads* has ended, or needs another event. A lock's owner may just be held."""
+        for first in threads:
+            thread: NodeThread | None = first
+            for _ in self.threads:
+                if thread is None or thread.stack.dead:
+                    break
+                if thread.can_run() or not thread.stack:
+                    return False
+                thread = self.owner_of(thread.awaited)
+        return True
+
+    def owner_of(self, lock: object) -> NodeThread | None:
+        """Return the thread that holds *lock*, if there is one."""
+        claim = self.claims.get(lock) if type(lock) is not NodeThread else None
+        return claim and next((one for one in self.threads if one.number == claim.owner), None)
+
+    def run(self) -> None:
+        """Run threads until all wait, or until one is held. Raise the first exception that ends one."""
+        step = self.step
+        for _ in range(MAX_ROUNDS):
+            has_run = False
+            for thread in self.threads[:]:
+                if step.is_stopped:
+                    return
+                if (thread.is_due or thread.is_ready()) and not thread.is_held:
+                    has_run = True
+                    if not self._holds_at_wake(thread):
+                        self.switch_to(thread)
+            if not has_run:
+                return
+
+    def _holds_at_wake(self, thread: NodeThread) -> bool:
+        step = self.step
+        is_skipped, step.skips_library = step.skips_library, False
+        if not step.may_hold:
+            return False
+        if is_skipped and not thread.own_frames():
+            thread.is_marked = False
+            return False
+        return self._holds(thread, None)
+
+    def _holds(self, thread: NodeThread, innermost: types.FrameType | None, word: str = "at") -> bool:
+        """Let the search decide whether *thread* is held. Then the step ends, unless `make` has yet to return."""
+        if not self.node.choices.holds(partial(_text_of_hold, thread, innermost, word)):
+            return False
+        thread.is_held, self.step.may_hold = True, False
+        self.step.is_stopped = self.step.maker is None or self.step.maker.stack.dead
+        return True
+
+    def switch_to(self, thread: NodeThread) -> None:
+        """Run *thread* until it waits or ends."""
+        thread.is_held = False
+        self._enter(thread, thread.stack.switch)
+        if thread.stack.dead:
+            self._remove(thread)
+        if GUARD.interruption is not None or thread.error is not None:
+            GUARD.overdue_advice = _SPIN_ADVICE if self.is_threaded else ""
+            raise GUARD.interruption or thread.error  # type: ignore[misc]  # one of them is set
+        is_idle = thread.poll_watch is not None and thread.poll_watch.is_idle_since_doze
+        if not is_idle and (thread.result is not False or thread.thread is not None):
+            self.wake_dozers(thread)
+
+    def _remove(self, thread: NodeThread) -> None:
+        """Forget a thread that has ended. The main thread never does, and a later handler may release a lock."""
+        self.threads.remove(thread)
+        for lock, claim in self.claims.items():
+            if claim.owner == thread.number and (thread.number or type(lock).__name__ != "RLock"):
+                self.claims[lock] = claim._replace(owner=ENDED, is_kept=claim.is_kept and thread.thread is not None)
+
+    def wake_dozers(self, other_than: NodeThread | None = None) -> None:
+        """Let the threads that poll look again, since something may have changed."""
+        for thread in self.threads:
+            if thread.is_dozing and thread is not other_than:
+                thread.is_due = True
+
+    def _enter(self, thread: NodeThread, switch: Callable[[], Any]) -> None:
+        node, outer = self.node, asyncio._get_running_loop()
+        thread.stack.parent, self.current, node.is_in_thread = getcurrent(), thread, thread.number != 0
+        if outer is not thread.running_loop:
+            asyncio._set_running_loop(thread.running_loop)
+        try:
+            if sys.gettrace() is None:
+                switch()
+            else:
+                self.step.follower.follow(thread.stack, switch)
+        finally:
+            thread.running_loop, self.current, node.is_in_thread = asyncio._get_running_loop(), None, False
+            if outer is not thread.running_loop:
+                asyncio._set_running_loop(outer)
+
+    def timers(self) -> list[NodeThread]:
+        """Return the threads that wait with a deadline, the next one first."""
+        waiting = [thread for thread in self.threads if thread.deadline is not None and not thread.is_held]
+        return sorted(waiting, key=_deadline_of)
+
+    def fire(self, thread: NodeThread) -> None:
+        """Advance the clock to the deadline of *thread*, and end its wait."""
+        self.node.sleep_until(_deadline_of(thread))
+        thread.is_due, thread.deadline = True, None
+
+    def end(self) -> None:
+        """Unwind all threads, and close the tasks of their loops. A greenlet of another real thread is left alone."""
+        self.step.is_open, self.step.is_over = False, True
+        while self.threads:
+            thread = self.threads.pop()
+            if thread.stack and thread.real_thread == real_thread():
+                with GUARD.unwinding(), suppress(BaseException):
+                    self._enter(thread, thread.stack.throw)
+        while self.loops:
+            self.loops.pop().close_tasks()
+        self.step.is_over = False  # a snapshot from before the first thread may bring this object back
+
+    # --- what the threads call ----------------------------------------------------------------------------------------
+
+    def deadline_in(self, timeout_s: float | None) -> float | None:
+        """Return the moment in *timeout_s* seconds, or None if that is never."""
+        if timeout_s is None or timeout_s >= NEVER_S:
+            return None
+        return self.node.monotonic_now() + max(0.0, float(timeout_s))
+
+    def wait(self, is_ready: Callable[[], Any] = never, deadline: float | None = None, awaited: object = None) -> bool:
+        """Let the running thread wait until is_ready(). Return False if *deadline* has come first.
+
+        The thread can be held before this returns.
+        """
+        self.become_threaded()
+        self.poll()
+        is_poll = deadline is not None and deadline <= self.node.monotonic_now()
+        if is_poll or is_ready():
+            is_held = self.step.may_hold and caller()[0] and self.is_held_here()
+            if not is_held:
+                return bool(is_ready())
+            if is_poll:
+                return self.suspend() and bool(is_ready())
+        return self.block(is_ready, deadline, awaited)
+
+    def block(self, is_ready: Callable[[], Any], deadline: float | None, awaited: object = None) -> bool:
+        """Do what `wait` does for a condition that is false, or for a thread that was just held."""
+        if deadline is not None and not self.is_threaded:
+            self.node.sleep_until(deadline)
+            return False
+        self.become_threaded()
+        is_in_time = self.suspend(is_ready, deadline, awaited)
+        assert self.current is not None, "`suspend` refuses any other caller"
+        self.current.polls, self.current.poll_watch = 0, None
+        return is_in_time
+
+    def is_held_here(self, word: str = "at") -> bool:
+        """Let the search decide whether the running thread is held. Then the caller has to suspend it."""
+        thread = self.current
+        if thread is None or thread.inner_locks or not self.is_threaded:
+            return False
+        self.step.could_race |= len(self.threads) > 1
+        thread.is_marked, thread.mark = False, None
+        return self._holds(thread, sys._getframe(1), word)
+
+    def is_held_before_lock(self) -> bool:
+        """Do the same before the service takes a lock, unless the last point is as good."""
+        thread = self.current
+        if thread is not None and thread.is_marked:
+            mark, thread.is_marked, thread.mark = thread.mark, False, None
+            frames = _only_service(sys._getframe(1), mark and mark[0])
+            if frames and is_silent_since(frames, mark):
+                return False
+        return self.is_held_here()
+
+    def point_behind_call(self) -> None:
+        """Let the running thread be held where a call of the service returns, unless only its end follows."""
+        thread = self.current
+        if thread is None or not self.step.may_hold:
+            return
+        frames = _only_service(sys._getframe(1), None) if thread.thread is None and not self.step.maker else []
+        if not (frames and only_returns(frames)) and self.is_held_here("after"):
+            self.suspend()
+        self.mark()
+
+    def mark(self) -> None:
+        """Note that the running thread could have been held just now, where its call returns to the service."""
+        thread = self.current
+        if thread is not None and self.step.may_hold and not thread.inner_locks:
+            frame = _only_service(sys._getframe(1), None, most=1)
+            thread.is_marked, thread.mark = bool(frame), (frame[0], frame[0].f_lasti) if frame else None
+
+    def point(self) -> None:
+        """Let other threads and events come here, in another outcome of the step."""
+        if self.step.may_hold and self.is_held_here():
+            self.suspend()
+
+    def give_way(self) -> None:
+        """Let the other threads that are ready run first."""
+        if self.current is not None and self.is_threaded:
+            self.poll()
+            self.suspend()
+
+    def poll(self) -> None:
+        """Count a look at something that another thread may change. A thread that only looks dozes."""
+        thread = self.current
+        if thread is not None:
+            thread.polls += 1
+            if thread.polls > MAX_POLLS and self.is_threaded and self.step.is_open:
+                self._watch(thread)
+
+    def _watch(self, thread: NodeThread) -> None:
+        step = self.step
+        watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint)
+        holds_lock = any(claim.owner == thread.number for claim in self.claims.values())
+        while (verdict := self._judge(watch, holds_lock)) is not Verdict.GOES_ON:
+            if verdict is Verdict.ENDLESS:
+                thread.is_held, thread.poll_watch = True, None
+                self.suspend()
+                return
+            thread.is_dozing = True
+            self.suspend(never, self.deadline_in(DOZE_S) if verdict is Verdict.WAITS_FOR_TIME else None)
+            watch = thread.poll_watch = PollWatch(step.fingerprint, has_dozed=True)
+            thread.is_dozing, thread.polls = False, MAX_POLLS
+
+    def _judge(self, watch: PollWatch, holds_lock: bool) -> Verdict:
+        thread, self.current, self.step.is_open = self.current, None, False  # a snapshot may call the user's code
+        try:
+            return watch.judge(self, self.step.clock_reads, holds_lock=holds_lock)
+        finally:
+            self.current, self.step.is_open = thread, True
+
+    def suspend(self, is_ready: Callable[[], Any] = always, deadline: float | None = None, awaited: Any = None) -> bool:
+        """Leave the running thread until is_ready(). Return False if *deadline* has come first."""
+        thread = self.current
+        if self.step.is_over:
+            refuse("goes on after the end of its process")  # no `except` can catch this, and nobody reads it
+        if thread is None:
+            refuse("waits for a thread where none can run, as in a property: let it read attributes")
+        thread.is_ready, thread.deadline, thread.awaited, thread.handled = is_ready, deadline, awaited, sys.exception()
+        thread.is_marked, thread.mark = False, None
+        loop = asyncio._get_running_loop()
+        task = loop and asyncio.current_task(loop)
+        if task is not None:  # from Python 3.14 on, the real thread has the current task, and not the loop
+            asyncio.tasks._leave_task(loop, task)
+        try:
+            thread.stack.parent.switch()
+        finally:
+            if task is not None:
+                asyncio.tasks._enter_task(loop, task)
+        if self.step.follower.traces_lines:
+            self.step.follower.resume()
+        is_in_time = not thread.is_due
+        thread.is_ready, thread.deadline, thread.awaited, thread.handled = always, None, None, None
+        thread.is_due = False
+        return is_in_time
+
+
+def running_scheduler() -> Scheduler | None:
+    """Return the scheduler of the node whose step runs, or None if that node has another runtime."""
+    runtime = RUNNING.node.memory.runtime
+    return runtime if type(runtime) is Scheduler else None
+
+
+def _only_service(first: types.FrameType, last: types.FrameType | None, most: int | None = None) -> list[Any]:
+    """Return the frames of the service up to *last*, or none if a library stands between: it may have effects."""
+    found: list[types.FrameType] = []
+    for frame in frames_from(first):
+        sort = _SORTS[frame.f_globals.get("__name__")]
+        if sort == LIBRARY or (sort == GO_BETWEEN and frame.f_globals["__name__"] not in ("threading", "queue")):
+            return []
+        found += [frame] if sort == SERVICE else []
+        if frame is last or len(found) == most:
+            break
+    return found
+
+
+def _deadline_of(thread: NodeThread) -> float:
+    assert thread.deadline is not None, "it is one of `timers`"
+    return thread.deadline
+
+
+def _text_of_hold(thread: NodeThread, innermost: types.FrameType | None, word: str) -> str:
+    frames = thread.own_frames(innermost)
+    place = f"{word} {place_of(frames[0])}" if frames else "in a library" if thread.stack else "at its start"
+    return f"{thread.title(frames)}{HELD}{place}"

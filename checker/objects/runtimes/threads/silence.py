@@ -1,0 +1,72 @@
+"""Finds points that add no order of threads, because nothing happens between them and a neighbour.
+
+In `time.sleep(1)` and then `with self.lock:`, a thread that is held before the lock might as well be held where the
+sleep returns. A handler that begins with a lock might as well come later. One that ends with `inbox.put(message)` need
+not be held behind it. Each such point would multiply the states of its node.
+"""
+
+from __future__ import annotations
+
+import dis
+import types
+from functools import lru_cache
+from typing import Final
+
+START: Final = -1  # in place of the offset of an instruction
+_IDLE: Final = frozenset(
+    {"RESUME", "NOP", "NOT_TAKEN", "EXTENDED_ARG", "COPY_FREE_VARS", "MAKE_CELL", "PUSH_NULL", "PRECALL", "KW_NAMES"}
+    | {"COPY", "SWAP", "BUILD_TUPLE", "LOAD_CONST", "LOAD_SMALL_INT", "LOAD_SPECIAL"}
+)
+_JUMPS: Final = ("JUMP_FORWARD", "JUMP_BACKWARD")
+
+
+def is_silent_since(frames: list[types.FrameType], mark: tuple[types.FrameType, int] | None) -> bool:
+    """Check whether the running thread has only looked for its lock since *mark*, or without one since its start.
+
+    *frames* are those of the service, the innermost first.
+    """
+    for frame in frames:
+        is_marked = mark is not None and frame is mark[0]
+        if not _is_silent(frame.f_code, mark[1] if mark is not None and is_marked else START, frame.f_lasti):
+            return False
+        if is_marked:
+            return True
+    return mark is None
+
+
+def only_returns(frames: list[types.FrameType]) -> bool:
+    """Check whether each of *frames* does nothing but return when its call has ended."""
+    return all(_is_silent(frame.f_code, frame.f_lasti, None) for frame in frames)
+
+
+@lru_cache(maxsize=4096)
+def _is_silent(code: types.CodeType, after: int, until: int | None) -> bool:
+    """Check whether the instructions behind *after* lead straight to *until*, or to the return, with no effect.
+
+    They may read one chain of attributes, which names the lock or the method that *until* uses.
+    """
+    steps = list(dis.get_instructions(code))
+    place, end = _place_of(steps, after) + 1, None if until is None else _place_of(steps, until)
+    loads, is_in_chain, has_chain = 0, False, False
+    for _ in steps:
+        name = steps[place].opname
+        if place == end or name in ("RETURN_VALUE", "RETURN_CONST"):
+            return place == end or end is None
+        if name in ("LOAD_ATTR", "LOAD_METHOD", "LOAD_GLOBAL", "LOAD_DEREF"):
+            if end is None or not (is_in_chain if name in ("LOAD_ATTR", "LOAD_METHOD") else loads == 0):
+                return False
+            loads, is_in_chain, has_chain = loads + 1, True, True
+        elif name.startswith("LOAD_FAST"):
+            loads, is_in_chain = loads + 1, loads == 0 and "_LOAD_" not in name
+        elif name in ("POP_TOP", "STORE_FAST") and not has_chain:
+            loads, is_in_chain = 0, False
+        elif name not in _IDLE and name not in _JUMPS:
+            return False
+        place = _place_of(steps, steps[place].argval) if name in _JUMPS else place + 1
+    return False
+
+
+def _place_of(steps: list[dis.Instruction], offset: int) -> int:
+    """Return the place of the instruction that has *offset*. Before Python 3.12, either half of a call may make it."""
+    place = sum(step.offset <= offset for step in steps) - 1
+    return place + 1 if place >= 0 and steps[place].opname == "PRECALL" else place

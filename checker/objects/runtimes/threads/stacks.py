@@ -1,0 +1,211 @@
+"""Reads the stack of a waiting thread, so that two states with threads can be compared.
+
+Python shows where a frame stands, and its variables. It does not show the values that the frame computes with: the
+iterator of a `for` loop, or the old `self.total` in `self.total = self.total + ask()`. So this module reads a frame's
+memory. The bytecode says how many of its slots are in use.
+
+A function in C can keep values too, as `sum` does in `sum(ask(peer) for peer in peers)`. Nothing can read them, so such
+a stack equals no other one.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import ctypes
+import dis
+import functools
+import inspect
+import sys
+import types
+from collections.abc import Callable, Iterator
+from typing import Any, Final, NamedTuple, TypeVar
+
+from checker.objects.ground.redirects import objects_at, original, read_words
+from checker.objects.memory.key_parts import Marker
+from checker.objects.memory.paths import identity
+
+EMPTY: Final = Marker("empty slot")
+_EMPTY_ADDRESS: Final = id(EMPTY)
+# CPython's `_PyInterpreterFrame`, in words: the end of the values that it has saved, and its first slot.
+_SAVED_END: Final = 8
+_FIRST_SLOT: Final = 10 if sys.version_info >= (3, 14) else 9
+_IS_KNOWN_LAYOUT: Final = sys.version_info < (3, 15) and ctypes.sizeof(ctypes.c_void_p) == 8
+_TAG: Final = 3  # from Python 3.14 on, the lowest bits of a slot mark a borrowed reference (1) or a number (3)
+_ENDS: Final = frozenset(
+    {"RETURN_VALUE", "RETURN_CONST", "RAISE_VARARGS", "RERAISE", "JUMP_FORWARD", "JUMP_BACKWARD"}
+    | {"JUMP_BACKWARD_NO_INTERRUPT"}
+)
+_CALLS: Final = frozenset({"PRECALL", "CALL", "CALL_KW", "CALL_FUNCTION_EX"})
+# The other instructions that call Python code and keep nothing meanwhile, with the number of values that they pass.
+_OPERANDS: Final = {
+    **dict.fromkeys(("FOR_ITER", "WITH_EXCEPT_START"), 0),
+    **dict.fromkeys(("BEFORE_WITH", "LOAD_ATTR", "LOAD_METHOD", "GET_ITER", "SEND", "DELETE_ATTR"), 1),
+    **dict.fromkeys(("STORE_ATTR", "BINARY_SUBSCR", "BINARY_OP", "DELETE_SUBSCR"), 2),
+    "STORE_SUBSCR": 3,
+}
+_PLAIN_ITERATORS: Final = (types.GeneratorType, enumerate, type(iter(int, 0)))
+_PLAIN_CALLERS: Final = (next, getattr, setattr, contextvars.Context.run, types.GeneratorType.send)
+_SUSPENDS: Final = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
+_CACHE: Final = type(functools.cache(len))
+# The frames of these modules only pass a call on. The scheduler's own frames have nothing that its threads lack.
+_SKIPPED: Final = frozenset(
+    {
+        *(f"checker.objects.ground.{name}" for name in ("redirects", "loans")),
+        *(f"checker.objects.runtimes.threads.{name}" for name in ("scheduler", "thread", "tracing")),
+    }
+)
+_PASSING_ON: Final[set[int]] = set()  # the addresses of code
+
+AnyFunction = TypeVar("AnyFunction", bound=Callable[..., Any])
+
+
+class Position(NamedTuple):
+    """An instruction of a function. It begins with `depth` values, and `kept` of them stay while it calls.
+
+    `kept` is None if the instruction may hide something.
+    """
+
+    offset: int
+    name: str
+    depth: int
+    kept: int | None
+
+
+def passes_on(function: AnyFunction) -> AnyFunction:
+    """Leave the frames of *function* out of stacks. Their callers and callees must have all that decides anything."""
+    _PASSING_ON.add(identity(function.__code__))
+    return function
+
+
+def frames_from(frame: types.FrameType | None) -> Iterator[types.FrameType]:
+    """Yield *frame* and its callers."""
+    while frame is not None:
+        yield frame
+        frame = frame.f_back
+
+
+def read_stack(innermost: types.FrameType | None) -> tuple[list[Any], bool]:
+    """Return the position, the variables and the values of each frame, and whether they say all.
+
+    Each frame must be calling another one, or be in the scheduler.
+    """
+    parts: list[Any] = []
+    is_complete, inner, is_at_line = True, None, False
+    if not _IS_KNOWN_LAYOUT:
+        return parts, innermost is None
+    for frame in frames_from(innermost):
+        code, module = frame.f_code, frame.f_globals.get("__name__")
+        if module not in _SKIPPED and identity(code) not in _PASSING_ON and code.co_filename != "<redirect>":
+            is_complete &= _read_frame(frame, code, inner, is_at_line, parts)
+        inner, is_at_line = frame, module in _SKIPPED and code.co_name == "on_line"
+    return parts, is_complete
+
+
+def _read_frame(frame: Any, code: types.CodeType, inner: Any, is_at_line: bool, parts: list[Any]) -> bool:
+    """Add the contents of *frame*, which has called *inner*, to *parts*. Return whether they say all."""
+    variables, positions = _layout_of(code)
+    position = positions.get(frame.f_lasti)
+    if position is None or inner is None or inner.f_code.co_name == "__del__":  # then a slot may have a dead object
+        return False
+    address = _address_of(frame)
+    words = read_words(address, _FIRST_SLOT + variables + position.depth)
+    kept = position.depth if is_at_line else position.kept
+    end = _FIRST_SLOT + variables + (kept or 0)
+    values = _values(words[_FIRST_SLOT:end])
+    parts += (code, position.offset, len(values), *values)
+    if kept is None or is_at_line:
+        return is_at_line
+    if position.name == "FOR_ITER":
+        return type(values[-1]) in _PLAIN_ITERATORS or _runs(getattr(type(values[-1]), "__next__", None), inner)
+    if position.name not in _CALLS or not _is_in_c_call(address, words, end):
+        return True
+    function = next(one for one in _values(words[end : end + 2]) if one is not EMPTY)
+    return _keeps_nothing(function, inner) or _is_first_argument(function, inner)
+
+
+def _address_of(frame: types.FrameType) -> int:
+    address: int = read_words(id(frame) + object.__basicsize__, 2)[1]
+    return address
+
+
+def _is_first_argument(thing: Any, frame: types.FrameType) -> bool:
+    """Check whether *frame* was called with *thing*. A method or `partial` puts that into the slot of the function."""
+    code = frame.f_code
+    if not code.co_argcount and not (code.co_flags & inspect.CO_VARARGS and not code.co_kwonlyargcount):
+        return False
+    (first,) = _values(read_words(_address_of(frame), _FIRST_SLOT + 1)[_FIRST_SLOT:])
+    if type(first) is types.CellType and first != types.CellType():
+        first = first.cell_contents
+    if not code.co_argcount and type(first) is tuple and first:
+        first = first[0]
+    return first is thing and not code.co_flags & _SUSPENDS
+
+
+def _values(words: Any) -> list[Any]:
+    if sys.version_info < (3, 14):
+        return objects_at([word or _EMPTY_ADDRESS for word in words])
+    numbers = {place: word >> 2 for place, word in enumerate(words) if word & _TAG == _TAG}
+    words = [id(numbers[place]) if place in numbers else word & ~_TAG for place, word in enumerate(words)]
+    return objects_at([word or _EMPTY_ADDRESS for word in words])
+
+
+def _is_in_c_call(address: int, words: Any, end: int) -> bool:
+    """Check whether a frame still has the function that it calls. It gives that away if it calls Python directly."""
+    if sys.version_info >= (3, 14):
+        return bool(words[_SAVED_END] > address + 8 * end)
+    return ctypes.c_int(words[_SAVED_END]).value < 0
+
+
+def _keeps_nothing(function: Any, inner: types.FrameType) -> bool:
+    """Check whether a call of *function* has no value beside those in the frame of *inner*."""
+    while type(function) in (types.MethodType, functools.partial, _CACHE):
+        function = getattr(function, "__func__", None) or getattr(function, "func", None) or function.__wrapped__
+    if type(function) is types.FunctionType or any(function is one for one in _PLAIN_CALLERS):
+        return True
+    if type(function) is types.BuiltinFunctionType:
+        return original(function) is not function or type(function.__self__) is contextvars.Context
+    makers = (function.__init__, function.__new__) if isinstance(function, type) else ()  # type: ignore[misc]
+    return any(_runs(one, inner) for one in (type(function).__call__, *makers))
+
+
+def _runs(function: Any, frame: types.FrameType) -> bool:
+    return getattr(function, "__code__", None) is frame.f_code
+
+
+@functools.lru_cache(maxsize=4096)
+def _layout_of(code: types.CodeType) -> tuple[int, dict[int, Position]]:
+    """Return the number of variables of *code*, and its instruction for each value that `f_lasti` can have."""
+    steps = list(dis.get_instructions(code))
+    depths, positions = _depths(code, steps), {}
+    ends = [step.offset for step in steps[1:]] + [len(code.co_code)]
+    for place, step in enumerate(steps):
+        if step.offset in depths:
+            depth = depths[step.offset]
+            first = steps[place - 1] if place and steps[place - 1].opname == "PRECALL" else step  # either may call
+            if step.opname in _CALLS:
+                kept: int | None = depth + _effect(step, jump=False) - (2 if step.opname == "PRECALL" else 1)
+            else:
+                kept = depth - _OPERANDS[step.opname] if step.opname in _OPERANDS else None
+            position = Position(first.offset, step.opname, depth, kept)
+            positions |= dict.fromkeys(range(step.offset, ends[place], 2), position)
+    return len({*code.co_varnames, *code.co_cellvars}) + len(code.co_freevars), positions
+
+
+def _depths(code: types.CodeType, steps: list[dis.Instruction]) -> dict[int, int]:
+    """Return the number of values before each instruction that can be reached, by its offset."""
+    places = {step.offset: place for place, step in enumerate(steps)}
+    handlers = dis.Bytecode(code).exception_entries  # type: ignore[attr-defined]  # it is not documented
+    waiting, depths = [(0, 0), *((one.target, one.depth + one.lasti + 1) for one in handlers)], {}
+    while waiting:
+        offset, depth = waiting.pop()
+        if offset not in depths:
+            depths[offset], step = depth, steps[places[offset]]
+            if step.opcode in dis.hasjrel:
+                waiting.append((step.argval, depth + _effect(step, jump=True)))
+            if step.opname not in _ENDS:
+                waiting.append((steps[places[offset] + 1].offset, depth + _effect(step, jump=False)))
+    return depths
+
+
+def _effect(step: dis.Instruction, *, jump: bool) -> int:
+    return 1 if step.opname == "RETURN_GENERATOR" else dis.stack_effect(step.opcode, step.arg, jump=jump)

@@ -1,0 +1,120 @@
+"""One thread of a node, and the words by which traces name it."""
+
+from __future__ import annotations
+
+import os
+import re
+import threading
+import types
+from collections.abc import Callable, Hashable
+from typing import Any, Final
+
+from greenlet import GreenletExit, greenlet
+
+from checker.objects.ground.libraries import is_service_module
+from checker.objects.ground.redirects import real_thread
+from checker.objects.memory.awaitables import read_only_attributes
+from checker.objects.runtimes.aio.turns import name_of
+from checker.objects.runtimes.threads.stacks import frames_from, read_stack
+
+_DEFAULT_NAME: Final = re.compile(r"(Thread|ThreadPoolExecutor)-\d|asyncio_\d")
+
+
+def never() -> bool:
+    """Return False: only its deadline ends this wait."""
+    return False
+
+
+def always() -> bool:
+    """Return True: the thread can go on."""
+    return True
+
+
+class _Stack(greenlet):  # type: ignore[misc]  # greenlet has no types
+    WHY_UNREADABLE = (
+        "a thread waits below a function in C, as in `sum(ask(peer) for peer in peers)`, whose state cannot be read, "
+        "so every order of the node's events is a state of its own, and these are too many: lower the bounds, or write "
+        "a loop or a list comprehension"
+    )
+
+
+class NodeThread:
+    """It waits until `is_ready()`, or until it `is_due` because the search has fired its `deadline`.
+
+    `thread` is the user's object, or None for the handler of an event. The main thread has the `number` 0.
+    """
+
+    def __init__(self, function: Callable[[], Any], number: int, thread: threading.Thread | None) -> None:
+        self.function, self.number, self.thread = function, number, thread
+        self.is_ready: Callable[[], Any] = always
+        self.deadline: float | None = None  # on the monotonic clock
+        self.awaited: object = None  # a lock, or a thread that it joins
+        self.condition: object = None  # whose `notify` it waits for
+        self.ticket = 0  # so many threads wait there before it
+        self.is_due = self.is_held = self.is_dozing = False
+        self.sender: Hashable = None  # of the message that it handles
+        self.inner_locks = 0  # that it holds within a queue, an event or the like
+        self.handled: BaseException | None = None  # the exception of the `except` block in which it waits
+        self.locals: list[tuple[Any, dict[str, Any]]] = []  # its values in each `threading.local`
+        self.running_loop: Any = None
+        # The rest decides nothing after the step.
+        self.polls = 0
+        self.is_marked = True  # it could be held at `mark` or at its start, and has met no point since
+        self.mark: tuple[types.FrameType, int] | None = None
+        self.poll_watch: Any = None
+        self.result: Any = None
+        self.error: BaseException | None = None
+        self.stack, self.real_thread = _Stack(self._run), real_thread()
+
+    def _run(self) -> None:
+        try:
+            self.result = self.function()
+        except GreenletExit:
+            pass
+        except BaseException as error:
+            if self.thread is None or not isinstance(error, SystemExit):  # `sys.exit()` only ends a thread
+                self.error = error
+
+    @property
+    def contents(self) -> tuple[Any, ...]:
+        """Return all that decides what this thread does next, for a snapshot."""
+        parts, is_complete = read_stack(self.stack.gr_frame)
+        waits = self.is_ready, self.deadline, self.condition, self.ticket, self.is_due, self.is_held, self.is_dozing
+        own = self.handled, self.stack.gr_context or None, *self.locals
+        return self.function, self.number, self.thread, self.sender, waits, own, (*parts,), is_complete or self.stack
+
+    def can_run(self) -> bool:
+        """Check whether its wait is over."""
+        return bool(self.is_due or self.is_ready())
+
+    def own_frames(self, innermost: types.FrameType | None = None) -> list[types.FrameType]:
+        """Return the frames of the service, the innermost first. A running thread needs its *innermost* frame."""
+        frames = frames_from(innermost or self.stack.gr_frame)
+        return [frame for frame in frames if is_service_module(frame.f_globals.get("__name__"))]
+
+    def title(self, frames: list[types.FrameType]) -> str:
+        """Return `thread 2 in Server.serve`, or the name that the user has given it. *frames* are its own ones."""
+        if self.thread is not None and not _DEFAULT_NAME.match(self.thread.name):
+            return f"thread {self.thread.name}"
+        names = [frame.f_code.co_qualname for frame in frames if frame.f_code.co_name != "<lambda>"]
+        target = getattr(self.thread, "function", None) or getattr(self.thread, "_target", None) or self.function
+        return f"thread {self.number} in {(names[-1] if names else name_of(target)).rpartition('<locals>.')[2]}"
+
+    @property
+    def timer_name(self) -> str:
+        """Return what the deadline is for: `sleep in Server.run`, `timeout in Server.ask`, or a timer's function."""
+        frame = self.stack.gr_frame
+        while frame is not None and not is_service_module(frame.f_globals.get("__name__")):
+            frame = frame.f_back
+        if frame is None and isinstance(self.thread, threading.Timer):
+            return str(getattr(self.thread.function, "__qualname__", "timer"))
+        kind = "poll" if self.is_dozing else "sleep" if self.is_ready is never else "timeout"
+        return kind if frame is None else f"{kind} in {frame.f_code.co_qualname}"
+
+
+def place_of(frame: types.FrameType) -> str:
+    """Return the file and the line at which *frame* stands."""
+    return f"{frame.f_code.co_filename.rpartition(os.sep)[2]}:{frame.f_lineno}"
+
+
+read_only_attributes(NodeThread, "contents")

@@ -1,0 +1,89 @@
+"""The trace function of a node with threads: it makes each line a point, or is that of a debugger or coverage.py."""
+
+from __future__ import annotations
+
+import bdb
+import inspect
+import sys
+import types
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from typing import Any
+
+from greenlet import getcurrent
+
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.runtimes.threads.stacks import frames_from
+from checker.objects.world.guard import GUARD
+
+
+class Follower:
+    """Keeps trace functions working across switches. With *is_own*, each line of the modules it passes is a point."""
+
+    def __init__(self, is_own: Callable[[str, str], bool] | None) -> None:
+        self.traces_lines = is_own is not None
+        self._is_own = is_own and cache(is_own)
+        self._coverage: Any = None  # its tracer, while that of the lines has its place
+
+    @contextmanager
+    def tracing_lines(self) -> Iterator[None]:
+        """Make the lines within this context points."""
+        outer = sys.gettrace()
+        self._coverage = outer if _is_coverage(outer) else None
+        if not isinstance(getattr(outer, "__self__", None), bdb.Bdb):
+            sys.settrace(self._on_call)
+        try:
+            yield
+        finally:
+            if GUARD.interruption is None:
+                sys.settrace(outer)
+            else:
+                GUARD.restore_tracer(outer)
+
+    def resume(self) -> None:
+        """Trace the thread that goes on. From Python 3.12 on, only a new trace function reaches frames that run."""
+        if sys.version_info >= (3, 12) and sys.gettrace() == self._on_call:
+            sys.settrace(None)
+            sys.settrace(self._on_call)
+
+    def _on_call(self, frame: types.FrameType, event: str, argument: Any) -> Any:
+        assert self._is_own is not None, "lines are traced"
+        if not self._is_own(str(frame.f_globals.get("__name__")), frame.f_code.co_filename):
+            return None
+        if self._coverage is not None:
+            self._coverage(frame, event, argument)
+            sys.settrace(self._on_call)  # it has taken the place again
+            frame.f_trace_lines = True
+        return self.on_line
+
+    def on_line(self, frame: types.FrameType, event: str, argument: Any) -> Any:
+        """Let the thread be held before a line."""
+        if event == "line" and RUNNING.is_here:
+            scheduler = RUNNING.node.memory.runtime
+            if scheduler is not None and scheduler.step.may_hold and scheduler.is_held_here():
+                sys.call_tracing(scheduler.suspend, ())  # or no thread is traced while this one is held
+                if frame.f_code.co_flags & (inspect.CO_GENERATOR | inspect.CO_COROUTINE):
+                    _ = frame.f_locals  # a snapshot has read these, so Python 3.11 writes them back: make them fresh
+        if self._coverage is not None:
+            self._coverage(frame, event, argument)
+        return self.on_line
+
+    def follow(self, stack: Any, switch: Callable[[], Any]) -> None:
+        """Switch to the greenlet *stack*, while there is a trace function."""
+        tracer: Any = self._coverage or sys.gettrace()
+        if isinstance(getattr(tracer, "__self__", None), bdb.Bdb):
+            for frame in frames_from(stack.gr_frame):
+                frame.f_trace = tracer
+        if not _is_coverage(tracer) or tracer.concur_id_func is not None:
+            switch()
+            return
+        tracer.concur_id_func = getcurrent  # it keeps a stack of files for each result of this function
+        try:
+            switch()
+        finally:
+            tracer.concur_id_func = None
+
+
+def _is_coverage(tracer: object) -> bool:
+    return type(tracer).__name__ == "CTracer"

@@ -1,0 +1,275 @@
+"""Nodes with threads: what waits is an event of the search, the world stays closed, and the rest is refused."""
+
+from __future__ import annotations
+
+import gc
+import multiprocessing
+import queue
+import subprocess
+import threading
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, Full, Local, ObjectSystem, check
+from checker.model.preemption import PREEMPTION
+from checker.objects.world.guard import GUARD, BlockingCallError
+from tests.differential.test_live_objects import compare
+from tests.unit.runner.support import passes
+
+
+def start(function, *given):
+    threading.Thread(target=function, args=given, daemon=True).start()
+
+
+class Bank:
+    """Asks its peer before it pays. A thread reads the inbox, and another one keeps waking up."""
+
+    def __init__(self, node, is_careful):
+        self.node, self.balance, self.lock = node, 1, threading.Lock()
+        self.inbox, self.answers, self.is_careful = queue.Queue(), [], is_careful
+        start(self.serve)
+        start(self.tidy)
+
+    def on_message(self, sender, message):
+        self.inbox.put((sender, message))
+
+    def serve(self):
+        while True:
+            self.answer(*self.inbox.get())
+
+    def answer(self, sender, message):
+        if message == "may I?":
+            self.node.send(sender, "yes")
+        elif self.answers:
+            self.answers.pop(0).set_result(message)
+
+    def tidy(self):
+        while True:
+            time.sleep(1)
+
+    def pay(self):
+        if self.node.name != "bank":
+            return False
+        if self.is_careful:
+            self.lock.acquire()
+        if self.balance >= 1:
+            self.answers.append(Future())
+            self.node.send("auditor", "may I?")
+            self.answers[-1].result()
+            self.balance -= 1
+        if self.is_careful:
+            self.lock.release()
+        return None
+
+    def locked_balance(self):
+        with self.lock:
+            return self.balance
+
+
+def banks(is_careful, **named):
+    events = {"pay": Bank.pay}
+    return ObjectSystem(
+        ["bank", "auditor"], lambda _, node: Bank(node, is_careful), Bank.on_message, events=events, **named
+    )
+
+
+careful_banks = banks(True)
+
+
+def plain_step(system, name, *kinds):
+    """Return the last step of *kinds*, in which no thread is held."""
+    state = system.initial(name)
+    with PREEMPTION.only_if(False):
+        for kind in kinds:
+            step = system.step(name, state, Local(kind))
+            state = step and step.state
+    return step
+
+
+def no_debt(nodes):
+    return nodes["bank"].balance >= 0
+
+
+def test_two_handlers_that_wait_for_an_answer_race():
+    report = check(banks(False, interleave="none"), properties=[no_debt], bounds=Bounds({"pay": 2}), strategy=Full())
+
+    assert [violation.property for violation in report.violations] == ["no_debt"]
+
+
+def test_a_search_ends_although_a_thread_wakes_for_ever_and_says_where_threads_were_switched():
+    report = check(banks(True, interleave="none"), properties=[no_debt], bounds=Bounds({"pay": 2}), strategy=Full())
+
+    assert report.verdict == "pass"
+    assert "threads were switched only where they wait" in str(report)
+
+
+def test_a_timer_is_named_by_the_place_that_sleeps():
+    assert plain_step(careful_banks, "bank", "timer").choice == "sleep in Bank.tidy"
+
+
+def test_live_nodes_with_threads_answer_as_steps_do():
+    compare(banks(True), length=15)
+
+
+def test_a_scenario_runs_on_threads():
+    passes("pay bank\nsettle\nexpect bank.balance == 0", header=f"system: {__name__}:careful_banks\n")
+
+
+def test_a_property_sees_that_a_lock_is_taken_and_need_not_wait_for_it():
+    waiting = plain_step(careful_banks, "bank", "pay").state
+
+    assert (careful_banks.initial("bank").lock.locked(), waiting.lock.locked()) == (False, True)
+    assert waiting.locked_balance() == 1
+
+
+class Worker:
+    """Starts its first thread in an event."""
+
+    def __init__(self, work):
+        self.work, self.log = work, []
+
+    def go(self):
+        threading.Thread(target=self.work, args=(self.log,)).start()
+
+
+def workers(work):
+    return ObjectSystem(["it"], lambda _name, _node: Worker(work), events={"go": Worker.go})
+
+
+def in_a_for_loop(log):
+    for _ in "aaa":
+        time.sleep(1)
+    log.append("done")
+
+
+def in_an_expression(log):
+    log.append([time.sleep(1) for _ in "aaa"] and "done")
+
+
+def behind_a_function_of_c(log):
+    list(map(time.sleep, (1, 1, 1)))
+    log.append("done")
+
+
+@pytest.mark.parametrize("work", [in_a_for_loop, in_an_expression, behind_a_function_of_c])
+def test_states_that_differ_only_in_values_that_no_variable_has_are_told_apart(work):
+    report = check(workers(work), goal=lambda nodes: nodes["it"].log == ["done"], bounds=Bounds({"go": 1}))
+
+    assert report.reached is not None
+
+
+def raises(_log):
+    time.sleep(1)
+    raise ValueError("no more paper")
+
+
+def asks(_log):
+    input()
+
+
+def asks_in_a_pool(log):
+    ThreadPoolExecutor(1).submit(asks, log)
+
+
+def forks(_log):
+    multiprocessing.Process(target=print).start()
+
+
+def runs_a_program(_log):
+    subprocess.run(["true"], check=True)
+
+
+@pytest.mark.parametrize(
+    ("work", "words"),
+    [
+        (raises, "ValueError: no more paper (test_threads.py"),
+        (asks, "waits for input"),
+        (asks_in_a_pool, "waits for input"),
+        (forks, "can be a node of its own, or a thread"),
+        (runs_a_program, "can be a node of its own, or a thread"),
+    ],
+)
+def test_a_thread_that_raises_or_leaves_the_world_is_a_violation(work, words):
+    (violation,) = check(workers(work), bounds=Bounds({"go": 1}), strategy=Full()).violations
+
+    assert words in violation.reason
+
+
+def test_a_make_that_waits_for_a_later_event_says_so():
+    with pytest.raises(Exception, match="waits for something that comes later"):
+        ObjectSystem(["it"], lambda _name, _node: start(int) or queue.Queue().get()).initial("it")
+
+
+def never_gives_up(_log):
+    while True:
+        try:
+            time.sleep(1)
+        except BaseException:
+            Path("caught").touch()
+        finally:
+            Path("cleaned").touch()
+
+
+def test_a_crash_ends_a_thread_that_catches_everything_and_leaves_no_file(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    system = workers(never_gives_up)
+    with closing(system.live()) as live:
+        live.begin(0)
+
+        steps = [live.take([(0, "it", Local(kind), "")])[0] for kind in ("go", "restart", "timer")]
+        files = system.read(steps[1].state, lambda _it: list(Path().iterdir()))
+        live.take([(0, "it", Local("go"), "")])
+    gc.collect(1)
+
+    assert steps[2] is None and files == []
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_node_without_a_thread_sleeps_within_its_step_although_its_code_names_one():
+    system = ObjectSystem(
+        ["it"], lambda _name, _node: Worker(int), events={"nap": lambda it: it.log.append(time.sleep(1))}
+    )
+
+    assert system.step("it", system.initial("it"), Local("nap")).state.log == [None]
+
+
+def test_a_plain_step_that_waits_for_ever_in_another_thread_is_still_ended_once_locks_are_redirected(monkeypatch):
+    careful_banks.initial("bank")
+    monkeypatch.setattr(GUARD, "limit_s", 0.2)
+    system, errors = ObjectSystem(["it"], lambda _name, _node: threading.Event().wait()), []
+
+    def make():
+        with pytest.raises(BlockingCallError) as error:
+            system.initial("it")
+        errors.append(str(error.value))
+
+    thread = threading.Thread(target=make, daemon=True)
+    thread.start()
+    thread.join(30)
+
+    assert "has not returned" in errors[0]
+
+
+def ping_pong(log):
+    first, second = queue.SimpleQueue(), queue.SimpleQueue()
+
+    def play(source, target):
+        while True:
+            target.put(source.get())
+
+    start(play, first, second)
+    start(play, second, first)
+    first.put(log)
+
+
+def test_threads_that_keep_waking_each_other_go_on_with_loop_turn():
+    system = workers(ping_pong)
+
+    with PREEMPTION.only_if(False):
+        state = system.step("it", system.initial("it"), Local("go")).state
+
+        assert system.step("it", state, Local("loop_turn")) is not None
