@@ -86,7 +86,8 @@ def _write_array(numbers: array.array[Any], items: Items) -> None:
     numbers[:] = array.array(*items)
 
 
-def _read_queue(simple: queue.SimpleQueue[Any]) -> Items:
+def read_queue(simple: queue.SimpleQueue[Any]) -> Items:
+    """Return the items of a queue that is written in C, and leave them there."""
     items = tuple([_QUEUE["get_nowait"](simple) for _ in range(_QUEUE["qsize"](simple))])
     for item in items:
         _QUEUE["put"](simple, item)
@@ -180,7 +181,7 @@ _BY_CLASS: Final[dict[type, Holder]] = {
     io.BytesIO: Holder(_read_stream, _write_stream),
     io.StringIO: Holder(_read_stream, _write_stream),
     itertools.count: Holder(_read_count, _write_count),
-    queue.SimpleQueue: Holder(_read_queue, _write_queue),
+    queue.SimpleQueue: Holder(read_queue, _write_queue),
     memoryview: Holder(_read_view),
 }
 _BY_NAME: Final = {

@@ -45,7 +45,9 @@ _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 # Objects of these packages are tools, not data: they keep records and caches that decide nothing.
 _TOOLS: Final = LIBRARIES | {"checker", "_pytest", "hypothesis", "numba", "typing", "unittest", "mock", "asyncio"}
 _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
-_STARTERS: Final = frozenset({"Thread", "Timer", "ThreadPoolExecutor"})
+_STARTERS: Final = frozenset({"Thread", "ThreadPoolExecutor"})
+_LOCK_NAMES: Final = frozenset({"Lock", "RLock", "Condition"})
+_THREAD_NAMES: Final = _STARTERS | _LOCK_NAMES | {"Timer"}
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
 _LOCKS: Final = {
     type(threading.Lock()): Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
@@ -104,7 +106,7 @@ class PlaceFinder:
         self.foreign: set[str] = set()  # the packages at which the walk has stopped
         self.names: set[str] = set()  # that the code has
         self.has_finalizers = False
-        self.names_threads = False  # the user's own code reads a name that starts threads, or has such a subclass
+        self._own_names: set[str] = set()  # of `threading`, that the user's own code reads or derives a class from
         self._visited: dict[int, Any] = {}
         self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
@@ -131,6 +133,12 @@ class PlaceFinder:
         else:
             self._push_items(place)
         self.add(())
+
+    @property
+    def names_threads(self) -> bool:
+        """Check whether the user's own code can start threads. Without a lock, timers need none: they run in one go."""
+        has_locks = not _LOCK_NAMES.isdisjoint(self._own_names) or any(type(one.thing) in _LOCKS for one in self.places)
+        return not _STARTERS.isdisjoint(self._own_names) or ("Timer" in self._own_names and has_locks)
 
     def is_tracked(self, module: str, file: str | None) -> bool:
         """Check whether the global variables of a module belong to each node."""
@@ -233,7 +241,8 @@ class PlaceFinder:
         module = str(kind.__module__)
         source = sys.modules.get(module)
         file = getattr(source, "__file__", None) if module != "__main__" and source is not None else "<string>"
-        self.names_threads |= issubclass(kind, threading.Thread) and is_user_file(file)
+        if issubclass(kind, threading.Thread) and is_user_file(file):
+            self._own_names.add("Thread")
         if not self.is_tracked(module, file) or getattr(kind, "IS_ENVIRONMENT", False):
             self.foreign.add("Timer" if kind is threading.Timer else module.partition(".")[0])
             return
@@ -287,8 +296,8 @@ class PlaceFinder:
             for value, way in self._waiting.pop(name, ()):
                 self._push(value, way)
         self.names |= names
-        if not _STARTERS.isdisjoint(names) and is_user_file(code.co_filename):
-            self.names_threads |= not _STARTERS.isdisjoint(_names_read_by(code))
+        if not _THREAD_NAMES.isdisjoint(names) and is_user_file(code.co_filename):
+            self._own_names |= _THREAD_NAMES.intersection(_names_read_by(code))
 
     # --- data ---------------------------------------------------------------------------------------------------------
 

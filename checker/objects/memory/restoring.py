@@ -90,7 +90,7 @@ def put_lock(target: Any, locked: bool) -> None:
 
 def depth_of(lock: Any) -> int:
     """Return how often a lock that its owner may take again was taken. Only its text says so."""
-    return int(repr(lock).partition("count=")[2].split()[0])
+    return int(vars(_RLOCK)["__repr__"](lock).partition("count=")[2].split()[0])
 
 
 def put_rlock(target: Any, depth: int) -> None:

@@ -93,7 +93,8 @@ class _Settings:
     def __init__(self) -> None:
         self.pragmas: dict[str, str] = {}
         self.schemas: set[str] = set()  # beside the main one: temporary tables, and attached databases in memory
-        self.may_attach = self.is_inspected = self.is_bound_to_thread = self.was_made_in_thread = False
+        self.may_attach = self.is_inspected = self.is_bound_to_thread = False
+        self.was_made_in_thread = 0
 
     def note_statement(self, sql: object) -> None:
         """Note the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""

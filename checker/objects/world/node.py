@@ -47,7 +47,7 @@ class Node:
         self.need_threads: Callable[[], None] = _do_nothing  # within `make`, it begins again in a runtime with threads
         self._first_lead_s = START - monotonic_start(name)
         self.explores_random = False
-        self.is_in_thread = False  # the running code would have a thread of its own
+        self.is_in_thread = 0  # the number of the thread that the running code has or would have; the main one has 0
         self.folder = ""  # in which its process begins
         self.given_folders: frozenset[str] = frozenset()  # that exist on its empty disk
         self.reset()
@@ -124,7 +124,7 @@ class Node:
     @contextmanager
     def in_thread(self) -> Iterator[None]:
         """Note that a real process would run the code of this context in another thread."""
-        was_in_thread, self.is_in_thread = self.is_in_thread, True
+        was_in_thread, self.is_in_thread = self.is_in_thread, 1
         try:
             yield
         finally:

@@ -6,9 +6,14 @@ import asyncio
 import threading
 import types
 from collections.abc import Callable, Iterable
-from typing import Any
+from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING, original, redirect
+
+TIMER_GAP: Final = (
+    "the function of a threading.Timer ran in one go, as soon as its time had come: "
+    'ObjectSystem(..., interleave="lines") gives it a thread'
+)
 
 
 class LoopTimer:
@@ -66,6 +71,7 @@ class LoopTimer:
 
     def _call(self) -> None:
         self._handle = None
+        RUNNING.node.gaps.add(TIMER_GAP)
         try:
             with RUNNING.node.in_thread():
                 self.function(*self.args, **self.kwargs)

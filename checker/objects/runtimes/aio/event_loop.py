@@ -275,7 +275,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         self.sockets.forget()
         if not self.tasks:
             return
-        with self._running(), _without_logs():
+        with self._running(), without_logs():
             STEP.is_over = True
             while self.tasks:
                 tasks, self.tasks = self.tasks, set()
@@ -496,8 +496,8 @@ for _name in dir(asyncio.AbstractEventLoop):
 
 
 @contextmanager
-def _without_logs() -> Iterator[None]:
-    """Discard what tasks log when they are closed: no real process would say it."""
+def without_logs() -> Iterator[None]:
+    """Discard what tasks and threads log when they are closed: no real process would say it."""
     real = logging.Logger.callHandlers
     logging.Logger.callHandlers = _discard  # type: ignore[method-assign]
     try:

@@ -264,9 +264,12 @@ def get(scheduler: Scheduler, items: Any, block: bool = True, timeout: float | N
 
 def put(scheduler: Scheduler, items: Any, item: Any, block: bool = True, timeout: float | None = None) -> None:
     """Add *item* to a `SimpleQueue`, which never waits."""
-    point_of_service(scheduler)
+    is_point = scheduler.step.may_hold and caller() == (True, False)  # a pool puts under its lock, or while it dies
+    if is_point:
+        point_of_service(scheduler)
     C_METHODS[queue.SimpleQueue]["put"](items, item, block, timeout)
-    point_behind_call(scheduler)
+    if is_point:
+        point_behind_call(scheduler)
 
 
 def look_at_queue(name: str, scheduler: Scheduler, items: Any) -> Any:

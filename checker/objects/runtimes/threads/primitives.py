@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from checker.objects.ground.loans import C_METHODS, Loan, borrow
 from checker.objects.ground.redirects import RUNNING, Change, Function, change_of, original, redirect, replacement_of
+from checker.objects.memory.holders import read_queue
 from checker.objects.runtimes.threads import locks
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
@@ -106,7 +107,24 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
         Future: {"__init__": _make_future},
         vars(concurrent.futures._base)["_AcquireFutures"]: {"__init__": _keep_order},
     }
+    for kind in (locks.LOCK, locks.RLOCK, threading.Condition, threading.Thread, queue.Queue, queue.SimpleQueue):
+        tables.setdefault(kind, {})["__repr__"] = _describe
     return ((owner, name, one) for owner, table in tables.items() for name, one in table.items())
+
+
+def _describe(scheduler: Scheduler, thing: Any) -> str:
+    """Return a short text for traces. Python's own would show the real lock or thread, which is never used."""
+    kind = type(thing).__name__
+    if isinstance(thing, threading.Timer):
+        is_on = not (_has_ended(scheduler, thing) or thing.finished._flag)
+        return f"{kind}({thing.interval:g} s)" if is_on else f"{kind}(off)"
+    if isinstance(thing, threading.Thread):
+        life = "new" if not thing._started._flag else "ended" if _has_ended(scheduler, thing) else "alive"
+        return f"{kind}({thing.name!r}, {life})"
+    if isinstance(thing, queue.Queue | queue.SimpleQueue):
+        return f"{kind}({list(thing.queue if isinstance(thing, queue.Queue) else read_queue(thing))!r})"
+    lock = thing._lock if isinstance(thing, threading.Condition) else thing
+    return f"{'Lock' if kind == 'lock' else kind}({'taken' if lock in scheduler.claims else 'free'})"
 
 
 # --- waits ------------------------------------------------------------------------------------------------------------

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import sys
 import types
 from collections.abc import Callable, Hashable, Mapping
 from functools import partial
@@ -13,6 +14,7 @@ from greenlet import getcurrent
 from checker.errors import UsageError
 from checker.objects.ground.choices import Unfinished
 from checker.objects.memory.places import PlaceFinder
+from checker.objects.runtimes.aio.event_loop import without_logs
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.aio.turns import STEP
 from checker.objects.runtimes.base import LOOP_TURN, TIMER, Action
@@ -214,8 +216,12 @@ class ThreadRuntime:
         if not isinstance(scheduler, Scheduler) or not (scheduler.threads or scheduler.loops):
             return False
         scheduler.sockets.forget()
-        with STAND_INS:
-            scheduler.end()
+        hook, sys.unraisablehook = sys.unraisablehook, id  # a thread may stand in a `__del__`
+        try:
+            with STAND_INS, without_logs():
+                scheduler.end()
+        finally:
+            sys.unraisablehook = hook
         return True
 
 

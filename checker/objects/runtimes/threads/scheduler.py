@@ -242,7 +242,7 @@ class Scheduler:
 
     def _enter(self, thread: NodeThread, switch: Callable[[], Any]) -> None:
         node, outer = self.node, asyncio._get_running_loop()
-        thread.stack.parent, self.current, node.is_in_thread = getcurrent(), thread, thread.number != 0
+        thread.stack.parent, self.current, node.is_in_thread = getcurrent(), thread, thread.number
         if outer is not thread.running_loop:
             asyncio._set_running_loop(thread.running_loop)
         try:
@@ -251,7 +251,7 @@ class Scheduler:
             else:
                 self.step.follower.follow(thread.stack, switch)
         finally:
-            thread.running_loop, self.current, node.is_in_thread = asyncio._get_running_loop(), None, False
+            thread.running_loop, self.current, node.is_in_thread = asyncio._get_running_loop(), None, 0
             if outer is not thread.running_loop:
                 asyncio._set_running_loop(outer)
 
