@@ -6,7 +6,7 @@ use protobuf::Message as _;
 use raft::prelude::*;
 use serde_json::{json, Value};
 
-use crate::server::{entries_behind, Server};
+use crate::server::Server;
 
 pub fn name(id: u64) -> String {
     if id == raft::INVALID_ID {
@@ -18,7 +18,7 @@ pub fn name(id: u64) -> String {
 
 /// Returns everything but the adapter's fields that the reaction to the next event can depend on.
 pub fn details(server: &Server) -> Value {
-    let (raft, base) = (&server.node.raft, server.node.store().snapshot.get_metadata());
+    let (raft, disk) = (&server.node.raft, server.node.store());
     let progress: BTreeMap<_, _> = (raft.prs().iter())
         .map(|(id, p)| {
             let fields = (p.state, p.matched, p.next_idx, p.paused, p.pending_snapshot, p.recent_active);
@@ -31,25 +31,29 @@ pub fn details(server: &Server) -> Value {
         .map(|key| (key, &raft.read_only.pending_read_index[key]))
         .map(|(key, read)| (key, read.index, read.req.from, read.acks.iter().collect::<BTreeSet<_>>()))
         .collect();
-    let changes =
-        (raft.lead_transferee, raft.pending_conf_index, &base.get_conf_state().voters, &base.get_conf_state().learners);
-    json!({"progress": progress, "inner": format!("{:?}", (&server.waiting, &server.reads, votes, open_reads, changes))})
+    let changes = (raft.lead_transferee, raft.pending_conf_index, disk.base().get_conf_state(), &disk.newer);
+    let writes: Vec<_> = server.writes.iter().map(|write| (&write.before, &write.messages, &write.committed)).collect();
+    let sizes = (raft.raft_log.persisted, (server.config.max_uncommitted_size < 4096).then(|| raft.uncommitted_size()));
+    let inner = (&server.waiting, &server.reads, votes, open_reads, changes, writes, sizes);
+    json!({"progress": progress, "inner": format!("{inner:?}")})
 }
 
 /// Returns the adapter's fields.
 pub fn state(server: &Server) -> Value {
     let (raft, disk) = (&server.node.raft, server.node.store());
-    let base = disk.snapshot.get_metadata();
+    let names = |ids: &[u64]| ids.iter().copied().map(name).collect::<Value>();
     json!({
         "role": format!("{:?}", raft.state),
         "term": raft.term,
         "vote": name(raft.vote),
         "commit": raft.raft_log.committed,
         "applied": server.applied,
-        "log": pairs(&entries_behind(&disk.log, base.index)),
-        "snapshot": [base.index, base.term],
-        "members": server.members.voters.iter().copied().map(name).collect::<Vec<_>>(),
-        "learners": server.members.learners.iter().copied().map(name).collect::<Vec<_>>(),
+        "log": pairs(&disk.log),
+        "snapshot": [disk.base().index, disk.base().term],
+        "members": names(&server.members.voters),
+        "outgoing_voters": names(&server.members.voters_outgoing),
+        "learners": names(&server.members.learners),
+        "pending_writes": server.writes.len(),
         "data": server.values,
         "leader": name(raft.leader_id),
     })
@@ -83,17 +87,24 @@ fn to_hex(bytes: &[u8]) -> String {
         .collect()
 }
 
-pub fn from_hex(text: &str) -> Vec<u8> {
-    (0..text.len()).step_by(2).map(|place| u8::from_str_radix(&text[place..place + 2], 16).unwrap()).collect()
+pub fn read_message(fields: &Value) -> Message {
+    let text = fields["data"].as_str().unwrap();
+    let bytes = (0..text.len()).step_by(2).map(|place| u8::from_str_radix(&text[place..place + 2], 16).unwrap());
+    Message::parse_from_bytes(&bytes.collect::<Vec<_>>()).unwrap()
 }
 
 /// Returns the term and the command of each entry.
 fn pairs(entries: &[Entry]) -> Vec<(u64, String)> {
     let command = |entry: &Entry| match entry.entry_type {
         EntryType::EntryNormal => String::from_utf8_lossy(&entry.data).into_owned(),
+        _ if entry.data.is_empty() => "LeaveJoint".into(),
         _ => {
-            let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
-            format!("{:?} {}", change.change_type, name(change.node_id))
+            let changes = ConfChangeV2::parse_from_bytes(&entry.data).unwrap().changes;
+            changes
+                .iter()
+                .map(|one| format!("{:?} {}", one.change_type, name(one.node_id)))
+                .collect::<Vec<_>>()
+                .join(" ")
         }
     };
     entries.iter().map(|entry| (entry.term, command(entry))).collect()

@@ -1,59 +1,30 @@
-//! Drives the crate as its documentation says. The application is a list of numbers.
+//! Drives the crate as its documentation says for writes in the background. The application is a list of numbers.
+
+use std::collections::VecDeque;
 
 use protobuf::Message as _;
-use raft::prelude::*;
-use raft::storage::MemStorage;
-use raft::{GetEntriesContext, ReadState, SnapshotStatus, StateRole};
+use raft::prelude::{ConfChangeType::*, *};
+use raft::{ProgressState, ReadState, SnapshotStatus, StateRole};
 use raftframe::{Event, Node, Start, Step};
 use serde_json::{json, Value};
 
-use crate::fields;
+use crate::{disk::Disk, fields};
 
-/// What a restart leaves. `MemStorage` keeps no data of snapshots, so the last snapshot is beside it.
-#[derive(Clone)]
-pub struct Disk {
-    pub log: MemStorage,
-    pub snapshot: Snapshot,
-    /// The snapshot to send if `snapshot` does not list a member. The crate would ignore it there, again and again.
-    pub newer: Option<Snapshot>,
-}
-
-impl Storage for Disk {
-    fn initial_state(&self) -> raft::Result<RaftState> {
-        let hard_state = self.log.initial_state()?.hard_state;
-        Ok(RaftState::new(hard_state, self.snapshot.get_metadata().get_conf_state().clone()))
-    }
-
-    fn entries(
-        &self,
-        low: u64,
-        high: u64,
-        size: impl Into<Option<u64>>,
-        context: GetEntriesContext,
-    ) -> raft::Result<Vec<Entry>> {
-        self.log.entries(low, high, size, context)
-    }
-
-    fn term(&self, index: u64) -> raft::Result<u64> {
-        self.log.term(index)
-    }
-
-    fn first_index(&self) -> raft::Result<u64> {
-        self.log.first_index()
-    }
-
-    fn last_index(&self) -> raft::Result<u64> {
-        self.log.last_index()
-    }
-
-    fn snapshot(&self, _request_index: u64, _to: u64) -> raft::Result<Snapshot> {
-        Ok(self.newer.as_ref().unwrap_or(&self.snapshot).clone())
-    }
+/// A batch of the crate that waits for the disk, with what must not happen before it is stored.
+#[derive(Default)]
+pub struct Write {
+    number: u64,
+    /// What a crash leaves meanwhile. It is `None` if the batch waits only for earlier ones.
+    pub before: Option<Disk>,
+    pub messages: Vec<Message>,
+    pub committed: Vec<Entry>,
 }
 
 pub struct Server {
     pub config: Config,
+    has_slow_disk: bool,
     pub node: RawNode<Disk>,
+    pub writes: VecDeque<Write>,
     pub applied: u64,
     pub members: ConfState,
     pub values: Vec<u64>,
@@ -61,47 +32,24 @@ pub struct Server {
     pub waiting: Vec<u64>,
     pub reads: Vec<ReadState>,
     sent: Vec<Message>,
-    outputs: Vec<Value>,
 }
 
 impl Node for Server {
     fn handle(&mut self, event: &Event, step: &mut Step) -> bool {
-        let is_leader = self.node.raft.state == StateRole::Leader;
-        let number = event.number;
-        let text = number.to_string().into_bytes();
-        match event.name {
-            "start" => return true,
-            "restart" => *self = Server::start(&self.config, self.node.store().clone()),
-            // The crate's own timer asks `promotable` too; `campaign` does not.
-            "timeout" if !is_leader && self.node.raft.promotable() => self.node.campaign().unwrap(),
-            "heartbeat" if is_leader => drop(self.node.tick()),
-            "command" if is_leader && self.node.propose(vec![], text.clone()).is_ok() => self.waiting.push(number),
-            "read" => self.node.read_index(text),
-            "compact" if self.applied > self.node.store().snapshot.get_metadata().index => self.compact(),
-            "transfer" => self.node.transfer_leader(number + 1),
-            "expire" if self.node.raft.lead_transferee.is_some() => self.node.raft.abort_leader_transfer(),
-            "add" => self.change(ConfChangeType::AddNode, number + 1),
-            "remove" if self.members.voters.len() > 1 => self.change(ConfChangeType::RemoveNode, number + 1),
-            "demote" if self.members.voters.len() > 1 => self.change(ConfChangeType::AddLearnerNode, number + 1),
-            "message" => {
-                let bytes = fields::from_hex(event.message["data"].as_str().unwrap());
-                let _ = self.node.step(Message::parse_from_bytes(&bytes).unwrap());
-                // a stranger's answer is refused
-            }
-            _ => return false,
+        if !self.tell(event, step) {
+            return false;
         }
         while self.node.has_ready() {
-            self.work();
+            self.begin_write();
+            self.finish_writes(step);
         }
-        let raft = &mut self.node.raft;
-        if raft.state == StateRole::Leader && !self.members.voters.contains(&raft.id) {
-            raft.become_follower(raft.term, raft::INVALID_ID); // a removed leader would panic on its next commit
+        for read in self.reads.extract_if(.., |read| read.index <= self.applied) {
+            step.output(json!({"read": number_in(&read.request_ctx), "value": self.values.last()}));
         }
         self.sent.sort_by_key(|message| message.to); // the crate's order is that of a hash map, which no state shows
         for message in self.sent.drain(..).filter(|_| !step.is_quiet()).collect::<Vec<_>>() {
             step.send(&fields::name(message.to), fields::message(&message));
         }
-        self.outputs.drain(..).for_each(|output| step.output(output));
         true
     }
 
@@ -123,124 +71,182 @@ impl Server {
             pre_vote: start.settings["prevote"] == true,
             election_tick: 1 << 30, // only the event timeout starts an election
             heartbeat_tick: 1,
-            max_size_per_msg: limit("max_size_per_msg"),
+            max_size_per_msg: limit("max_size_per_msg").min(limit("max_uncommitted_size")), // the crate demands that
+            max_uncommitted_size: limit("max_uncommitted_size"),
             max_inflight_msgs: limit("max_inflight_msgs") as usize,
             max_committed_size_per_ready: limit("max_committed_size_per_ready"),
             ..Default::default()
         };
-        let mut snapshot = Snapshot::default();
-        snapshot.mut_metadata().mut_conf_state().voters = (1..=start.nodes.len() as u64).collect();
-        Server::start(&config, Disk { log: MemStorage::new(), snapshot, newer: None })
+        let mut disk = Disk::default();
+        let founders = start.nodes.len() as u64 - limit("outsiders");
+        disk.snapshot.mut_metadata().mut_conf_state().voters = (1..=founders).collect();
+        Server::start(&config, start.settings["slow_disk"] == true, disk)
     }
 
-    fn start(config: &Config, disk: Disk) -> Server {
-        let snapshot = disk.snapshot.clone();
-        let config = Config { applied: snapshot.get_metadata().index, ..config.clone() };
+    fn start(config: &Config, has_slow_disk: bool, disk: Disk) -> Server {
+        let config = Config { applied: disk.base().index, ..config.clone() };
+        let disk = Disk { newer: None, ..disk };
         let node = RawNode::new(&config, disk, &slog::Logger::root(slog::Discard, slog::o!())).unwrap();
-        let (members, values, waiting, reads, sent, outputs) = Default::default();
-        let mut server = Server { config, node, applied: 0, members, values, waiting, reads, sent, outputs };
-        server.restore(&snapshot);
+        let (writes, applied, members, values, waiting, reads, sent) = Default::default();
+        let mut server = Server { config, has_slow_disk, node, writes, applied, members, values, waiting, reads, sent };
+        server.restore();
         server
     }
 
-    fn change(&mut self, change_type: ConfChangeType, node_id: u64) {
-        let _ = self.node.propose_conf_change(vec![], ConfChange { change_type, node_id, ..Default::default() });
-    }
-
-    /// Handles one batch: stores, sends, applies, and advances.
-    fn work(&mut self) {
-        let mut ready = self.node.ready();
-        let already_sent = self.sent.len();
-        self.sent.extend(ready.take_messages());
-        if !ready.snapshot().is_empty() {
-            self.node.store().log.wl().apply_snapshot(ready.snapshot().clone()).unwrap();
-            self.node.mut_store().snapshot = ready.snapshot().clone();
-            self.restore(ready.snapshot());
-        }
-        self.apply(ready.take_committed_entries());
-        self.node.store().log.wl().append(ready.entries()).unwrap();
-        if let Some(hard_state) = ready.hs() {
-            self.node.store().log.wl().set_hardstate(hard_state.clone());
-        }
-        self.sent.extend(ready.take_persisted_messages());
-        self.reads.extend(ready.take_read_states());
-
-        let mut rest = self.node.advance(ready);
-        if let Some(commit) = rest.commit_index() {
-            self.node.store().log.wl().mut_hard_state().commit = commit;
-        }
-        self.sent.extend(rest.take_messages());
-        self.apply(rest.take_committed_entries());
-        self.node.advance_apply();
-        self.answer_reads();
-        for message in self.sent[already_sent..].iter().filter(|message| message.msg_type == MessageType::MsgSnapshot) {
-            self.node.report_snapshot(message.to, SnapshotStatus::Finish);
-        }
-    }
-
-    fn apply(&mut self, entries: Vec<Entry>) {
-        for entry in entries {
-            self.applied = entry.index;
-            if entry.entry_type == EntryType::EntryConfChange {
-                let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
-                self.members = self.node.apply_conf_change(&change).unwrap();
-                self.members.voters.sort();
-                self.members.learners.sort();
-                let stored = self.node.store().snapshot.get_metadata().get_conf_state();
-                let is_listed = |id| stored.voters.contains(id) || stored.learners.contains(id);
-                let is_outdated = !self.members.voters.iter().chain(&self.members.learners).all(is_listed);
-                self.node.mut_store().newer = is_outdated.then(|| self.snapshot());
-            } else if let Ok(number) = String::from_utf8_lossy(&entry.data).parse() {
-                self.values.push(number);
-                if self.waiting.contains(&number) {
-                    self.waiting.retain(|other| *other != number);
-                    self.outputs.push(json!({"command": number}));
-                }
+    /// Gives an event to the crate. If the event is impossible, it changes nothing and returns false.
+    fn tell(&mut self, event: &Event, step: &mut Step) -> bool {
+        let (is_leader, number) = (self.node.raft.state == StateRole::Leader, event.number);
+        let (text, peer) = (number.to_string().into_bytes(), number + 1);
+        match event.name {
+            "start" => {}
+            "restart" => {
+                let durable = self.writes.front().and_then(|write| write.before.as_ref()).unwrap_or(self.node.store());
+                *self = Server::start(&self.config, self.has_slow_disk, durable.clone());
             }
+            "finish_write" if !self.writes.is_empty() => {
+                self.writes[0].before = None;
+                self.finish_writes(step);
+            }
+            "timeout" if !is_leader && self.may_stand() => self.node.campaign().unwrap(),
+            "heartbeat" if is_leader => {
+                for peer in self.awaited_snapshots() {
+                    self.node.report_snapshot(peer, SnapshotStatus::Failure); // the transport gives up
+                }
+                self.node.tick();
+            }
+            "snapshot_failed" if self.awaited_snapshots().contains(&peer) => {
+                self.node.report_snapshot(peer, SnapshotStatus::Failure)
+            }
+            "unreachable" if is_leader && peer != self.config.id => self.node.report_unreachable(peer),
+            "command" if is_leader && self.node.propose(vec![], text.clone()).is_ok() => self.waiting.push(number),
+            "read" => self.node.read_index(text),
+            "compact" if self.applied > self.node.store().base().index => self.compact(),
+            "transfer" => self.node.transfer_leader(peer),
+            "expire_transfer" if self.node.raft.lead_transferee.is_some() => self.node.raft.abort_leader_transfer(),
+            "add" => self.change(ConfChangeTransition::Auto, [(AddNode, peer)]),
+            "remove" if self.members.voters.len() > 1 => self.change(ConfChangeTransition::Auto, [(RemoveNode, peer)]),
+            "demote" if self.members.voters.len() > 1 => {
+                self.change(ConfChangeTransition::Auto, [(AddLearnerNode, peer)])
+            }
+            "change_voters" if is_leader && number > 0 => {
+                let (is_wanted, voters) = (|id: u64| number >> (id - 1) & 1 == 1, self.members.voters.clone());
+                let changed = (1..64).filter(|id| is_wanted(*id) != voters.contains(id));
+                let changes = changed.map(|id| (if is_wanted(id) { AddNode } else { RemoveNode }, id));
+                self.change(ConfChangeTransition::Implicit, changes);
+            }
+            "message" => self.receive(fields::read_message(event.message)),
+            _ => return false,
+        }
+        true
+    }
+
+    /// The crate's own timer asks `promotable` too. It would panic if it stood while a snapshot is being stored.
+    fn may_stand(&self) -> bool {
+        self.node.raft.promotable() && self.node.raft.raft_log.applied >= self.node.store().base().index
+    }
+
+    fn receive(&mut self, message: Message) {
+        let (raft, from) = (&self.node.raft, message.from);
+        match message.msg_type {
+            MessageType::MsgTimeoutNow if !self.may_stand() => {}
+            // The crate would ignore this leader for ever: it relies on its own election to tell it the term.
+            MessageType::MsgHeartbeat if message.term < raft.term && !raft.pre_vote && !raft.promotable() => {
+                let response =
+                    Message { msg_type: MessageType::MsgHeartbeatResponse, term: raft.term, ..Message::new() };
+                self.node.raft.msgs.push(Message { from: self.config.id, to: from, ..response });
+            }
+            _ => _ = self.node.step(message), // a stranger's answer is refused
         }
     }
 
-    fn answer_reads(&mut self) {
-        for read in self.reads.iter().filter(|read| read.index <= self.applied) {
-            let number: u64 = String::from_utf8_lossy(&read.request_ctx).parse().unwrap();
-            self.outputs.push(json!({"read": number, "value": self.values.last()}));
+    fn change(&mut self, transition: ConfChangeTransition, all: impl IntoIterator<Item = (ConfChangeType, u64)>) {
+        let single = |(change_type, node_id)| ConfChangeSingle { change_type, node_id, ..Default::default() };
+        let change = ConfChangeV2 { transition, changes: all.into_iter().map(single).collect(), ..Default::default() };
+        if !change.changes.is_empty() {
+            let _ = self.node.propose_conf_change(vec![], change);
         }
-        self.reads.retain(|read| read.index > self.applied);
+    }
+
+    /// Returns the peers whose snapshot is on its way. Only their response, or a report of a failure, ends that.
+    fn awaited_snapshots(&self) -> Vec<u64> {
+        let all = self.node.raft.prs().iter();
+        all.filter(|(_, progress)| progress.state == ProgressState::Snapshot).map(|(id, _)| *id).collect()
+    }
+
+    /// Takes a batch. The crate can read its entries at once, and a leader sends at once.
+    fn begin_write(&mut self) {
+        let mut ready = self.node.ready();
+        let is_slow = self.has_slow_disk && (ready.must_sync() || ready.hs().is_some());
+        let before = is_slow.then(|| self.node.store().clone());
+        self.node.mut_store().store(&ready);
+        if !ready.snapshot().is_empty() {
+            self.restore();
+        }
+        self.sent.extend(ready.take_messages());
+        self.reads.extend(ready.take_read_states());
+        // The crate asks to store the commit index before its entries are applied.
+        let (messages, committed) = (ready.take_persisted_messages(), ready.take_committed_entries());
+        self.writes.push_back(Write { number: ready.number(), before, messages, committed });
+        self.node.advance_append_async(ready);
+    }
+
+    /// Goes on with the batches that are stored.
+    fn finish_writes(&mut self, step: &mut Step) {
+        while self.writes.front().is_some_and(|write| write.before.is_none()) {
+            let write = self.writes.pop_front().unwrap();
+            self.node.on_persist_ready(write.number);
+            self.sent.extend(write.messages);
+            let applied = self.applied; // a later snapshot may have overtaken these entries
+            write.committed.iter().filter(|entry| entry.index > applied).for_each(|entry| self.apply(entry, step));
+            self.node.advance_apply_to(self.applied.min(self.node.raft.raft_log.persisted));
+        }
+    }
+
+    fn apply(&mut self, entry: &Entry, step: &mut Step) {
+        self.applied = entry.index;
+        if entry.entry_type == EntryType::EntryConfChangeV2 {
+            self.members = self.node.apply_conf_change(&ConfChangeV2::parse_from_bytes(&entry.data).unwrap()).unwrap();
+            let ConfState { voters, voters_outgoing, learners, .. } = &mut self.members;
+            [voters, voters_outgoing, learners].into_iter().for_each(|ids| ids.sort());
+            let all = |members: &ConfState| [&*members.voters, &members.voters_outgoing, &members.learners].concat();
+            let listed = all(self.node.store().base().get_conf_state());
+            self.node.mut_store().newer =
+                all(&self.members).iter().any(|id| !listed.contains(id)).then(|| self.snapshot());
+            let raft = &mut self.node.raft;
+            if raft.state == StateRole::Leader && !raft.promotable() {
+                raft.become_follower(raft.term, raft::INVALID_ID); // a removed leader would panic on its next commit
+            }
+        } else if let Some(number) = number_in(&entry.data) {
+            self.values.push(number);
+            self.waiting.extract_if(.., |other| *other == number).for_each(|_| step.output(json!({"command": number})));
+        }
     }
 
     /// Returns a snapshot of the applied entries.
     fn snapshot(&self) -> Snapshot {
         let mut snapshot = Snapshot { data: serde_json::to_vec(&self.values).unwrap().into(), ..Default::default() };
         let metadata = snapshot.mut_metadata();
-        (metadata.index, metadata.term) = (self.applied, self.node.raft.raft_log.term(self.applied).unwrap());
+        (metadata.index, metadata.term) = (self.applied, self.node.store().term(self.applied).unwrap());
         metadata.set_conf_state(self.members.clone());
         snapshot
     }
 
     /// Replaces the applied entries by a snapshot.
     fn compact(&mut self) {
-        let (old, snapshot) = (self.node.store().log.clone(), self.snapshot());
-
-        // `MemStorage::compact` forgets the term of the last entry that it removes, so the log is made anew.
-        let log = MemStorage::new();
-        log.wl().apply_snapshot(snapshot.clone()).unwrap();
-        log.wl().append(&entries_behind(&old, self.applied)).unwrap();
-        log.wl().set_hardstate(old.initial_state().unwrap().hard_state);
-        *self.node.mut_store() = Disk { log, snapshot, newer: None };
+        let (snapshot, disk) = (self.snapshot(), self.node.mut_store());
+        self.writes.extend(self.has_slow_disk.then(|| Write { before: Some(disk.clone()), ..Write::default() }));
+        disk.log.retain(|entry| entry.index > self.applied);
+        (disk.snapshot, disk.newer) = (snapshot, None);
     }
 
-    fn restore(&mut self, snapshot: &Snapshot) {
-        self.node.mut_store().newer = None;
-        self.applied = snapshot.get_metadata().index;
-        self.members = snapshot.get_metadata().get_conf_state().clone();
-        self.values = serde_json::from_slice(&snapshot.data).unwrap_or_default();
+    /// Takes the application and the members from the stored snapshot.
+    fn restore(&mut self) {
+        let disk = self.node.store();
+        (self.applied, self.members) = (disk.base().index, disk.base().get_conf_state().clone());
+        self.values = serde_json::from_slice(&disk.snapshot.data).unwrap_or_default();
     }
 }
 
-/// Returns the entries of `log` that follow `index`.
-pub fn entries_behind(log: &MemStorage, index: u64) -> Vec<Entry> {
-    match log.last_index().unwrap() {
-        last if last > index => log.entries(index + 1, last + 1, None, GetEntriesContext::empty(false)).unwrap(),
-        _ => vec![],
-    }
+fn number_in(bytes: &[u8]) -> Option<u64> {
+    String::from_utf8_lossy(bytes).parse().ok()
 }
