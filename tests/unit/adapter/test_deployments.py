@@ -14,6 +14,8 @@ from raftframe.states.base_state import BaseState
 from tests.unit.adapter import deployed_rafts as rafts
 from tests.unit.adapter.test_portable_killers import IgnoresASnapshotThatOmitsIt, result_of  # noqa: F401  # a fixture
 from tests.unit.adapter.test_portable_suite import failures_of, run  # noqa: F401  # a fixture
+from tests.unit.adapter.unusual_rafts import LeadsAfterRestart
+from tests.unit.adapter.unusual_rafts import adapt as adapt_class
 
 MEMBERS = Options(membership=True, snapshots=True)
 SESSIONS = Options(sessions=True, snapshots=True, linearizable_reads=True)
@@ -183,3 +185,21 @@ def test_a_raft_whose_servers_never_return_adds_outsiders_in_their_place(result_
     rafts = (RaftAdapter(with_outsiders._given, **arguments, settings=one) for one in ({"outsiders": [0, 1, 2]}, None))
 
     assert [result_of(raft, "membership/added_server_can_lead").verdict for raft in rafts] == ["pass", "skip"]
+
+
+class LosesItsLastEntryAndLeadsOn(LeadsAfterRestart):
+    """A leader stores an entry only when it has appended the next one."""
+
+    def save(self):
+        log, self.log = self.log, self.log[:-1]
+        super().save()
+        self.log = log
+
+
+def test_a_leader_that_leads_on_may_lose_an_entry_that_it_had_not_stored():
+    raft = adapt_class(LosesItsLastEntryAndLeadsOn, habits=["leads_after_restart"], servers=1, trial=False)
+    rules = [one for one in raft.properties if one.name == "leader_append_only"]
+
+    report = check(raft, properties=rules, bounds=Bounds({"timeouts": 1, "commands": 1, "restarts": 1}))
+
+    assert report.verdict == "pass"
