@@ -69,10 +69,16 @@ type bubbles interface {
 
 var scheduler, hasOverlay = any(new(runtime.Frames)).(bubbles)
 
-var ownEvents = []raftframe.EventKind{
-	{Name: "fail_call", Budget: "failed_calls", Optional: true, If: "open_calls"},
-	{Name: "finish_write", Free: true, Optional: true, If: "pending_writes"},
-	{Name: "resume", Free: true, Optional: true, If: "paused_tasks"},
+// ownEvents returns the events of this package that can happen with these settings.
+func ownEvents(settings map[string][]any) []raftframe.EventKind {
+	kinds := []raftframe.EventKind{{Name: "fail_call", Budget: "failed_calls", Optional: true, If: "open_calls"}}
+	if slices.Contains(settings["slow_disk"], any(true)) {
+		kinds = append(kinds, raftframe.EventKind{Name: "finish_write", Free: true, Optional: true, If: "pending_writes"})
+	}
+	if slices.Contains(settings["order"], any("paused")) {
+		kinds = append(kinds, raftframe.EventKind{Name: "resume", Free: true, Optional: true, If: "paused_tasks"})
+	}
+	return kinds
 }
 
 // Main is [raftframe.Program.Main] for services. It calls start at first and after each crash, which is the event
@@ -92,7 +98,13 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 
 	settings := map[string][]any{"order": {"fixed", "drawn", "paused"}, "slow_disk": {false, true}}
 	maps.Copy(settings, program.Settings)
-	program.Settings, program.Events = settings, slices.Concat(program.Events, ownEvents)
+	for _, order := range settings["order"] {
+		if !slices.Contains([]any{"fixed", "drawn", "paused"}, order) {
+			fmt.Fprintf(os.Stderr, "the setting order has the value %#v; give some of fixed, drawn and paused\n", order)
+			os.Exit(2)
+		}
+	}
+	program.Settings, program.Events = settings, slices.Concat(program.Events, ownEvents(settings))
 	if program.Seeds == 0 {
 		program.Seeds = 1 << 16
 	}

@@ -33,7 +33,7 @@ type server struct {
 // Main serves the checker. It calls newApplication at each start of a server.
 func Main(newApplication func() Application) {
 	settings := map[string][]any{"prevote": {true, false}, "max_append_entries": {64, 1}, "trailing_logs": {0, 2}, "pipelines": {false, true}, "fast_heartbeats": {true, false}}
-	program := adapter.Program{Settings: settings, Calls: calls, Election: 4 * time.Second, Heartbeat: 300 * time.Millisecond, Lease: 2 * time.Second, Transfer: 2 * time.Second, WaitsForDisk: true}
+	program := adapter.Program{Settings: settings, Calls: calls, Election: 4 * time.Second, Heartbeat: 400 * time.Millisecond, Lease: 2 * time.Second, Transfer: 2 * time.Second, WaitsForDisk: true}
 	adapter.Main(program, func(node *adapter.Node) *server { return start(node, newApplication()) })
 }
 

@@ -24,7 +24,7 @@ type Program struct {
 	Settings map[string][]any
 	// Calls has each kind of call.
 	Calls []Call
-	// These are the longest waits until a follower stands, until a leader has called all peers, and until a leader
+	// These are the longest waits until a follower stands, until a leader has sent entries to all peers, and until a leader
 	// steps down or gives a transfer up. Lease is 0 if a leader never checks its quorum.
 	Election, Heartbeat, Lease, Transfer time.Duration
 	// WaitsForDisk says that no election begins while a write is pending. A search then saves the tries.
@@ -95,12 +95,13 @@ type Node struct {
 		Patience  int `json:"patience"`
 		Outsiders int `json:"outsiders"`
 	}
-	campaigns    int     // its requests for votes and pre-votes
-	lastCampaign Request // the last of them
-	transfers    int     // those that are not over
-	stalledAt    int     // the number of steps after the last timeout in vain
-	view         View    // at the end of the last step
-	termBefore   uint64  // its last term in another role than Candidate
+	campaigns    int             // its requests for votes and pre-votes
+	lastCampaign Request         // the last of them
+	replicated   map[string]bool // see hasReplicated
+	transfers    int             // those that are not over
+	stalledAt    int             // the number of steps after the last timeout in vain
+	view         View            // at the end of the last step
+	termBefore   uint64          // its last term in another role than Candidate
 	shownVersion int
 }
 
@@ -136,7 +137,7 @@ func Main[S Server](program Program, start func(*Node) S) {
 	goroutines.Main(
 		raftframe.Program{Nodes: []string{"s1", "s2", "s3"}, Events: events, Settings: settings},
 		func(life *goroutines.Node) goroutines.Service {
-			node := &Node{Node: life, program: &program}
+			node := &Node{Node: life, program: &program, replicated: map[string]bool{}}
 			node.DecodeSettings(&node.settings)
 			node.server = start(node)
 			return service{node}
@@ -168,9 +169,7 @@ func (s service) Handle(event raftframe.Event) bool {
 			s.stalledAt = s.Steps() + 1
 		}
 	case event.Name == "heartbeat" && leads:
-		s.pass(s.program.Heartbeat, func() bool {
-			return !slices.ContainsFunc(s.Nodes, func(to string) bool { return to != s.Name() && !s.HasSent(to) })
-		})
+		s.pass(s.program.Heartbeat, s.hasReplicated())
 	case event.Name == "expire" && leads && s.program.Lease > 0:
 		s.pass(s.program.Lease, func() bool { return s.server.View().Role != "Leader" })
 		s.LoseMessages()
@@ -205,6 +204,21 @@ func (n *Node) pass(duration time.Duration, enough func() bool) {
 func (n *Node) hasStood() func() bool {
 	before := n.campaigns
 	return func() bool { return n.campaigns > before }
+}
+
+// hasReplicated returns a test whether the leader has sent AppendEntries or InstallSnapshot to each peer since now.
+//
+// A separate heartbeat does not count. While a leader backs off from a peer, steps then last as long as they may. With
+// short ones, a search would take the wait for an endless one.
+func (n *Node) hasReplicated() func() bool {
+	peers := n.Nodes
+	if _, hasMembers := n.server.(Administrator); hasMembers {
+		peers = slices.Concat(n.view.Members, n.view.Learners)
+	}
+	n.replicated = map[string]bool{n.Name(): true}
+	return func() bool {
+		return len(peers) > 1 && !slices.ContainsFunc(peers, func(to string) bool { return !n.replicated[to] })
+	}
 }
 
 // lead handles the request of a client or an operator.

@@ -60,6 +60,9 @@ func (n *Node) Ask(to string, args any, done func(reply any, err error)) {
 	case "InstallSnapshot":
 		shown.Index, shown.LogTerm = &request.Index, &request.LogTerm
 	}
+	if request.Type == "AppendEntries" || request.Type == "InstallSnapshot" {
+		n.replicated[to] = true
+	}
 	wait := n.Go(to, call.args.Name(), goroutines.Described{Value: args, Fields: &shown})
 	go func() {
 		reply, err := reflect.New(call.reply).Interface(), goroutines.ErrNoResponse
