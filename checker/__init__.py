@@ -55,6 +55,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.objects import Node, ObjectSystem
     from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
+    from checker.raft.lab import lab_adapter
     from checker.raft.mutants import MUTANTS, find_mutant
     from checker.raft.system import RaftSystem
     from checker.raft.timers import votes_restart_the_timer
@@ -128,6 +129,7 @@ __all__ = [
     "check_deepening",
     "check_schedule",
     "find_mutant",
+    "lab_adapter",
     "linearizable",
     "make_state",
     "minimise",

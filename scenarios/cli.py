@@ -33,6 +33,7 @@ COMMANDS: dict[str, str] = {
     "coverage": "Print which rules of Raft the scenarios exercise.",
     "linearize": "Judge a recorded history of clients: is it linearizable?",
     "validate": "Check that the event log of a running cluster is a behaviour of Raft.",
+    "lab": "Check a solution of the Raft lab of MIT's course 6.5840.",
     "lsp": "Serve an editor: diagnostics, completion and runs of scenario files.",
     "help": "Explain the verbs of the scenario language.",
     "completion": "Print the script that completes commands in a shell.",

@@ -14,8 +14,9 @@ from attrs import frozen
 
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool
+from checker.pipes.libraries import sdk_folder
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.installation import sdk_folder, source_files, source_url, wheel, wheel_name
+from scenarios.commands.installation import source_files, source_url, wheel, wheel_name
 
 TEMPLATES: Final = Path(__file__).resolve().parents[1] / "templates"
 _SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
@@ -58,7 +59,7 @@ _LANGUAGES: Final = {
 )
 @click.option(
     "--language",
-    type=click.Choice(["python", *(name for name in _LANGUAGES if (TEMPLATES / f"raft_{name}").exists())]),
+    type=click.Choice(["python", *_LANGUAGES]),
     default="python",
     help="The language of your Raft (default python).",
 )

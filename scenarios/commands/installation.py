@@ -14,10 +14,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from checker.pipes.libraries import INSTALLED_SDK, sdk_folder
+
 HOME: Final = Path(__file__).resolve().parents[2]
 _PACKAGES: Final = ("raftframe", "checker", "scenarios", "bank_app")
 _MANUAL: Final = "raftframe_manual"
-_SDK: Final = "raftframe_sdk"
 _BUILT: Final = ("__pycache__", "target", "Cargo.lock")
 _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a port or a query, which may hold a secret
 
@@ -25,11 +26,6 @@ _PUBLIC_URL: Final = re.compile(r"https://[\w./~%+-]+")  # without a user, a por
 def manual_folder() -> Path:
     """Return the folder of the manual: that of a clone, or else the one that the wheel has installed."""
     return HOME / ("docs" if (HOME / "pyproject.toml").exists() else _MANUAL)
-
-
-def sdk_folder() -> Path:
-    """Return the folder of the libraries for Go, Rust and Java: that of a clone, or the one of the wheel."""
-    return HOME / ("sdk" if (HOME / "pyproject.toml").exists() else _SDK)
 
 
 def source_files(folder: Path) -> Iterator[tuple[str, Path]]:
@@ -81,7 +77,10 @@ def wheel() -> bytes:
 
 def _installed_files() -> Iterator[tuple[str, Path]]:
     yield "raftframe_entry.py", HOME / "raftframe_entry.py"
-    folders = {package: HOME / package for package in _PACKAGES} | {_MANUAL: manual_folder(), _SDK: sdk_folder()}
+    folders = {package: HOME / package for package in _PACKAGES} | {
+        _MANUAL: manual_folder(),
+        INSTALLED_SDK: sdk_folder(),
+    }
     for top, folder in folders.items():
         yield from ((f"{top}/{name}", path) for name, path in source_files(folder))
 

@@ -1,6 +1,7 @@
 """Each project of `raftframe init` builds and passes at once. The command comes from a wheel, outside of the clone."""
 
 import json
+import subprocess
 import sys
 
 import pytest
@@ -8,7 +9,7 @@ import pytest
 from tests.rafts.tools import check_sources, run
 from tests.tidy.repository import ROOT
 
-LANGUAGES = [path.name.removeprefix("raft_") for path in sorted((ROOT / "scenarios" / "templates").glob("raft_*"))]
+SOURCES = {"go": "*.go", "rust": "src/*.rs", "java": "*.java"}
 ACTIONLINT = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12"
 
 
@@ -19,8 +20,8 @@ def site(tmp_path_factory):
     return folder
 
 
-@pytest.mark.parametrize("name", LANGUAGES)
-def test_a_new_project_passes(name, site, tmp_path, monkeypatch):
+@pytest.mark.parametrize("name", SOURCES)
+def test_a_new_project_passes_and_is_built_again_after_a_change(name, site, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(site))
     raftframe = site / "bin" / "raftframe"
     assert run(tmp_path, sys.executable, "-c", "import scenarios; print(scenarios.__file__)").startswith(str(site))
@@ -33,3 +34,8 @@ def test_a_new_project_passes(name, site, tmp_path, monkeypatch):
     run(tmp_path, raftframe, "check", "--runs", "20", "--workers", "1")
     run(tmp_path, "go", "run", ACTIONLINT, ".github/workflows/raftframe.yml")
     check_sources(tmp_path)
+
+    source = max((path for path in tmp_path.rglob(SOURCES[name]) if "raftframe_sdk" not in path.parts), key=str)
+    source.write_text(f"{source.read_text()}\nno code\n")
+    done = subprocess.run([raftframe, "run"], cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert (done.returncode, f"{source.name}:" in done.stdout + done.stderr) == (2, True), done.stdout + done.stderr

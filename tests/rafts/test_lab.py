@@ -1,0 +1,227 @@
+"""`raftframe lab` runs a package in the layout of each year. `copier.go.txt` stands for it, and is no Raft."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from checker import AdapterError, UsageError, lab_adapter
+from checker.raft.lab import build_solution
+from scenarios.runner import run_file
+from tests.rafts.tools import BIN, run
+from tests.unit.pipes.walks import compare_runs
+
+COPIER = Path(__file__).with_name("copier.go.txt").read_text(encoding="utf-8")
+APPLY_MESSAGE = """
+type ApplyMsg struct {
+	CommandValid, SnapshotValid bool
+	Command interface{}
+	CommandIndex, SnapshotIndex int
+	Snapshot []byte
+}
+"""
+PERSISTER = """package raft
+type Persister struct{ state, snapshot []byte }
+func (p *Persister) Save(state, snapshot []byte) { p.state, p.snapshot = state, snapshot }
+func (p *Persister) ReadRaftState() []byte { return p.state }
+func (p *Persister) ReadSnapshot() []byte { return p.snapshot }
+func (p *Persister) RaftStateSize() int { return len(p.state) }
+"""
+TESTER = """package raft
+import ("testing"; "6.824/labrpc"; crand "crypto/rand"; "math/big")
+type config struct { t *testing.T; net *labrpc.Network }
+func makeSeed() int64 { seed, _ := crand.Int(crand.Reader, big.NewInt(1000)); return seed.Int64() }
+"""
+CATCHES_UP = """scenario: a follower gets a snapshot, and keeps it over a restart
+system: raft
+
+elect s1
+isolate s3
+client c1 write to s1 as x => ok
+compact s1
+client c1 write to s1 as y => ok
+heal
+eventually s3 has applied x y
+crash s3
+restart s3
+expect s3 has applied x
+eventually s3 has applied y
+"""
+under_test = None
+
+
+def changed(text, *pairs):
+    for old, new in pairs:
+        assert old in text, old
+        text = text.replace(old, new)
+    return text
+
+
+def before_2025(prefix):
+    """Return the copier with its own ApplyMsg and Persister, and with this prefix in its imports."""
+    without = [(text, "") for text in ('\t"6.5840/raftapi"\n\t"6.5840/tester1"\n', "raftapi.", "tester.")]
+    return changed(COPIER, ("raftapi.Raft", "*Raft"), *without, ("6.5840/", prefix)) + APPLY_MESSAGE
+
+
+def write(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text, encoding="utf-8")
+
+
+def contents(folder):
+    return {path: path.is_file() and path.read_bytes() for path in folder.rglob("*")}
+
+
+@pytest.fixture
+def solution(tmp_path):
+    """Return a function that writes the copier with changes and with lines for its fields, and returns its adapter."""
+
+    def adapter(*pairs, lines="", more="", trial=True):
+        write(tmp_path, {"raft1/raft.go": changed(COPIER, *pairs) + more, "fields.txt": lines})
+        return lab_adapter(tmp_path / "raft1", fields=tmp_path / "fields.txt", trial=trial)
+
+    return adapter
+
+
+@pytest.fixture
+def failures(tmp_path, monkeypatch):
+    """Return a function that runs `CATCHES_UP` on an adapter, and returns the reasons for which it fails."""
+
+    def reasons(adapter):
+        monkeypatch.setattr(sys.modules[__name__], "under_test", adapter)
+        write(tmp_path, {"a.scenario": CATCHES_UP})
+        (result,) = run_file(tmp_path / "a.scenario", system=f"{__name__}:under_test").instances
+        assert result.verdict in ("pass", "fail"), result.reason
+        return " ".join(failure.violation.reason for failure in result.failures)
+
+    return reasons
+
+
+LAYOUTS = {
+    "2025": {
+        "go.mod": "module 6.5840\n\ngo 1.22\n\nrequire example.invalid/for/the/tests v1.0.0\n",
+        "raft/raft.go": COPIER,
+        "raft/server.go": 'package raft\nimport "6.5840/tester1"\ntype rfsrv struct{ group *tester.ServerGrp }\n',
+        "raft/raft_test.go": "not read",
+        "labrpc/labrpc.go": "not read",
+    },
+    "2021": {
+        "go.mod": 'module "6.824"\n\ngo 1.15\n',
+        "raft/raft.go": before_2025("6.824/"),
+        "raft/persister.go": PERSISTER,
+        "raft/config.go": TESTER,
+        "raft/own.go": 'package raft\nimport "6.824/util"\nvar seed = makeSeed() + util.One\n'
+        "func (rf *Raft) CondInstallSnapshot(_, _ int, _ []byte) bool { return true }\n",
+        "util/util.go": "package util\nconst One = 1\n",
+    },
+    "2020": {"raft/raft.go": before_2025("../"), "raft/persister.go": PERSISTER},
+    "2018, without persister.go": {"raft/raft.go": before_2025("")},
+}
+
+
+@pytest.mark.parametrize("layout", LAYOUTS)
+def test_the_layout_of_each_year_runs_and_stays_unchanged(layout, tmp_path, failures):
+    write(tmp_path / "src", LAYOUTS[layout])
+    before = contents(tmp_path / "src")
+
+    assert failures(lab_adapter(tmp_path / "src" / "raft")) == ""
+    assert contents(tmp_path / "src") == before
+
+
+@pytest.mark.parametrize(("release", "last"), [("1.15", "2"), ("1.22", "0")])
+def test_loop_variables_mean_what_the_go_mod_of_the_solution_says(release, last, tmp_path, solution):
+    write(tmp_path, {"go.mod": f"module 6.5840\n\ngo {release}\n"})
+    more = "func init() { var seen []*int; for i := range peersOf { seen = append(seen, &i) }; panic(*seen[0]) }\n"
+
+    with pytest.raises(UsageError, match=f"panic: {last}"):
+        solution(more=more + "var peersOf [3]int\n").validate()
+
+
+def test_a_service_that_is_refused_each_snapshot_stays_behind(solution, failures):
+    refusal = "func (rf *Raft) CondInstallSnapshot(_, _ int, _ []byte) bool { return false }\n"
+
+    assert "index 2, but the service expects index 1" in failures(solution(more=refusal))
+
+
+@pytest.mark.parametrize(
+    ("right", "wrong", "reason"),
+    [
+        ("SnapshotIndex: rf.applied}", "SnapshotIndex: 7}", "SnapshotIndex 7, which was taken at index 1"),
+        ("Save(buffer.Bytes(), rf.snapshot)", "Save(buffer.Bytes(), nil)", "applied"),
+        ("covered := index", "rf.commitIndex = 0; covered := index", "takes commit from 1 to 0"),
+        ("CommandIndex: rf.applied + 1", "CommandIndex: 1", "index 1, but the service expects index 2"),
+    ],
+)
+def test_a_bug_of_snapshots_or_of_applying_is_found(right, wrong, reason, solution, failures):
+    assert reason in failures(solution((right, wrong), trial=False))
+
+
+def test_lines_name_unusual_fields(solution, failures):
+    pairs = ("commitIndex", "safe"), ("Leader\n", "Boss\n"), ("== Leader", "== Boss"), ("Success", "Fine")
+    lines = "# mine\ncommit = rf.safe\nleader = rf.state == Boss\nsuccess = reply.Fine\n"
+
+    assert failures(solution(*pairs, lines=lines)) == ""
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        ("commit = rf.comitIndex", r"(?s)fields.txt:1: rf.comitIndex undefined.*commitIndex int.*diskState.Log"),
+        ("\ncommit = rf.snapshot", r"fields.txt:2: rf.snapshot is of type \[\]byte, but must be a whole number"),
+        ("success = reply.Ok", r"(?s)reply.Ok undefined.*reply \(\*AppendEntriesReply\): Success bool"),
+        ("comit = rf.commitIndex", 'no line is called "comit"; the names are leader, '),
+        ("commit: rf.commitIndex", "write a name and an expression"),
+        ("term = 1\nterm = 2", "term is also in .*fields.txt:1"),
+    ],
+)
+def test_a_wrong_line_is_named_with_the_fields_that_exist(lines, message, solution):
+    with pytest.raises(UsageError, match=message):
+        solution(lines=lines)
+
+
+def test_a_field_without_a_usual_name_asks_for_its_line(solution):
+    with pytest.raises(UsageError, match=r"(?s)write a line like commit = rf.commitIndex.* safe int"):
+        solution(("commitIndex", "safe"))
+
+
+def test_a_line_that_names_the_wrong_field_fails_the_trial(solution):
+    with pytest.raises(AdapterError, match="without faults"):
+        solution(lines="term = rf.me").validate()
+
+
+def test_the_compiler_names_the_line_of_the_original(solution, tmp_path):
+    line = COPIER.splitlines().index("\tvar buffer bytes.Buffer") + 1
+
+    with pytest.raises(UsageError, match=rf"raft1/raft.go:{line}:\d+: undefined: bytes.Bufer"):
+        solution(("bytes.Buffer", "bytes.Bufer"))
+
+
+def test_an_empty_method_snapshot_means_no_snapshots(solution, tmp_path):
+    solution(("Raft) Snapshot(", "Raft) unused("), more="func (rf *Raft) Snapshot(index int, snapshot []byte) {}\n")
+
+    assert build_solution(tmp_path / "raft1", tmp_path / "fields.txt").features == ()
+
+
+@pytest.mark.parametrize("order", ["fixed", "paused"])
+def test_live_servers_answer_like_those_that_repeat_their_histories(order, solution):
+    silent = ("applyCh <- message", "_ = message")  # its logs diverge, and the service would object
+    system = solution(silent, trial=False).system.with_settings({"order": order})
+
+    seen = compare_runs(system, runs=4, events=120)
+
+    assert seen.keys() >= {"timeout", "heartbeat", "command", "restart", "message"}
+
+
+def test_the_command_finds_two_leaders_and_writes_nothing_into_the_solution(tmp_path):
+    noise = 'package raft\nimport ("fmt"; "os")\nfunc init() { fmt.Println("hi"); os.WriteFile("log", nil, 0o644) }\n'
+    write(tmp_path, {"raft1/raft.go": COPIER, "raft1/noise.go": noise})
+    before = contents(tmp_path / "raft1")
+
+    printed = run(tmp_path / "raft1", BIN / "raftframe", "lab", ".", code=1)
+
+    assert "  commit = rf.commitIndex\n" in printed
+    assert "FAIL      portable/elections/one_vote_for_two_candidates" in printed
+    assert contents(tmp_path / "raft1") == before
+    again = ("portable/elections/one_vote_for_two_candidates", "--system", "reports/lab_solution.py:raft")
+    assert "vote" in run(tmp_path, BIN / "raftframe", "replay", *again, code=1)
