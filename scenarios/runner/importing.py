@@ -13,7 +13,7 @@ from __future__ import annotations
 import sys
 import sysconfig
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import lru_cache
 from pathlib import Path
 from types import ModuleType
@@ -119,8 +119,11 @@ def _modules_in(folder: Path) -> dict[str, bool]:
 @lru_cache(maxsize=1024)
 def _listed(folder: Path, _changed_at: int) -> dict[str, bool]:
     """Read the folder for `_modules_in`. The result is cached, because folders of data can be large."""
-    modules = {path.parent.name: False for path in folder.glob("*/*.py")}
-    modules |= {path.parent.name: True for path in folder.glob("*/__init__.py")}
+    modules: dict[str, bool] = {}
+    for inner in folder.glob("*/"):
+        with suppress(OSError):  # another program has removed it meanwhile
+            if any(inner.glob("*.py")):
+                modules[inner.name] = (inner / "__init__.py").exists()
     return modules | {path.stem: True for path in folder.glob("*.py")}
 
 
