@@ -263,8 +263,10 @@ class AdaptedCluster(RaftCluster):
             return self.clock.now + 1, work
         leaders = self.leaders(self.names)
         lonely = [] if leaders and self.idle_rounds < PATIENCE else self._without_leader(leaders)
-        timer = partial(self._time_out, lonely) if lonely else partial(self.beat, self.names) if leaders else None
-        if timer is None and any(self.can(name, FAIL_CALL) for name in self.names):  # no timer fires during a call
+        timer: Action | None = None
+        if lonely or leaders:
+            timer = partial(self._time_out, lonely) if lonely else partial(self.beat, self.names)
+        elif any(self.can(name, FAIL_CALL) for name in self.names):  # no timer may fire during a call
             timer = partial(self.give_up_calls, self.names)
         retry = self.next_retry() if self.stable_leader() is not None else None
         return retry or (None if timer is None else (self.clock.now + ROUND_MS, timer))

@@ -9,11 +9,12 @@ from typing import Any, ClassVar, cast
 from attrs import evolve, frozen
 
 from checker.model.properties import Property
-from checker.model.system import Bounds, Message, State, System
+from checker.model.system import Bounds, EventKind, Message, State, System
 from checker.objects.steps.driver import START
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of, state_machine_safety
 from checker.raft.adapter.settings import OUTSIDERS, SLOW_DISK
+from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.features import EVENTS
 from checker.raft.habits import HABITS
 from checker.raft.properties import may_hold
@@ -98,6 +99,7 @@ class AdaptedRaft(RaftDialect):
                 system = system.with_settings({name: value})
                 header = evolve(header, settings=(*header.settings, (name, str(value).lower())))
         super().__init__(system, header, needs)
+        self.kinds = {**self.kinds, PASS_TIME: EventKind(PASS_TIME, PASS_TIME)}
 
     @classmethod
     def vocabulary_of(cls, system: System) -> Vocabulary:
@@ -141,7 +143,7 @@ class AdaptedRaft(RaftDialect):
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
         if "forgetting" in needs and not self.system.behaviour.forgets:
             return "requires forgetting, and no event lets a follower forget its leader within its term"
-        if "ticks" in needs and not self.system.stepper.counts_ticks:
+        if "ticks" in needs and self.system.ticker is None:
             return "requires ticks, and no event of this system lets a part of an election timeout pass"
         return None
 
@@ -192,6 +194,8 @@ class AdaptedRaft(RaftDialect):
 
     def event_line(self, kind: str, name: str) -> str:
         event = self.reader.events.get(kind)
+        if kind == PASS_TIME:
+            return f"pass_time {name}"
         if event is None or not event.servers:
             return super().event_line(kind, name)
         if EVENTS[event.name].budget != "changes":

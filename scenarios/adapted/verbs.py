@@ -7,8 +7,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import Final, TypeAlias
 
-from checker.model.system import Disconnected
+from checker.model.system import Disconnected, Local
 from checker.raft.adapter.events import FAIL_WRITE
+from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES
 from checker.raft.view import CANDIDATE, FOLLOWER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
 from raftframe.effects import Timer
@@ -177,14 +178,30 @@ def expire(run: AdaptedRun, statement: raft.Expire) -> None:
     def objection(name: str) -> str | None:
         if any(cluster.can(name, kind) for kind in kinds(name)):
             return None
-        if cluster.system.stepper.counts_ticks and cluster.view(name).role == FOLLOWER and cluster.can(name, "timeout"):
-            return f"the election timer of {name} has run out: it stands with its next tick"
         return f"{name} has no {'transfer' if meaning == EXPIRE_TRANSFER else 'lease'} that could expire"
 
     for name in acting(run, statement, statement.servers, objection):
         for kind in kinds(name):
             if cluster.can(name, kind):
                 cluster.work(name, kind)
+
+
+def pass_time(run: AdaptedRun, statement: adapted.PassTime) -> None:
+    """Let followers tick until their next tick would start an election."""
+    cluster = run.cluster
+    if cluster.system.ticker is None:
+        raise ActionError("no event of this Raft lets a part of an election timeout pass; write `requires: ticks`")
+
+    def objection(name: str) -> str | None:
+        if not cluster.is_running(name) or cluster.view(name).role != FOLLOWER:
+            return f"{name} is no running follower"
+        if cluster.outcomes(name, Local(PASS_TIME)):
+            return None
+        has_timer = cluster.can(name, "timeout")
+        return f"the election timer of {name} " + ("has run out: it stands with its next tick" if has_timer else "is off")
+
+    for name in acting(run, statement, statement.servers, objection):
+        cluster.work(name, PASS_TIME)
 
 
 # Messages
@@ -383,6 +400,7 @@ HANDLERS: Handlers = {
     adapted.Exchange: exchange,
     adapted.Resend: resend,
     **dict.fromkeys((raft.Expire, adapted.ExpireLeader, adapted.ExpireTransfer, adapted.ExpireQuorum), expire),
+    adapted.PassTime: pass_time,
     raft.Client: client,
     raft.Transfer: transfer,
     raft.Reconfigure: reconfigure,

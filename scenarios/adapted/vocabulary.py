@@ -40,7 +40,7 @@ FEATURES: Final[Mapping[str, str]] = {
 CONDITIONS: Final[Mapping[str, str]] = {
     "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
     "confirmed_reads": "a leader asks its followers before it answers a read, and relies on no lease",
-    "ticks": "one event lets time pass, and a follower needs several of them for an election timeout",
+    "ticks": "a part of an election timeout can pass: by an event `tick`, or on the clock of an object",
     "forgetting": "an event lets a follower forget its leader, and keep its term",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
@@ -114,6 +114,11 @@ class ExpireQuorum(raft.Expire):
     """Let leaders miss their quorum."""
 
     meaning: ClassVar[str] = "expire_quorum"
+
+
+@frozen
+class PassTime(ServersStatement):
+    """Let nearly the rest of their election timeout pass at followers."""
 
 
 @frozen
@@ -208,6 +213,7 @@ _VERBS: Final = {
         ),
         Verb("expire_leader n", ExpireLeader, "expire_leader s2", "let n stop sticking to a leader", rule="servers"),
         Verb("expire_transfer n", ExpireTransfer, "expire_transfer s1", "let n give a transfer up", rule="servers"),
+        Verb("pass_time n", PassTime, "pass_time s2", "let the follower n tick until it nearly stands", rule="servers"),
         Verb("expire_quorum n", ExpireQuorum, "expire_quorum s1", "let n miss its quorum", rule="servers"),
     ),
     "messages": (

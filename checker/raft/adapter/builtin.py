@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Sequence
+from functools import partial
 from typing import Any, Final
 
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
@@ -51,7 +52,7 @@ class _Cluster:
     states_per_step = 96  # as for any system; with it, scenarios share their steps
 
     def __init__(
-        self, states: StandardStateMap, names: Sequence[str], features: Collection[str], outsiders: int
+        self, states: StandardStateMap, names: Sequence[str], features: Collection[str], outsiders: int = 0
     ) -> None:
         founders = len(names) - outsiders
         self._raft = RaftSystem(states, servers=founders, joining=names[founders:])
@@ -142,7 +143,7 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
     if states.options.most_sessions < ENOUGH_SESSIONS:  # a client whose session was closed can get no answer
         features = [feature for feature in features if feature != "sessions"]
     return RaftAdapter(
-        lambda names, outsiders=0: _Cluster(states, names, features, outsiders),
+        partial(_Cluster, states, features=features),
         server=_server,
         message=read_message,
         reply=_reply,

@@ -10,7 +10,7 @@ from typing import cast
 
 from attrs import evolve
 
-from checker.model.system import Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
+from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
 from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
@@ -75,6 +75,10 @@ class Stepper:
         own = (kind.name for kind in self.system.local_kinds if kind.budget is None and kind.name not in taken)
         return (*own, *([] if self.timer is None else ["timer"]))
 
+    def actor_of(self, name: str) -> ActorId:
+        """Return the actor of the user's system that is called *name* here."""
+        return self._actors[name]
+
     def initial(self, name: str) -> AdaptedServer:
         """Return the server *name* before its first event."""
         state = self.system.initial(self._actors[name])
@@ -93,9 +97,9 @@ class Stepper:
             steps = self._own(name, server.state, Disconnected(self._actors[str(event.peer)]))
         else:
             steps = self._local(name, server, event)
-        return tuple(self._checked(server, event, step) for step in steps)
+        return tuple(self.checked(server, event, step) for step in steps)
 
-    def _checked(self, server: AdaptedServer, event: Event, step: Step) -> Step:
+    def checked(self, server: AdaptedServer, event: Event, step: Step) -> Step:
         """Return the adapter's step. Read its messages now, so that an impossible value fails the step that sent it."""
         for send in step.sends:
             self.reader.message(send.message)
@@ -145,7 +149,7 @@ class Stepper:
         """The sequences of timer events with which a new server stands."""
         actor, kind = self.system.actors[0], self.events["timeout"]
         idle = MOST_IDLE_TIMEOUTS if kind in ("timeout", "election_timeout") and kind != self.timer else MOST_TICKS
-        return list(sequences(self.system, actor, self.system.initial(actor), kind, self._campaigns, MOST_TICKS, idle))
+        return list(sequences(self.system, actor, self.system.initial(actor), kind, self.campaigns, MOST_TICKS, idle))
 
     @cached_property
     def _patience(self) -> int:
@@ -177,22 +181,8 @@ class Stepper:
         self.spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
         beats = self._until(leader, servers[leader].state, self.events["heartbeat"], self._beats)[:1]
         at_once = {send.target for beat in beats for send in self._sends(beat)}
-        steps = [self._checked(servers[leader], Local("heartbeat"), beat) for beat in beats]
+        steps = [self.checked(servers[leader], Local("heartbeat"), beat) for beat in beats]
         return len(self.spread(servers, leader, steps) - {leader}) > len(at_once)
-
-    @cached_property
-    def counts_ticks(self) -> bool:
-        """True if `expire` is made of timer events, and the follower of a first leader takes several before it stands.
-
-        An election timer that fires by one event, perhaps after that of a lease, shows nothing of its restart.
-        """
-        if self.timer is None or "expire" in self.events or len(self.names) < 2:
-            return False
-        servers, (leader, follower) = {name: self.initial(name) for name in self.names}, self.names[:2]
-        self.spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
-        actor, state = self._actors[follower], servers[follower].state
-        found = sequences(self.system, actor, state, self.timer, self._campaigns, MOST_TICKS)
-        return any(length > 2 for length, _, _ in found)
 
     def spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
         """Take the first of *steps* at *name*, and deliver all that follows. Return the servers that got a message."""
@@ -225,7 +215,7 @@ class Stepper:
         """
 
         def goes_on(state: State, step: Step) -> bool:
-            is_over = self._campaigns(state, step) or self.reader.server(step.state).role == LEADER
+            is_over = self.campaigns(state, step) or self.reader.server(step.state).role == LEADER
             return is_over or (self._asks_for_votes(state, step) and self.asks_in_turn)
 
         kind = self.events["timeout"]
@@ -239,7 +229,8 @@ class Stepper:
     def _asks_for_votes(self, _state: State, step: Step) -> bool:
         return any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
 
-    def _campaigns(self, state: State, step: Step) -> bool:
+    def campaigns(self, state: State, step: Step) -> bool:
+        """Check whether a server in *state* begins an election in *step*."""
         before, after = self.reader.server(state), self.reader.server(step.state)
         return (
             (after.term > before.term and after.role in (CANDIDATE, LEADER))
@@ -328,7 +319,7 @@ class Stepper:
         if (EXPIRE_QUORUM if server.role == LEADER else EXPIRE_LEADER) in self.events:
             return ()
         if server.role == FOLLOWER:
-            found = self._sequences(name, server.state, self.timer, self._campaigns, MOST_TICKS)
+            found = self._sequences(name, server.state, self.timer, self.campaigns, MOST_TICKS)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
         if server.role != LEADER or "check_quorum" not in self.features:
             return ()
@@ -347,7 +338,7 @@ class Stepper:
             asks = self._asks_for_votes(before, step)
             then, now = self.reader.server(before).role, self.reader.server(step.state).role
             gives_up = then != FOLLOWER and now == FOLLOWER
-            return asks or gives_up or self._campaigns(before, step) or self._beats(before, step)
+            return asks or gives_up or self.campaigns(before, step) or self._beats(before, step)
 
         found = self._sequences(name, state, timer, lambda s, t: works(s, t) or costs(s, t))
         return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))

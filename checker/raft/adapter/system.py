@@ -22,6 +22,7 @@ from checker.model.system import (
     Event,
     EventKind,
     Feature,
+    Local,
     Message,
     State,
     Step,
@@ -42,6 +43,7 @@ from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.settings import OUTSIDERS, check_outsiders, check_settings, chosen_values
 from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.ticks import PASS_TIME, Ticker, find_ticker
 from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import (
     AdaptedServer,
@@ -316,6 +318,12 @@ class RaftAdapter:
         return result if result.is_whole else self.trial
 
     @cached_property
+    def ticker(self) -> Ticker | None:
+        """The way to let a part of an election timeout pass, if the system has one."""
+        with OUTPUT.discarded():
+            return find_ticker(self.stepper)
+
+    @cached_property
     def background_kinds(self) -> tuple[str, ...]:
         """The events in which a server does its own work. Few Rafts need `timer` for that, and trying it is slow."""
         self.validate()
@@ -363,6 +371,8 @@ class RaftAdapter:
     def step(self, actor: ActorId, state: State, event: Event) -> Step | Steps | None:
         """Return the reaction of *actor*. Only a leader has heartbeats and commands, and only the others time out."""
         try:
+            if type(event) is Local and event.kind == PASS_TIME and self.ticker is not None:
+                return as_result(self.ticker.pass_time(str(actor), server_of(state)))
             return as_result(self.stepper.step(str(actor), server_of(state), event))
         except ImpossibleValueError as error:
             raise ValueError(error.fact) from error.__cause__  # a finding: the adapter has passed its trial
