@@ -10,11 +10,11 @@ from attrs import evolve, frozen
 
 from checker.model.properties import Property
 from checker.model.system import Bounds, EventKind, Message, State, System
-from checker.objects.steps.driver import START
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of, state_machine_safety
 from checker.raft.adapter.settings import OUTSIDERS, SLOW_DISK
 from checker.raft.adapter.ticks import PASS_TIME
+from checker.raft.adapter.trial import sends_snapshots, writes_in_background
 from checker.raft.features import EVENTS
 from checker.raft.habits import HABITS
 from checker.raft.properties import may_hold
@@ -137,10 +137,12 @@ class AdaptedRaft(RaftDialect):
                 return f"the adapter declares the habit {habit}"
         if self.header.tries_each_setting and OUTSIDERS in self.system.chosen_settings and OUTSIDERS not in needs:
             return "its servers all begin as voters"
-        if "slow_disks" in needs and not self.system.behaviour.worked - {"timer", START}:
+        if "slow_disks" in needs and not self.system.shows(writes_in_background):
             return "requires slow_disks, and this system writes nothing in the background"
         if "confirmed_reads" in needs and self.system.behaviour.has_lease:
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
+        if "sent_snapshots" in needs and not self.system.shows(sends_snapshots):
+            return "requires sent_snapshots, and this leader still has the entries that it has compacted"
         if "forgetting" in needs and not self.system.behaviour.forgets:
             return "requires forgetting, and no event lets a follower forget its leader within its term"
         if "ticks" in needs and self.system.ticker is None:
@@ -159,7 +161,10 @@ class AdaptedRaft(RaftDialect):
         return cluster
 
     def finish(self, run: Any) -> None:
-        """Warn of each line that expects a property which cannot fail on this Raft."""
+        """Warn of each line that expects a property which cannot fail on this Raft, and of a doubtful adapter."""
+        for feature, doubt in self.system.trial.doubts.items() if run.failures and run.current else ():
+            if feature in self.needs:
+                run.warn(f"the adapter may be the cause; in a run without faults, {doubt}", run.current)
         statements = [
             one for one in tree.walk_all(run.instance.statements) if isinstance(one, tree.Expect | tree.Always)
         ]

@@ -114,7 +114,8 @@ def _voters(run: AdaptedRun, name: str, named: Selectors) -> list[str]:
 
 def _is_elected(cluster: AdaptedCluster, name: str, voters: Collection[str], rounds: int) -> bool:
     for number in range(rounds):
-        if number >= REFUSALS - 1 and "check_quorum" in cluster.system.features:
+        has_lease = "check_quorum" in cluster.system.features or EXPIRE_QUORUM in cluster.system.stepper.events
+        if number >= REFUSALS - 1 and has_lease:
             cluster.expire(cluster.leaders(voters), EXPIRE_QUORUM)  # until then, a leader ignores candidates
         _stand(cluster, name, voters, VOTE_TYPES, lambda: cluster.leads(name))
         if cluster.leads(name):
@@ -175,12 +176,20 @@ def expire(run: AdaptedRun, statement: raft.Expire) -> None:
         kind = cluster.system.stepper.expiry(meaning)
         return [kind] if kind is not None and cluster.leads(name) != (meaning == EXPIRE_LEADER) else []
 
+    def outlasts_lease(name: str) -> bool:
+        """Check whether only heartbeats let time pass for the lease with which *name* answers reads."""
+        is_wanted = meaning in (None, EXPIRE_QUORUM) and cluster.leads(name) and cluster.system.behaviour.has_lease
+        return is_wanted and not any(cluster.can(name, kind) for kind in kinds(name))
+
     def objection(name: str) -> str | None:
-        if any(cluster.can(name, kind) for kind in kinds(name)):
+        if any(cluster.can(name, kind) for kind in kinds(name)) or outlasts_lease(name):
             return None
         return f"{name} has no {'transfer' if meaning == EXPIRE_TRANSFER else 'lease'} that could expire"
 
     for name in acting(run, statement, statement.servers, objection):
+        for _ in range(MOST_ROUNDS_OF_WAITING) if outlasts_lease(name) else ():
+            cluster.fire(name, Timer.HEARTBEAT)
+            cluster.flush(name)
         for kind in kinds(name):
             if cluster.can(name, kind):
                 cluster.work(name, kind)

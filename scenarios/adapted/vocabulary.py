@@ -41,6 +41,7 @@ CONDITIONS: Final[Mapping[str, str]] = {
     "slow_disks": "servers write in the background, so `disk s1 hold` delays something",
     "confirmed_reads": "a leader asks its followers before it answers a read, and relies on no lease",
     "ticks": "a part of an election timeout can pass: by an event `tick`, or on the clock of an object",
+    "sent_snapshots": "after a compaction, a leader sends its snapshot to a follower that lacks the entries",
     "forgetting": "an event lets a follower forget its leader, and keep its term",
     "follower_after_restart": "a restarted leader is a follower",
     "majority_commits": "a commit needs a majority",
@@ -50,7 +51,7 @@ CONDITIONS: Final[Mapping[str, str]] = {
     "repeated_responses": "a second copy of a response reaches the Raft",
     "guarded_commands": "the event `command` checks the role of its server",
 }
-"""Further words for `requires:`. An adapter's trial shows the first four, and its habits deny the others."""
+"""Further words for `requires:`. An adapter's trial shows the first five, and its habits deny the others."""
 _GRAMMAR: Final = """
 %extend atom: selector+ "has" NAME+   -> has
      | selector+ "lacks" NAME+        -> lacks

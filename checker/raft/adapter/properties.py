@@ -6,7 +6,7 @@ module observes votes in messages, and the voters of each commit in the views.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import partial
 from typing import Any, Final
 
@@ -17,7 +17,7 @@ from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as builtin
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
-from checker.raft.view import REQUEST_VOTE, VOTE, configuration_with
+from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE, configuration_with
 from raftframe import Configuration, Entry, Log
 from raftframe.old_pickles import fills_missing_fields
 
@@ -36,14 +36,24 @@ def is_crash(event: Event) -> bool:
 # Votes (§5.2)
 
 
+def last_kept_candidacy(before: AdaptedServer, after: AdaptedServer) -> int:
+    """Return the last term in which the requests for votes of a server still bind it after a crash.
+
+    A candidate may ask for votes while it stores its term and its own vote. It has not counted that vote yet.
+    """
+    return min(after.view.term, before.view.term - (before.role == CANDIDATE and after.view.role == FOLLOWER))
+
+
 def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
-    """Return the vote that *step* reveals in a message, or without a candidate the earlier term that a crash restores.
+    """Return the vote that *step* reveals in a message, or after a crash `last_kept_candidacy` with no candidate.
 
     A vote that nobody has heard of may be forgotten.
     """
     term = server_of(step.state).view.term
-    if is_crash(event) and term < server_of(before).view.term:
-        return actor, term, None
+    if is_crash(event):
+        kept = last_kept_candidacy(server_of(before), server_of(step.state))
+        if kept < server_of(before).view.term:
+            return actor, kept, None
     for send in step.sends:
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE or (message.type == VOTE and message.grant):
@@ -52,7 +62,6 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
 
 
 def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) -> MonitorMove:
-    """A candidate may ask for votes while it stores its term. If a crash undoes that term, it has not voted in it."""
     voter, term, candidate = told
     if candidate is None:
         return MonitorMove(tuple(vote for vote in votes if not (vote[0] == vote[2] == voter and vote[1] > term)))
@@ -167,33 +176,42 @@ def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -
 
 @frozen
 class _Seen:
-    """The commands with their index and term, the last index that a client has seen, and that index for open reads."""
+    """The commands with their index and term, the last index that a client has seen, and that index for open reads.
+
+    committed: the commands that some server has committed. A follower may pass on the answer of its leader.
+    """
 
     commands: tuple[tuple[int, int, int], ...] = ()
     newest: int = 0
     reads: tuple[tuple[int, int], ...] = ()
+    committed: frozenset[int] = frozenset()
 
 
-def _client_news(actor: ActorId, _before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
+def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     call = event if isinstance(event, Local) and event.kind in ("command", "read") else None
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     view = server_of(step.state).view
-    return (actor, call, answers, view.log, view.commit) if call or answers else None
+    commits = has_reads and view.role == LEADER and view.commit > server_of(before).view.commit
+    return (actor, call, answers, view.log, view.commit, has_reads) if call or answers or commits else None
 
 
 def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
-    actor, call, answers, log, commit = news
+    actor, call, answers, log, commit, has_reads = news
     if call is not None and call.kind == "command":
         seen = evolve(seen, commands=(*seen.commands, (call.number, log.last_index, log.last_term)))
     elif call is not None:
         seen = evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
     places = {number: (index, term) for number, index, term in seen.commands}
+    if has_reads:
+        new = [one for one, (at, term) in places.items() if one not in seen.committed and at <= commit and log.has(at, term)]
+        seen = evolve(seen, committed=seen.committed.union(new)) if new else seen
     for answer in answers:
         is_read, reads = answer.kind == "read", dict(seen.reads)
         number = answer.value if is_read else answer.number
         index, term = places.get(number, (0, 0))
         told = f"{actor} answered read {answer.number} with" if is_read else f"{actor} confirmed"
-        if number is not None and not (0 < index <= commit and (index < log.base_index or log.has(index, term))):
+        is_committed = 0 < index <= commit and (index < log.base_index or log.has(index, term))
+        if number is not None and not is_committed and not (is_read and number in seen.committed):
             return MonitorMove(seen, f"{told} command {number}, which it has not committed")
         if is_read and index < reads.get(answer.number, 0):
             value = "nothing" if number is None else f"command {number} at index {index}"
@@ -217,36 +235,42 @@ def _applied_once(actor: ActorId, before: State, _event: Event, step: Step) -> R
 
 @frozen
 class _SeenCommands:
-    """The commands that a client has seen, and for each open read those that one had seen when it began."""
+    """The commands that a client has seen, and for each open read those that one had seen when it began.
+
+    order: the longest `executed` of any server. A follower may pass on the answer of its leader.
+    """
 
     seen: frozenset[int] = frozenset()
     reads: tuple[tuple[int, frozenset[int]], ...] = ()
+    order: tuple[int, ...] = ()
 
 
-def _session_news(actor: ActorId, _before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
+def _session_news(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     read = event.number if isinstance(event, Local) and event.kind == "read" else None
     view = server_of(step.state).view
     lags = view.applied is not None and view.applied < view.commit
-    return (actor, read, answers, view.executed or (), lags) if answers or read is not None else None
+    is_news = answers or read is not None or view.executed != server_of(before).view.executed
+    return (actor, read, answers, view.executed or (), lags) if is_news else None
 
 
 def _follow_sessions(known: _SeenCommands, news: tuple[Any, ...]) -> MonitorMove:
     """A leader that lags with applying may confirm a command that it has only committed."""
-    actor, read, answers, executed, lags = news
+    actor, read, answers, own, lags = news
+    executed = max(own, known.order, key=len)
     seen, reads = known.seen, dict(known.reads) | ({} if read is None else {read: known.seen})
     for answer in answers:
         number = answer.value if answer.kind == "read" else answer.number
         told = f"{actor} answered read {answer.number} with" if answer.kind == "read" else f"{actor} confirmed"
         if number is not None and number not in executed and (answer.kind == "read" or not lags):
-            return MonitorMove(known, f"{told} command {number}, which it has not executed")
+            return MonitorMove(known, f"{told} command {number}, which no server has executed")
         if answer.kind == "read":
             last = 0 if number is None else len(executed) - executed[::-1].index(number)
             for missed in sorted(reads.pop(answer.number, frozenset()).difference(executed[:last])):
                 value = "nothing" if number is None else f"command {number}"
                 return MonitorMove(known, f"{told} {value}, but a client had seen the later command {missed} before")
         seen |= set() if number is None else {number}
-    return MonitorMove(_SeenCommands(seen, tuple(reads.items())))
+    return MonitorMove(_SeenCommands(seen, tuple(reads.items()), executed))
 
 
 _SERVERS: Final = {"servers": "two servers or more"}
@@ -266,10 +290,11 @@ NEEDS: Final[Mapping[str, Mapping[str, str]]] = {
 """A property or rule cannot fail unless the Raft has, of each key, one of the words. The values say so to users."""
 
 
-def safety_properties(reader: Reader, *, has_sessions: bool = False) -> tuple[Property, ...]:
-    """Return the properties that every Raft must have, and those of sessions. *reader* reads its messages."""
-    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), _client_news, _follow_clients),)
-    if has_sessions:
+def safety_properties(reader: Reader, features: Collection[str] = ()) -> tuple[Property, ...]:
+    """Return the properties that every Raft must have, and those of its *features*. *reader* reads its messages."""
+    observe = partial(_client_news, "reads" in features)
+    clients: tuple[Property, ...] = (Monitor("linearizable", _Seen(), observe, _follow_clients),)
+    if "sessions" in features:
         linearizable = Monitor("linearizable", _SeenCommands(), _session_news, _follow_sessions)
         clients = StepRule("applied_once", _applied_once), linearizable
     return (

@@ -83,12 +83,18 @@ class ServerStep:
 
 
 def _terms(move: ServerStep) -> Reason:
-    """A server may answer a message of any term with a refusal, or not at all."""
+    """A server may answer a message of any term with a refusal, or not at all. It may tell a candidate again that it
+    has its vote, and a leader may do its own work in the same step.
+    """
     message, before, after = move.received, move.before, move.after
     if message.term is None or message.type not in (REQUEST_VOTE, APPEND, SNAPSHOT):
         return None
     changes = not after.log.starts_with(before.log) or after.log.last_index > before.log.last_index
-    accepts = move.grants(VOTE) if message.type == REQUEST_VOTE else changes or after.commit > before.commit
+    if message.type == REQUEST_VOTE:
+        accepts = move.grants(VOTE) is not None and not (before.vote == move.source and message.term < before.term)
+    else:
+        is_own = after.role == LEADER and after.log.starts_with(before.log) and after.log.last_term == after.term
+        accepts = (changes or after.commit > before.commit) and not is_own
     if accepts and message.term < before.term:
         return f"accepted {message.type} of term {message.term} in term {before.term} (§5.1)"
     if accepts and message.term > after.term:
@@ -114,7 +120,7 @@ def _election_restriction(move: ServerStep) -> Reason:
     if before.vote is None:  # the adapter may not show it; an entry of this term shows that the election is over
         repeats = log.last_term == message.term
     else:
-        repeats = before.vote == move.source and message.term in (None, before.term)
+        repeats = before.vote == move.source and (message.term or 0) <= before.term
     if message.type == REQUEST_VOTE and move.grants(VOTE) and message.log_term is not None and not repeats:
         index = log.last_index if message.index is None else message.index
         if (message.log_term, index) < (log.last_term, log.last_index):
@@ -145,7 +151,7 @@ def _majority_of_votes(move: ServerStep) -> Reason:
 
 
 def _consistency_check(move: ServerStep) -> Reason:
-    """A follower may acknowledge what it has committed, and more than the message if the leader has written it."""
+    """A follower may acknowledge what it has committed, and in any response an entry that the leader has written."""
     message, before, after = move.received, move.before.log, move.after.log
     response = move.grants(APPENDED)
     if message.type != APPEND or message.index is None or response is None:
@@ -153,6 +159,8 @@ def _consistency_check(move: ServerStep) -> Reason:
     last = message.index + (message.entries or 0)
     claimed = last if response.index is None else response.index
     if claimed <= move.before.commit or (response.index is None and not message.entries):
+        return None
+    if response.index is not None and claimed > before.base_index and before.has(claimed, move.after.term):
         return None
     is_checked = message.log_term is not None and message.index > before.base_index
     if is_checked and not before.has(message.index, message.log_term or 0):
@@ -241,16 +249,14 @@ def _leads_by_its_own_vote(move: ServerStep) -> bool:
 
 def _persistence(move: ServerStep) -> Reason:
     """A server may keep in memory what it has told nobody. A leader may send entries before it stores them, and a
-    candidate may ask for votes before it stores its own, as long as it does not count it. A restart must then lose the
-    term with the vote.
+    candidate may ask for votes before it stores its own, as long as it does not count it.
     """
     after = move.after
     current = (None, after.term)  # a server that stores in the background may send what it said in an earlier term
     votes = [move.name] if _leads_by_its_own_vote(move) else []
     votes += [target for target, vote in move.sent(VOTE) if vote.grant and vote.term in current]
     acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant and view.term in current]
-    asks = after.role == CANDIDATE and after.vote == move.name and any(move.sent(REQUEST_VOTE))
-    if "restart" not in move.stepper.events or not (asks or votes or any(acknowledged)):
+    if "restart" not in move.stepper.events or not (votes or any(acknowledged)):
         return None
     try:
         restarted = move.stepper.stored(move.name, server_of(move.step.state))
@@ -259,10 +265,10 @@ def _persistence(move: ServerStep) -> Reason:
             raise
         return f"could not restart after this step: {describe_error(error)}"
     for stored in restarted:
-        if (votes or any(acknowledged)) and stored.term < after.term:
+        if stored.term < after.term:
             return f"spoke in term {after.term}, and a restart takes it back to term {stored.term} (figure 2)"
-        if (asks or votes) and stored.term == after.term and stored.vote != after.vote:
-            return f"voted for {votes[0] if votes else move.name}, and a restart forgets that vote (figure 2)"
+        if votes and stored.term == after.term and stored.vote != after.vote:
+            return f"voted for {votes[0]}, and a restart forgets that vote (figure 2)"
         kept = max(stored.log.common_prefix(after.log), stored.log.base_index)
         if any(index is not None and kept < index <= after.log.last_index for index in acknowledged):
             return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2)"

@@ -277,11 +277,13 @@ class Stepper:
     def _until_appended(self, name: str, server: AdaptedServer, step: Step) -> Steps:
         """Return *step* together with the background work or the heartbeat that makes the log grow, or nothing."""
 
-        def appends(step: Step) -> bool:
+        def appends(step: Step) -> bool:  # the leader may have refused the command, and append its no-op later
             log = self.reader.server(step.state).log
-            return log != server.view.log and log.last_index > 0
+            is_no_op = log.last_index in log and log.at(log.last_index).command in (None, "", b"")
+            return log.last_index > server.view.log.last_index and not is_no_op
 
-        if appends(step):
+        log = self.reader.server(step.state).log
+        if log != server.view.log and log.last_index > 0:
             return (step,)
         worked = self._work_until(name, step, appends)
         if worked is not None:
@@ -328,17 +330,22 @@ class Stepper:
         )
 
     def _background(self, name: str, state: State, timer: str) -> Steps:
-        """Return the work that a timer does before the next election or heartbeat, such as applying entries."""
+        """Return the work that a timer does before the next election or heartbeat, such as applying entries.
+
+        A server may also handle its messages only then. It may step down for one of them, but not by itself.
+        """
+
+        def responds(step: Step) -> bool:
+            return any(self.reader.message(send.message).type.endswith("Response") for send in step.sends)
 
         def works(before: State, step: Step) -> bool:
-            responds = any(self.reader.message(send.message).type.endswith("Response") for send in step.sends)
-            return responds or bool(step.outputs) or self.reader.server(step.state) != self.reader.server(before)
+            return responds(step) or bool(step.outputs) or self.reader.server(step.state) != self.reader.server(before)
 
         def costs(before: State, step: Step) -> bool:
-            asks = self._asks_for_votes(before, step)
-            then, now = self.reader.server(before).role, self.reader.server(step.state).role
-            gives_up = then != FOLLOWER and now == FOLLOWER
-            return asks or gives_up or self.campaigns(before, step) or self._beats(before, step)
+            then, now = self.reader.server(before), self.reader.server(step.state)
+            if then.role != FOLLOWER and now.role == FOLLOWER:
+                return now.term == then.term and not responds(step)
+            return self._asks_for_votes(before, step) or self.campaigns(before, step) or self._beats(before, step)
 
         found = self._sequences(name, state, timer, lambda s, t: works(s, t) or costs(s, t))
         return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))

@@ -307,15 +307,30 @@ class RaftAdapter:
     @cached_property
     def behaviour(self) -> TrialResult:
         """The result of the run without faults with the chosen settings. Pre-votes or slow disks can change it."""
-        settings = {name: value for name, value in self.chosen_settings.items() if name != OUTSIDERS}
-        if not settings:
+        other = self._like_the_trial()
+        if not other.chosen_settings:
             return self.trial
-        other = self._variant(self._servers, settings).with_servers(3)
         if other is not self:
             return other.behaviour
         with OUTPUT.discarded():
             result = run_trial(self.stepper, self.features - {"prevote"})
         return result if result.is_whole else self.trial
+
+    def shows(self, probe: Callable[[Stepper], bool]) -> bool:
+        """Return the answer of *probe*, which runs three servers with the chosen settings."""
+        other = self._like_the_trial()
+        if probe not in other._answers:
+            with OUTPUT.discarded():
+                other._answers[probe] = probe(other.stepper)
+        return other._answers[probe]
+
+    @cached_property
+    def _answers(self) -> dict[object, bool]:
+        return {}
+
+    def _like_the_trial(self) -> RaftAdapter:
+        settings = {name: value for name, value in self.chosen_settings.items() if name != OUTSIDERS}
+        return self._variant(self._servers, settings).with_servers(3)
 
     @cached_property
     def ticker(self) -> Ticker | None:
@@ -334,7 +349,7 @@ class RaftAdapter:
     @cached_property
     def properties(self) -> tuple[Property, ...]:
         """Raft's safety properties, and that its clients see a linearizable history."""
-        every = safety_properties(self.stepper.reader, has_sessions="sessions" in self._declared)
+        every = safety_properties(self.stepper.reader, self._declared)
         return tuple(one for one in every if one.name not in self._unchecked)
 
     @cached_property

@@ -2,13 +2,17 @@
 
 Even a Raft with bugs elects a leader and commits in this run. If the views do not show that, the adapter is to blame,
 and the error says which of its parts. A later step that a bug of the Raft can spoil refuses nothing: the suite has a
-file for it.
+file for it, whose failure then names the *doubt* about the adapter.
+
+The *probes* at the end of this module find out whether a Raft does at all what some files are about.
 """
 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
+from functools import partial
 from operator import attrgetter
 from typing import Final
 
@@ -38,6 +42,7 @@ class TrialResult:
     sticks: a follower ignores candidates until it stands itself.
     forgets: an event lets a follower forget its leader, and keep its term.
     has_lease: the leader has answered a read without asking anybody.
+    doubts: what has gone wrong with a feature, by its name. The adapter or the Raft may be the cause.
     is_whole: the run has reached its end. *error* is the mistake of the adapter that has ended it, if any.
     """
 
@@ -47,6 +52,7 @@ class TrialResult:
     sticks: bool
     forgets: bool
     has_lease: bool
+    doubts: Mapping[str, str]
     is_whole: bool
     error: AdapterError | None
 
@@ -63,12 +69,18 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
     except _RaftRaised:
         pass
     types = frozenset(view.type for view, _, _ in trial.sent)
-    habits = trial.sticks, trial.forgets, trial.has_lease
+    habits = trial.sticks, trial.forgets, trial.has_lease, trial.doubts
     return TrialResult(frozenset(trial.worked), frozenset(trial.shown), types, *habits, is_whole, error)
 
 
 class _RaftRaised(Exception):
     """A server went wrong after the first election. That is a finding: the search or the scenario reports it."""
+
+
+class _Unexpected(AdapterError):
+    """The views do not show what must have happened. `what` says it without the state of the cluster."""
+
+    what = ""
 
 
 class _Trial:
@@ -87,6 +99,7 @@ class _Trial:
         self.answers: list[Confirmation] = []
         self.worked: set[str] = set()
         self.shown: set[str] = set()
+        self.doubts: dict[str, str] = {}
         self.cut_off, self.has_elected, self.was_joint, self.sticks = "", False, False, False
         self.has_lease = self.forgets = False
         self.has_read_all = False  # from then on, only the Raft can be wrong
@@ -99,16 +112,28 @@ class _Trial:
         self.check_commands()
         if len(self.servers) > 1:
             self.check_messages()
+        self.try_feature("reads", self.check_reads, servers=1)
         self.check_features()
-        if "learners" in self.features and len(self.servers) > 1:
-            self.check_learners()
-        if "joint" in self.features and len(self.servers) > 2 and "no_return" not in self.stepper.features:
-            self.check_joint_change()
+        self.try_feature("learners", self.check_learners, servers=2)
+        self.try_feature("joint", self.check_joint_change, servers=3)
         self.has_read_all = True
         if len(self.servers) > 2:
             self.sticks = not self.elects_again(voters_stand=False) and self.elects_again(voters_stand=True)
         if "persistence" in self.features:
             self.check_restart()
+
+    def try_feature(self, feature: str, check: Callable[[], None], *, servers: int) -> None:
+        """Run *check* if the Raft has *feature* and enough *servers*, and put the cluster back."""
+        if feature not in self.features or len(self.servers) < servers:
+            return
+        before = self.servers.copy(), self.wire.copy()
+        try:
+            check()
+        except _Unexpected as error:
+            self.doubts[feature] = error.what
+        except _RaftRaised:
+            pass
+        self.servers, self.wire = before
 
     def view(self, name: str) -> ServerView:
         return self.servers[name].view
@@ -154,7 +179,7 @@ class _Trial:
                     self.take(target, Deliver(source, message))
             elif not any(self.works(name, kind) for name in self.servers for kind in self.stepper.free_kinds):
                 return
-        if self.has_read_all:
+        if self.has_elected:
             raise _RaftRaised
         raise self.wrong(f"the servers are still sending after {MOST_MESSAGES} messages, without any timer")
 
@@ -165,6 +190,10 @@ class _Trial:
                 return True
             self.take(leader, Local("heartbeat"))
         return False
+
+    def commit(self, number: int) -> None:
+        self.beat_until("s1", lambda: self.take("s1", Local("command", number)))
+        self.beat_until("s1", lambda: self.view("s1").commit == self.view("s1").log.last_index)
 
     def wrong(self, what: str) -> AdapterError:
         rows = [
@@ -177,7 +206,9 @@ class _Trial:
         messages = f"\nthe last messages:{last}" if last else ""
         headline = f"the adapter, or else the Raft itself, fails a run without faults: {what}"
         way_out = "if the adapter is right, write trial=False: scenarios and searches then show the Raft's bug"
-        return AdapterError(f"{headline}\nthe servers:{''.join(rows)}{messages}\n{way_out}")
+        error = _Unexpected(f"{headline}\nthe servers:{''.join(rows)}{messages}\n{way_out}")
+        error.what = what
+        return error
 
     def expect(self, holds: object, otherwise: str) -> None:
         if not holds:
@@ -228,9 +259,8 @@ class _Trial:
         )
         commands = []
         for number in (0, 1):
-            self.settle()
             self.expect(
-                self.take("s1", Local("command", number)),
+                self.beat_until("s1", partial(self.take, "s1", Local("command", number))),
                 f"the leader s1 appends no entry on the event {self.stepper.events['command']!r}; the event must give "
                 f"it a command, and `log` in server= must show all entries, committed or not",
             )
@@ -340,17 +370,18 @@ class _Trial:
                     f"a leader sent {message}; `index` and `log_term` are those of the entry before the new ones",
                 )
 
+    def check_reads(self) -> None:
+        self.take("s1", Local("read", 0))
+        self.has_lease = any(answer.kind == "read" for answer in self.answers)
+        self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
+        reads = [answer for answer in self.answers if answer.kind == "read"]
+        self.expect(
+            reads[:1] == [Confirmation("read", 0, 1)],
+            f'read 0 must be answered by {{"read": 0, "value": 1}}, since command 1 is the last one, but the '
+            f"answers are {[*map(str, reads)]}; check the event 'read' and reply=",
+        )
+
     def check_features(self) -> None:
-        if "reads" in self.features:
-            self.take("s1", Local("read", 0))
-            self.has_lease = any(answer.kind == "read" for answer in self.answers)
-            self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
-            reads = [answer for answer in self.answers if answer.kind == "read"]
-            self.expect(
-                reads[:1] == [Confirmation("read", 0, 1)],
-                f'read 0 must be answered by {{"read": 0, "value": 1}}, since command 1 is the last one, but the '
-                f"answers are {[*map(str, reads)]}; check the event 'read' and reply=",
-            )
         if "snapshots" in self.features:
             before = self.view("s1").log
             self.take("s1", Local("compact"))
@@ -387,7 +418,7 @@ class _Trial:
         self._await_commit()
 
     def check_joint_change(self) -> None:
-        """Remove the last server in a joint change, and add it again."""
+        """Remove the last server in a joint change."""
         name, others = [*self.servers][-1], [*self.servers][:-1]
         self.take("s1", Local(f"voters {' '.join(others)}"))
         self.expect(
@@ -399,8 +430,6 @@ class _Trial:
         self.expect(
             self.was_joint, "a joint change has happened, but `outgoing_voters` in server= never showed the old voters"
         )
-        self.take("s1", Local(f"add {name}"))
-        self._await_commit()
 
     def _await_commit(self) -> None:
         self.beat_until(
@@ -444,6 +473,50 @@ class _Trial:
             f"{name} has lost its term and its whole log in a restart. Let it store them in files, or if this Raft "
             f'keeps nothing on disk, write events={{"restart": None}}',
         )
+
+
+# --- probes -----------------------------------------------------------------------------------------------------------
+
+
+class _DiskProbe(_Trial):
+    has_written = False
+
+    def works(self, name: str, kind: str) -> bool:
+        before = self.servers[name]
+        has_worked = super().works(name, kind)
+        if has_worked and not self.has_written and kind != "timer":
+            then, now = (self.stepper.stored(name, one)[:1] for one in (before, self.servers[name]))
+            self.has_written = [(one.term, one.vote, one.log) for one in then] != [(one.term, one.vote, one.log) for one in now]
+        return has_worked
+
+
+def writes_in_background(stepper: Stepper) -> bool:
+    """Check whether background work changes the term, the vote or the log that a restart finds."""
+    if "restart" not in stepper.events or {*stepper.free_kinds} <= {"timer"}:
+        return False
+    probe = _DiskProbe(stepper, ())
+    with suppress(Exception):  # a file will show it
+        probe.take("s1", Local("timeout"))
+        probe.settle()
+        probe.commit(0)
+    return probe.has_written
+
+
+def sends_snapshots(stepper: Stepper) -> bool:
+    """Return False if a follower that has missed compacted entries gets them all the same, as entries."""
+    probe, late = _Trial(stepper, ()), stepper.names[-1]
+    with suppress(Exception):  # a file will show it
+        probe.take("s1", Local("timeout"))
+        probe.settle()
+        probe.cut_off, base = late, probe.view(late).log.base_index
+        probe.commit(0)
+        probe.commit(1)
+        probe.take("s1", Local("compact"))
+        probe.settle()
+        probe.cut_off = ""
+        has_all = probe.beat_until("s1", lambda: probe.view(late).commit == probe.view("s1").commit)
+        return not has_all or probe.view(late).log.base_index > base
+    return True
 
 
 def _shown(view: ServerView | MessageView) -> list[str]:

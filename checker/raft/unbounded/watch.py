@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from checker.model.properties import Monitor
 from checker.model.system import Event, Local, Step
-from checker.raft.adapter.properties import is_crash
+from checker.raft.adapter.properties import is_crash, last_kept_candidacy
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.properties import may_hold
 from checker.raft.view import LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_of, has_majority
@@ -57,7 +57,8 @@ class RaftWatch:
                 found = found or (name if name in self._checked else None)
         if step.sends and self._votes_twice(actor, after.view, step) and "one_vote_per_term" in self._checked:
             found = found or "one_vote_per_term"
-        if self._clients is not None and (step.outputs or type(event) is Local):
+        has_committed = after.view.commit != before.view.commit or after.view.executed is not before.view.executed
+        if self._clients is not None and (step.outputs or type(event) is Local or has_committed):
             seen = self._clients.observe(self._names[actor], before, event, step)
             if seen is not None:
                 move = self._clients.advance(self._history, seen)
@@ -80,8 +81,8 @@ class RaftWatch:
         has_led = leads and then.role == LEADER and before.is_up and then.term == now.term
         if now.term < then.term and not is_crash(event):
             yield "monotonic_term"
-        elif now.term < then.term:  # the crash has undone its candidacies
-            own = {(actor, term) for term in range(now.term + 1, then.term + 1)}
+        elif is_crash(event):
+            own = {(actor, term) for term in range(last_kept_candidacy(before, after) + 1, then.term + 1)}
             self._votes = {key: one for key, one in self._votes.items() if key not in own or one != self._names[actor]}
         if leads and not has_led and self._leaders.setdefault(now.term, actor) != actor:
             yield "election_safety"
