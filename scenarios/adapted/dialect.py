@@ -56,8 +56,9 @@ class AdaptedConditions(RaftConditions):
     def _on_Has(self, atom: Has) -> str | None:
         for name in self.resolver.servers(atom.servers):
             for operation in atom.operations:
-                if atom.stage == "applied" and "sessions" in self._cluster.system.features:
-                    number = self._cluster.number_of(self._cluster.clients.operations[operation])
+                sent = self._cluster.clients.operations.get(operation)
+                number = self._cluster.number_of(sent) if sent and "sessions" in self._cluster.system.features else None
+                if atom.stage == "applied" and number is not None:
                     if number not in (self.state.read(name, "executed") or ()):
                         return f"{name} has not executed {operation}"
                     continue
@@ -160,11 +161,13 @@ class AdaptedRaft(RaftDialect):
         cluster.check_states()
         return cluster
 
-    def finish(self, run: Any) -> None:
-        """Warn of each line that expects a property which cannot fail on this Raft, and of a doubtful adapter."""
-        for feature, doubt in self.system.trial.doubts.items() if run.failures and run.current else ():
+    def doubts(self) -> Iterator[str]:
+        for feature, doubt in self.system.trial.doubts.items():
             if feature in self.needs:
-                run.warn(f"the adapter may be the cause; in a run without faults, {doubt}", run.current)
+                yield f"the adapter may be the cause; in a run without faults, {doubt}"
+
+    def finish(self, run: Any) -> None:
+        """Warn of each line that expects a property which cannot fail on this Raft."""
         statements = [
             one for one in tree.walk_all(run.instance.statements) if isinstance(one, tree.Expect | tree.Always)
         ]

@@ -29,6 +29,7 @@ from scenarios.runner.verbs.acting import acting, not_running
 
 AdaptedRun: TypeAlias = Run[AdaptedCluster]
 
+APPEND: Final = "append"  # a command whose purpose is an entry of the leader's term
 MOST_ELECTIONS: Final = 8
 REFUSALS: Final = 3
 """The elections that a refused server must lose. It may lose the first ones only because its term is old."""
@@ -207,7 +208,9 @@ def pass_time(run: AdaptedRun, statement: adapted.PassTime) -> None:
         if cluster.outcomes(name, Local(PASS_TIME)):
             return None
         has_timer = cluster.can(name, "timeout")
-        return f"the election timer of {name} " + ("has run out: it stands with its next tick" if has_timer else "is off")
+        return f"the election timer of {name} " + (
+            "has run out: it stands with its next tick" if has_timer else "is off"
+        )
 
     for name in acting(run, statement, statement.servers, objection):
         cluster.work(name, PASS_TIME)
@@ -292,6 +295,24 @@ def _await_acceptance(cluster: AdaptedCluster, name: str, *, follows: bool) -> s
     return name
 
 
+def _names_its_no_op(cluster: AdaptedCluster, name: str, statement: raft.Client) -> bool:
+    """Give the command's name to the leader's own entry, if it takes no command until that is committed.
+
+    Return False if it takes the command, or has no such entry even after a heartbeat.
+    """
+    if not cluster.leads(name) or cluster.accepts(name, APPEND):
+        return False
+    if cluster.view(name).log.last_term != cluster.view(name).term:
+        cluster.beat([name])
+    view = cluster.view(name)
+    if cluster.accepts(name, APPEND) or view.log.last_term != view.term or view.commit >= view.log.last_index:
+        return False
+    operation = cluster.clients.begin(statement.client, APPEND, APPEND, statement.name, follow=False)
+    cluster.ask(operation, name)
+    cluster.entries[operation.name] = view.log.last_index, view.log.at(view.log.last_index)
+    return True
+
+
 def client(run: AdaptedRun, statement: raft.Client) -> None:
     """Give a command or a read to the chosen server. Without one, run until there is a stable leader first."""
     cluster, text = run.cluster, run.resolver().text(statement.words)
@@ -309,6 +330,8 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
     is_refusal_wanted = statement.outcome is not None and statement.outcome.word != "ok"
     if text != READ and not is_refusal_wanted and (statement.target is None or statement.outcome is not None):
         name = _await_acceptance(cluster, name, follows=statement.target is None)
+    if text == APPEND and _names_its_no_op(cluster, name, statement):
+        return
     takes = cluster.leads(name) if statement.repeats else cluster.accepts(name, text)
     if not (takes or statement.via or is_refusal_wanted or text == READ):
         raise NothingToActOn(f"{name} takes no command: it is {cluster.view(name).role}")

@@ -241,7 +241,7 @@ _VERBS: Final = {
     ),
     "clients": (
         Verb(
-            "client c1 write|read|again x [to n] [as x] [=> ok]",
+            "client c1 write|append|read|again x [to n] [as x] [=> ok]",
             raft.Client,
             "client c1 write to s1 as x => ok",
             "give a command, a read or x again to n, or to the leader once there is one; with => wait for the outcome",

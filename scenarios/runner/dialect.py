@@ -100,6 +100,10 @@ class Dialect(Setup):
         """Return the name by which a command finds the instance *instance_id*."""
         return instance_id
 
+    def doubts(self) -> Iterable[str]:
+        """Return the warnings that go with a failure, because something other than the system may be its cause."""
+        return ()
+
     def finish(self, run: Any) -> None:  # Any: the `Run`, which has this dialect
         """Add the dialect's last checks to *run*, after its last statement."""
 

@@ -325,6 +325,8 @@ class Run(Generic[ClusterT]):
                 self._check_late(name, last)
         except Undecided as error:
             self.undecided = str(error)
+        for doubt in self.setup.doubts() if self.failures else ():
+            self.warn(doubt, self.current)
         if not is_whole:
             return
         unchecked = [one for one in self.setup.temporal_properties if one.name not in self.cluster.ignored]

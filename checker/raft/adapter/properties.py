@@ -203,7 +203,11 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
         seen = evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
     places = {number: (index, term) for number, index, term in seen.commands}
     if has_reads:
-        new = [one for one, (at, term) in places.items() if one not in seen.committed and at <= commit and log.has(at, term)]
+        new = [
+            one
+            for one, (at, term) in places.items()
+            if one not in seen.committed and at <= commit and log.has(at, term)
+        ]
         seen = evolve(seen, committed=seen.committed.union(new)) if new else seen
     for answer in answers:
         is_read, reads = answer.kind == "read", dict(seen.reads)

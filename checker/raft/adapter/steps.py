@@ -10,7 +10,19 @@ from typing import cast
 
 from attrs import evolve
 
-from checker.model.system import ActorId, Deliver, Disconnected, Event, Local, Send, State, Step, Steps, System, as_steps
+from checker.model.system import (
+    ActorId,
+    Deliver,
+    Disconnected,
+    Event,
+    Local,
+    Send,
+    State,
+    Step,
+    Steps,
+    System,
+    as_steps,
+)
 from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
 from checker.raft.adapter.timers import (
     LEAST_TICKS,

@@ -87,7 +87,9 @@ def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Tic
     own = Ticker(stepper, stepper.events["timeout"])
     if own.kind != "tick" and any(kind.name == "tick" and not kind.numbered for kind in stepper.system.local_kinds):
         yield Ticker(stepper, "tick")
-    timeout_s = _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(stepper.system, ObjectSystem) else 0
+    timeout_s = (
+        _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(stepper.system, ObjectSystem) else 0
+    )
     if timeout_s:
         yield from (evolve(own, length_s=timeout_s * fraction) for fraction in _FRACTIONS)
     elif own.kind == stepper.timer or own.kind not in ("timeout", "election_timeout"):  # else it is a whole timeout

@@ -271,7 +271,11 @@ class _Trial:
                 "command)",
             )
             commands += [entry.command for entry in log.entries[-1:]]
-            self._check_commit(log.last_index)
+            try:
+                self._check_commit(log.last_index)
+            except _Unexpected:
+                if number:  # a wrong field stays wrong, but a Raft may stumble over its first entry
+                    raise
         self.expect(
             len(set(commands)) == len(commands),
             f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
@@ -419,7 +423,7 @@ class _Trial:
 
     def check_joint_change(self) -> None:
         """Remove the last server in a joint change."""
-        name, others = [*self.servers][-1], [*self.servers][:-1]
+        others = [*self.servers][:-1]
         self.take("s1", Local(f"voters {' '.join(others)}"))
         self.expect(
             self.beat_until("s1", lambda: self.view("s1").members == tuple(sorted(others))),
@@ -486,7 +490,9 @@ class _DiskProbe(_Trial):
         has_worked = super().works(name, kind)
         if has_worked and not self.has_written and kind != "timer":
             then, now = (self.stepper.stored(name, one)[:1] for one in (before, self.servers[name]))
-            self.has_written = [(one.term, one.vote, one.log) for one in then] != [(one.term, one.vote, one.log) for one in now]
+            self.has_written = [(one.term, one.vote, one.log) for one in then] != [
+                (one.term, one.vote, one.log) for one in now
+            ]
         return has_worked
 
 

@@ -25,7 +25,7 @@ from tests.unit.adapter import unusual_rafts
 
 ROOT = Path(__file__).parents[3]
 FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
-SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting"}
+SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting", "sent_snapshots"}
 under_test = None
 
 
@@ -52,7 +52,12 @@ def skipped_in(results):
 
 def files_that_need_more(features):
     """Return the files that a usual Raft with only *features* skips. Every other file must run on it."""
-    having = {*features.split(), *["outsiders"] * ("membership" in features), *CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM}
+    having = {
+        *features.split(),
+        *["outsiders"] * ("membership" in features),
+        "sent_snapshots",
+        *CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM,
+    }
     return {
         f"{path.parent.name}/{path.stem}"
         for path in FILES
@@ -137,6 +142,7 @@ def test_a_raft_with_other_habits_passes(run, program, network):
 
 SKIPPED_FOR_A_HABIT = {
     **dict.fromkeys(("repeats_its_vote", "asks_before_it_stores", "sticks", "expires_by_standing", "asks_in_turn"), ()),
+    **dict.fromkeys(("waits_for_its_no_op", "asks_before_it_votes", "repeats_itself_freely"), ()),
     "leads_after_restart": ("leader_restarts_as_follower",),
     "own_commit_quorum": ("half_commits_nothing",),
     "no_single_server": ("single_server", "single_server_restarts"),
@@ -165,6 +171,9 @@ def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
         ("expires_by_standing", "elections/refusals_are_no_votes"),
         ("asks_in_turn", "elections/split_vote"),
         ("leads_after_restart", "commit/figure_8"),
+        ("waits_for_its_no_op", "commit/new_leader_assumes_nothing"),
+        ("handles_in_its_loop", "elections/candidate_concedes"),
+        ("asks_before_it_votes", "persistence/candidate_restarts"),
     ],
 )
 def test_a_file_does_not_rely_on_what_the_paper_leaves_open(run, name, file):

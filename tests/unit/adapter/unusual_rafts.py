@@ -1,5 +1,7 @@
 """Variants of the small Raft that do what the paper allows, or what a public Raft does on purpose."""
 
+import json
+
 from checker import ObjectSystem, RaftAdapter
 from examples.small_raft import Server, cluster, server
 
@@ -71,6 +73,73 @@ class AsksInTurn(Server):
         super().receive(sender, message)
         if sender == self.awaited:
             self.go_on()
+
+
+class WaitsForItsNoOp(Server):
+    """A leader takes no command until its no-op is committed."""
+
+    def on_vote_reply(self, sender, grant):
+        role = self.role
+        super().on_vote_reply(sender, grant)
+        if self.role != role:
+            super().propose(None)
+
+    def propose(self, command):
+        if self.term_at(self.commit) == self.term:
+            super().propose(command)
+
+
+class HandlesInItsLoop(Server):
+    """Messages wait in an inbox until the next tick."""
+
+    inbox = ()
+
+    def receive(self, sender, message):
+        self.inbox += ((sender, message),)
+
+    def tick(self):
+        waiting, self.inbox = self.inbox, ()
+        for sender, message in waiting:
+            super().receive(sender, message)
+        super().tick()
+
+
+class AsksBeforeItVotes(Server):
+    """A candidate stores its term at once, and its own vote when a message arrives."""
+
+    def tick(self):
+        super().tick()
+        if self.role == "candidate":
+            self.file.write_text(json.dumps([self.term, None, self.log]))
+
+
+class RepeatsItselfFreely(Server):
+    """A late request gets the vote of the current term again, and any AppendEntries what the leader is known to have
+    written. A leader counts its replicas whenever it is woken.
+    """
+
+    def receive(self, sender, message):
+        if self.role == "leader" and message["term"] <= self.term:
+            super().advance_commit()
+        if message["type"] == "request_vote" and message["term"] < self.term and self.vote == sender:
+            self.tell(sender, "vote_reply", grant=True)
+        else:
+            super().receive(sender, message)
+
+    def on_append(self, sender, index, **fields):
+        if index > len(self.log) and self.term_at(len(self.log)) == self.term:
+            self.role, self.ticks = "follower", 0
+            self.tell(sender, "append_reply", index=len(self.log), grant=True)
+        else:
+            super().on_append(sender, index, **fields)
+
+    def replicate(self):
+        super().replicate()
+        super().advance_commit()
+        self.next = dict.fromkeys(self.peers, len(self.log) + 1)
+
+    def advance_commit(self):
+        pass
 
 
 class LeadsAfterRestart(Server):
@@ -174,6 +243,10 @@ asks_before_it_stores = adapt(AsksBeforeItStores)
 sticks = adapt(Sticks)
 expires_by_standing = RaftAdapter(_with_expire, server=server)
 asks_in_turn = adapt(AsksInTurn)
+waits_for_its_no_op = adapt(WaitsForItsNoOp)
+handles_in_its_loop = adapt(HandlesInItsLoop)
+asks_before_it_votes = adapt(AsksBeforeItVotes)
+repeats_itself_freely = adapt(RepeatsItselfFreely)
 leads_after_restart = adapt(LeadsAfterRestart, habits=["leads_after_restart"])
 own_commit_quorum = adapt(CommitsWithHalf, habits=["own_commit_quorum"])
 several_votes = adapt(PrefersLaterNames, habits=["several_votes"])
