@@ -33,7 +33,7 @@ from checker.raft.adapter.timers import (
     joined,
     sequences,
 )
-from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader, Waiting, impossible_value
+from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation, Reader, Waiting, impossible_value
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES, FAIL_CALL
 from checker.raft.view import (
     APPENDED,
@@ -291,7 +291,7 @@ class Stepper:
 
         def appends(step: Step) -> bool:  # the leader may have refused the command, and append its no-op later
             log = self.reader.server(step.state).log
-            is_no_op = log.last_index in log and log.at(log.last_index).command in (None, "", b"")
+            is_no_op = log.last_index in log and log.at(log.last_index).command in NO_OPS
             return log.last_index > server.view.log.last_index and not is_no_op
 
         log = self.reader.server(step.state).log

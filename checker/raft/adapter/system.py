@@ -46,6 +46,7 @@ from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.ticks import PASS_TIME, Ticker, find_ticker
 from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import (
+    NO_OPS,
     AdaptedServer,
     AdapterError,
     AdapterReader,
@@ -481,7 +482,7 @@ class RaftAdapter:
 
 
 def _describe_command(command: object) -> str:
-    if command in (None, "", b""):
+    if command in NO_OPS:
         return "no-op"
     return shorten(command if isinstance(command, str) else show(command), _MOST_COMMAND_CHARACTERS)
 

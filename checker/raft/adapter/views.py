@@ -47,6 +47,7 @@ _VIEW_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "memb
 SERVER_FIELDS: Final = (*_VIEW_FIELDS, "snapshot", "outgoing_voters", "executed")
 MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit", "grant")
 REPLY_FIELDS: Final = ("command", "read", "value")
+NO_OPS: Final[tuple[object, ...]] = (None, "", b"")  # as the command of an entry
 
 _REQUESTS: Final = {
     **dict.fromkeys(("requestvote", "vote"), REQUEST_VOTE),

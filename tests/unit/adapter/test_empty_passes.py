@@ -147,7 +147,7 @@ OPEN_COMMAND = "cut s1 -> s2\nclient c1 write to s1\nrelease slow\ndeliver Appen
 
 @pytest.mark.parametrize(
     ("program", "more", "checks"),
-    [(ReadsInItsLease, "", []), (PassesOnAnOpenCommand, OPEN_COMMAND, ["linearizable"])],
+    [(ReadsInItsLease, "", []), (PassesOnAnOpenCommand, OPEN_COMMAND, ["expect", "linearizable"])],
     ids=["committed", "open"],
 )
 def test_a_follower_may_pass_on_what_only_its_leader_has_committed(run, tmp_path, program, more, checks):  # noqa: F811
@@ -155,7 +155,7 @@ def test_a_follower_may_pass_on_what_only_its_leader_has_committed(run, tmp_path
 
     (result,) = run(with_reads(program), [tmp_path / "read.scenario"]).values()
 
-    assert [failure.check for failure in result.failures][:1] == checks
+    assert [failure.check for failure in result.failures] == checks
 
 
 def test_a_feature_that_goes_wrong_in_the_trial_fails_its_files_and_names_the_doubt(result_of):  # noqa: F811
