@@ -17,7 +17,7 @@ from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as builtin
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
-from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE, configuration_with
+from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_with
 from raftframe import Configuration, Entry, Log
 from raftframe.old_pickles import fills_missing_fields
 
@@ -44,6 +44,11 @@ def last_kept_candidacy(before: AdaptedServer, after: AdaptedServer) -> int:
     return min(after.view.term, before.view.term - (before.role == CANDIDATE and after.view.role == FOLLOWER))
 
 
+def votes_for_itself(name: ActorId, view: ServerView) -> bool:
+    """Check whether a request for votes implies the server's own. One that is no voter may ask (dissertation §4.2.2)."""
+    return view.vote == name or not view.members or name in (*view.members, *view.outgoing)
+
+
 def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     """Return the vote that *step* reveals in a message, or after a crash `last_kept_candidacy` with no candidate.
 
@@ -56,7 +61,9 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
             return actor, kept, None
     for send in step.sends:
         message = reader.message(send.message)
-        if message.type == REQUEST_VOTE or (message.type == VOTE and message.grant):
+        if (message.type == REQUEST_VOTE and votes_for_itself(actor, server_of(step.state).view)) or (
+            message.type == VOTE and message.grant
+        ):
             return actor, term if message.term is None else message.term, send.target if message.type == VOTE else actor
     return None
 

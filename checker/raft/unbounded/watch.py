@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from checker.model.properties import Monitor
 from checker.model.system import Event, Local, Step
-from checker.raft.adapter.properties import is_crash, last_kept_candidacy
+from checker.raft.adapter.properties import is_crash, last_kept_candidacy, votes_for_itself
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.properties import may_hold
 from checker.raft.view import LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_of, has_majority
@@ -69,7 +69,8 @@ class RaftWatch:
         for send in step.sends:
             message = self._reader.live_message(send.message)
             if message.type in (REQUEST_VOTE, VOTE):
-                chosen = self._names[actor] if message.type == REQUEST_VOTE else message.grant and send.target
+                own = votes_for_itself(self._names[actor], view) and self._names[actor]
+                chosen = own if message.type == REQUEST_VOTE else message.grant and send.target
                 term = view.term if message.term is None else message.term
                 if chosen and self._votes.setdefault((actor, term), chosen) != chosen:
                     return True

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from checker import ObjectSystem, RaftAdapter
+from checker import Bounds, ObjectSystem, RaftAdapter, check
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.trial import sends_snapshots, writes_in_background
 from examples.small_raft import Server, server
@@ -64,6 +64,40 @@ def test_a_file_about_sent_snapshots_is_skipped_if_the_leader_still_has_the_entr
 
     assert result_of(raft, "snapshots/lost_snapshot").reason.startswith("requires sent_snapshots")
     assert adapt(Options(snapshots=True)).shows(sends_snapshots)
+
+
+class CompactsWithItsOwnTerm(KeepsCompactedEntries):
+    base_term = 0
+
+    def compact(self):
+        self.base, self.base_term = self.commit, self.term
+
+    def fields(self):
+        return {**super().fields(), "snapshot": (self.base, self.base_term)}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("program", "verdict"), [(KeepsCompactedEntries, "pass"), (CompactsWithItsOwnTerm, "fail")])
+def test_a_snapshot_with_the_term_of_its_server_fails(result_of, program, verdict):  # noqa: F811
+    raft = with_events(program, "compact", fields=program.fields, features=["snapshots"])
+
+    assert result_of(raft, "snapshots/snapshot_has_the_term_of_its_entry").verdict == verdict
+
+
+class AsksAsAnOutsider(Server):
+    """s3 is no voter. It asks for votes without giving itself one, and yields to any other candidate."""
+
+    def tick(self):
+        super().tick()
+        if self.name == "s3":
+            self.vote, self.votes = None, set()
+
+
+def test_a_server_without_a_vote_may_ask_for_votes_and_then_grant_a_request():
+    raft = with_events(AsksAsAnOutsider, fields=lambda one: {**server(one), "members": ["s1", "s2"]}, trial=False)
+    votes = [one for one in raft.properties if one.name == "one_vote_per_term"]
+
+    assert check(raft, properties=votes, bounds=Bounds({"timeouts": 2})).verdict == "pass"
 
 
 class ReadsInItsLease(Server):
