@@ -45,7 +45,7 @@ def last_kept_candidacy(before: AdaptedServer, after: AdaptedServer) -> int:
 
 
 def votes_for_itself(name: ActorId, view: ServerView) -> bool:
-    """Check whether a request for votes implies the server's own. One that is no voter may ask (dissertation §4.2.2)."""
+    """Check whether asking for votes implies the server's own. One that is no voter may ask (dissertation §4.2.2)."""
     return view.vote == name or not view.members or name in (*view.members, *view.outgoing)
 
 

@@ -89,7 +89,7 @@ class AsksAsAnOutsider(Server):
 
     def tick(self):
         super().tick()
-        if self.name == "s3":
+        if self.vote == self.name == "s3":
             self.vote, self.votes = None, set()
 
 
@@ -176,7 +176,13 @@ client c1 write to s1 as x => ok
 {more}
 client c2 read to s3 => ok x
 """
-OPEN_COMMAND = "cut s1 -> s2\nclient c1 write to s1\nrelease slow\ndeliver AppendEntries s1 -> s3 all\nhold AppendEntriesResponse to s1"
+OPEN_COMMAND = """
+cut s1 -> s2
+client c1 write to s1
+release slow
+deliver AppendEntries s1 -> s3 all
+hold AppendEntriesResponse to s1
+"""
 
 
 @pytest.mark.parametrize(
