@@ -72,8 +72,8 @@ func (s *Server) Details() any {
 	if s.MaxUncommittedEntriesSize > 0 {
 		inner += fmt.Sprint(" ", private(s.node, "raft", "uncommittedSize"))
 	}
-	if status.Lead != raft.None && s.CheckQuorum {
-		inner += fmt.Sprint(" ", *s.elapsed() < electionTicks)
+	if status.RaftState == raft.StateFollower {
+		inner += fmt.Sprint(" ", min(*s.elapsed(), electionTicks))
 	}
 	if s.SlowDisk {
 		inner += fmt.Sprint(" ", s.disk.state, s.disk.snapshot.Metadata, private(s.node, "raft", "raftLog", "unstable", "offset"))

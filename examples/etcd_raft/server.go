@@ -84,6 +84,11 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 		s.start()
 	case "timeout":
 		return !isLeader && s.stand()
+	case "tick":
+		if status.RaftState != raft.StateFollower {
+			return false
+		}
+		s.wait(electionTicks / 4)
 	case "heartbeat":
 		if !isLeader {
 			return false
