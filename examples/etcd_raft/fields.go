@@ -87,7 +87,7 @@ func (s *Server) Details() any {
 
 // inflight returns the last index of each unacknowledged message. A window that no search fills tells no states apart.
 func (s *Server) inflight(window *tracker.Inflights) (indexes []uint64) {
-	for i := 0; i < window.Count() && s.MaxInflightMsgs < 256; i++ {
+	for i := 0; i < window.Count() && (s.MaxInflightMsgs < 256 || s.MaxInflightBytes > 0); i++ {
 		place := (int(private(window, "start").Int()) + i) % s.MaxInflightMsgs
 		indexes = append(indexes, private(window, "buffer").Index(place).FieldByName("index").Uint())
 	}

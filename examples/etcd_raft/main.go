@@ -14,6 +14,7 @@ type Settings struct {
 	SlowDisk                  bool   `json:"slow_disk"` // AsyncStorageWrites
 	MaxSizePerMsg             uint64 `json:"max_size_per_msg"`
 	MaxInflightMsgs           int    `json:"max_inflight_msgs"`
+	MaxInflightBytes          uint64 `json:"max_inflight_bytes"`
 	MaxUncommittedEntriesSize uint64 `json:"max_uncommitted_entries_size"`
 	MaxCommittedSizePerReady  uint64 `json:"max_committed_size_per_ready"`
 	// AwaitsSnapshots is false if a snapshot counts as delivered when it is sent. Otherwise the follower's response
@@ -40,13 +41,17 @@ func main() {
 			"slow_disk":                    {false, true},
 			"max_size_per_msg":             {4096, 1},
 			"max_inflight_msgs":            {256, 2, 1},
-			"max_uncommitted_entries_size": {0, 16, 1}, // 0 is no limit
+			"max_inflight_bytes":           {0, 2}, // 0 is no limit
+			"max_uncommitted_entries_size": {0, 16, 1},
 			"max_committed_size_per_ready": {4096, 1},
 			"awaits_snapshots":             {false, true},
 		},
 		New: func(start raftframe.Start) raftframe.Node {
 			settings := Settings{sendsEarly: *sendsEarly, isUnaided: *isUnaided}
 			start.DecodeSettings(&settings)
+			if settings.MaxInflightBytes > 0 { // the library demands that a message fits
+				settings.MaxSizePerMsg = min(settings.MaxSizePerMsg, settings.MaxInflightBytes)
+			}
 			return NewServer(start.Node, len(start.Nodes), settings)
 		},
 	}

@@ -168,7 +168,7 @@ func (s *Server) start() {
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: s.id, Storage: storage{s.cache, s}, Applied: s.applied, PreVote: s.PreVote, StepDownOnRemoval: true,
 		CheckQuorum: s.CheckQuorum, AsyncStorageWrites: s.SlowDisk, ElectionTick: electionTicks,
-		HeartbeatTick: 1, MaxSizePerMsg: s.MaxSizePerMsg, MaxInflightMsgs: s.MaxInflightMsgs,
+		HeartbeatTick: 1, MaxSizePerMsg: s.MaxSizePerMsg, MaxInflightMsgs: s.MaxInflightMsgs, MaxInflightBytes: s.MaxInflightBytes,
 		MaxUncommittedEntriesSize: s.MaxUncommittedEntriesSize, MaxCommittedSizePerReady: s.MaxCommittedSizePerReady,
 		Logger: silent,
 	})

@@ -110,7 +110,12 @@ def test_a_tiny_message_has_one_entry(size, most):
 
 @pytest.mark.parametrize(
     ("settings", "taken", "sent"),
-    [({}, 3, 6), ({"max_inflight_msgs": 1}, 3, 2), ({"max_uncommitted_entries_size": 1}, 1, 2)],
+    [
+        ({}, 3, 6),
+        ({"max_inflight_msgs": 1}, 3, 2),
+        ({"max_inflight_bytes": 2}, 3, 4),
+        ({"max_uncommitted_entries_size": 1}, 1, 2),
+    ],
 )
 def test_a_leader_without_responses_keeps_to_its_limits(settings, taken, sent):
     servers = Cluster(**settings)
@@ -250,3 +255,12 @@ def test_the_library_alone_applies_a_waiting_change_on_top_of_a_snapshot(name, v
     (result,) = run_file(file, system=f"examples.etcd_raft.adapter:{name}").instances
 
     assert result.verdict == verdict
+
+
+@pytest.mark.parametrize(
+    "name", ["partitions/cut_off_leader_misses_its_quorum", "elections/forgetting_the_leader_keeps_the_vote"]
+)
+def test_a_file_that_needs_leases_turns_the_setting_check_quorum_on(name):
+    (result,) = run_file(FOLDER / f"{name}.scenario", system="examples.etcd_raft.adapter:raft").instances
+
+    assert result.verdict == "pass"
