@@ -93,6 +93,8 @@ class AdaptedRaft(RaftDialect):
         """Choose the settings that meet *needs*, unless the header has chosen others."""
         assert isinstance(system, RaftAdapter)
         wanted: dict[str, int] = {SLOW_DISK: True} if "slow_disks" in needs else {}
+        if "check_quorum" in needs or "forgetting" in needs:
+            wanted["check_quorum"] = True
         if "newcomers" in needs and "no_return" in system.habits:
             wanted[OUTSIDERS] = max(1, len(system.actors) - 3)
         for name, value in wanted.items():
@@ -108,12 +110,13 @@ class AdaptedRaft(RaftDialect):
         own = super().vocabulary_of(system)
         known = [kind for kind, event in system.reader.events.items() if not event.distance]  # these have verbs
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
+        can_check_quorum = any(value is True for value in system.settings.get("check_quorum", ()))
         return evolve(
             ADAPTED_RAFT,
             default_servers=len(own.actors),
             events=(*events,),
             budgets=own.budgets,
-            built=system.features.union(CONDITIONS, system.habits),
+            built=system.features.union(CONDITIONS, system.habits, ["check_quorum"] * can_check_quorum),
         )
 
     @property
@@ -140,6 +143,8 @@ class AdaptedRaft(RaftDialect):
             return "its servers all begin as voters"
         if "slow_disks" in needs and not self.system.shows(writes_in_background):
             return "requires slow_disks, and this system writes nothing in the background"
+        if "check_quorum" in needs and self.system.chosen_settings.get("check_quorum") is False:
+            return "requires check_quorum, which a setting has turned off"
         if "confirmed_reads" in needs and self.system.behaviour.has_lease:
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
         if "sent_snapshots" in needs and not self.system.shows(sends_snapshots):
