@@ -33,6 +33,8 @@ LIBRARIES: Final = frozenset(
         *("uvicorn", "websockets"),
     }
 )
+# The same, and the packages that do so with blocking calls. A global object of the latter belongs to each node.
+CARRIERS: Final = LIBRARIES | {"blinker", "flask", "google", "grpc", "jinja2", "requests", "urllib3", "werkzeug"}
 
 
 def show(thing: object) -> str:
@@ -167,7 +169,7 @@ def _text_of_atom(thing: Any) -> str:
 
 
 def _is_library_object(thing: Any) -> bool:
-    return type(thing).__module__.partition(".")[0] in LIBRARIES
+    return type(thing).__module__.partition(".")[0] in CARRIERS
 
 
 def _wait_of(thing: Any) -> float | None:

@@ -42,6 +42,7 @@ from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record,
 from checker.objects.world.disk import read_files
 from checker.objects.world.guard import BlockingCallError
 from checker.objects.world.listings import without_idle_orders
+from checker.objects.world.network.calls import CALL_KINDS, DEADLINE, FAIL_CALL, FAILED_CALLS
 from checker.objects.world.network.packets import describe_packet
 from checker.objects.world.node import Node
 from checker.objects.world.time_jumps import CLOCK_GAP, MAX_FREE_SLEEPS, PLAIN_TIME_GAP, TIME_JUMP, TIME_JUMPS
@@ -117,6 +118,7 @@ class ObjectSystem:
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
         self._timer_budget = timer_budget
         self._with_budget = {kind.name for kind in self._kinds if kind.budget} | ({TIMER} if timer_budget else set())
+        self._with_budget |= {FAIL_CALL, *[DEADLINE] * bool(timer_budget)} - self._events.keys()
         if interleave not in ("awaits", "all", "none", "lines"):
             raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all', 'none' or 'lines'")
         self._allows_time_jumps, self.takes_commands = False, on_command is not None
@@ -162,9 +164,11 @@ class ObjectSystem:
     def local_kinds(self) -> tuple[EventKind, ...]:
         """Return the user's events, restarts, and what her code makes possible: timers, and messages at the start."""
         self._make_all()
-        driver, budgets = self.runner.driver, {TIMER: self._timer_budget}
+        driver, budgets = self.runner.driver, {TIMER: self._timer_budget, DEADLINE: self._timer_budget}
+        budgets[FAIL_CALL] = FAILED_CALLS
         start = [EventKind(START)] if driver.sends_at_start else []
-        waiting = [EventKind(kind, budgets.get(kind), is_expected=False) for kind in driver.runtime.kinds]
+        waiting = [EventKind(kind, budgets.get(kind), is_expected=False) for kind in driver.kinds]
+        waiting = [kind for kind in waiting if kind.name not in CALL_KINDS or kind.name not in self._events]
         return (*self._kinds, *start, *waiting)
 
     def validate_network(self, network: str, bounds: Bounds) -> None:

@@ -10,7 +10,7 @@ from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
 from checker.objects.audit.differences import differences, outer_cause, readable, text_of_event
 from checker.objects.ground.choices import NodeEvent, without_options
-from checker.objects.ground.libraries import LIBRARIES
+from checker.objects.ground.libraries import CARRIERS
 from checker.objects.memory.paths import contents
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.world.guard import BlockingCallError
@@ -88,7 +88,7 @@ def _observe(runner: ObjectRunner, node: Node, reaction: Reaction | None) -> Obs
     if reaction is None:
         return _observe_failure(None)
     thing = node.memory.object
-    found = contents([thing], ignore=runner.ignore, stops_at=LIBRARIES | {"asyncio"})
+    found = contents([thing], ignore=runner.ignore, stops_at=CARRIERS | {"asyncio"})
     found = {type(thing).__name__ + path.removeprefix("list[0]"): text for path, text in found.items()}
     for name, value in (("files", node.memory.files), ("", readable(reaction))):
         found |= {name + path.removeprefix("dict"): text for path, text in contents(value).items()}

@@ -5,14 +5,14 @@ from __future__ import annotations
 import sys
 from functools import cache
 
-from checker.model.description import LIBRARIES
+from checker.model.description import CARRIERS, LIBRARIES
 
 
 @cache
 def is_service_module(name: str | None) -> bool:
-    """Check whether a module belongs neither to Python, nor to the checker, nor to one of the LIBRARIES."""
+    """Check whether a module belongs neither to Python, nor to the checker, nor to one of the CARRIERS."""
     package = (name or "builtins").partition(".")[0]
-    return package not in LIBRARIES and package != "checker" and package not in sys.stdlib_module_names
+    return package not in CARRIERS and package != "checker" and package not in sys.stdlib_module_names
 
 
-__all__ = ["LIBRARIES", "is_service_module"]
+__all__ = ["CARRIERS", "LIBRARIES", "is_service_module"]

@@ -126,6 +126,18 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
     "frozenlist._frozenlist.FrozenList": lambda items: Contents((items.frozen, *items)),
     "multidict._multidict.MultiDict": _read_items,
     "multidict._multidict.MultiDictProxy": _read_items,
+    # These classes derive from those of `io` in C, but have all their contents in attributes.
+    **dict.fromkeys(
+        ("http.client.HTTPResponse", "socketserver._SocketWriter", "urllib3.response.BaseHTTPResponse"),
+        lambda _file: Contents(()),
+    ),
+    # A map of routes compiles functions, and sorts itself when it is first used. Neither changes what it does.
+    "werkzeug.routing.map.Map": lambda routes: Contents(
+        tuple([(rule.rule, rule.endpoint) for rule in routes._rules]), has_attributes=False
+    ),
+    "werkzeug.routing.rules.Rule": _read_settings("rule", "endpoint", can_change=False),
+    "werkzeug.wsgi.LimitedStream": lambda _file: Contents(()),
+    "google.protobuf.message.Message": lambda one: Contents((one.SerializePartialToString(deterministic=True),)),
     "ssl.SSLContext": _read_settings(can_change=False),
     "yarl.URL": lambda url: Contents((str(url),), can_change=False, has_attributes=False),
 }

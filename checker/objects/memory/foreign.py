@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import Any, Final
 
-from checker.objects.ground.libraries import LIBRARIES, is_service_module
+from checker.objects.ground.libraries import CARRIERS, is_service_module
 from checker.objects.memory.awaitables import Contents
 from checker.objects.memory.holders import BASIC, CACHE, Holder, read_cache
 from checker.objects.memory.key_parts import Marker
@@ -24,7 +24,7 @@ from checker.objects.memory.saved_contents import OtherContents, Walk
 OF_NODE: Final = "_is_made_by_a_step"  # an attribute of a handler of `logging`
 SEEDED: Final = "_is_seeded_by_a_step"  # an attribute of a generator of random numbers
 OPAQUE, WEAK = Marker("opaque"), Marker("weak")
-_CARRIERS: Final = LIBRARIES | {"asyncio", "_asyncio"}  # their weak references only serve to clean up
+_CARRIERS: Final = CARRIERS | {"asyncio", "_asyncio"}  # their weak references only serve to clean up
 _LOCK: Final = type(threading.Lock())
 _RLOCK: Final = type(threading.RLock())
 _GENERATOR: Final = BASIC[random.Random.__mro__[1]]

@@ -15,13 +15,13 @@ import types
 import weakref
 from typing import Any, Final
 
-from checker.objects.ground.libraries import LIBRARIES
+from checker.objects.ground.libraries import CARRIERS
 from checker.objects.ground.redirects import mark_finalized, original, redirect, replace_callback
 from checker.objects.memory.foreign import has_callback
 from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import Snapshotter
 
-_ONLY_CLEAN_UP: Final = LIBRARIES | {"asyncio", "checker", "_pyio"}
+_ONLY_CLEAN_UP: Final = CARRIERS | {"asyncio", "checker", "_pyio"}
 _NEEDED: Final = ("_pyio", "_socket", "sqlite3")  # they flush a node's file, or free something real
 _MOST_CLASSES: Final = 1_000  # a step can make classes
 _COLLECTIONS_APART: Final = 100  # of one generation, until the next one is collected too
@@ -85,8 +85,9 @@ class Finalizers:
 
     @property
     def has_pending(self) -> bool:
-        """Check whether the node has a `weakref.finalize` that has not been called."""
-        return any(one.alive for one in (*_PENDING, *self._pending))
+        """Check whether the node has a `weakref.finalize` that has not been called, and whose effect it can notice."""
+        calls = filter(None, (one.peek() for one in (*_PENDING, *self._pending)))
+        return any(str(getattr(call[1], "__module__", "")).partition(".")[0] not in CARRIERS for call in calls)
 
     def begin(self) -> None:
         """Begin a run, in which the objects may die."""

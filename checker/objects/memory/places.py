@@ -15,6 +15,7 @@ import enum
 import functools
 import gc
 import io
+import itertools
 import logging
 import random
 import socket
@@ -48,6 +49,18 @@ _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
 _STARTERS: Final = frozenset({"Thread", "ThreadPoolExecutor"})
 _LOCK_NAMES: Final = frozenset({"Lock", "RLock", "Condition"})
 _THREAD_NAMES: Final = _STARTERS | _LOCK_NAMES | {"Timer"}
+# The names with which code makes blocking calls to other nodes, by the package that has them.
+_BLOCKING: Final = {
+    "grpc": {"insecure_channel", "server"},
+    "http": {"HTTPConnection"},
+    "requests": {"Session", "request", "get", "post", "put", "patch", "delete", "head"},
+    "socket": {"create_connection", "connect", "sendall", "sendto", "socketpair"},
+    "urllib": {"urlopen", "build_opener"},
+    "urllib3": {"PoolManager", "request"},
+    "xmlrpc": {"ServerProxy"},
+}
+_BLOCKING_NAMES: Final = frozenset().union(*_BLOCKING.values())
+_SHARED: Final = ("grpc", "socket")
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
 _LOCKS: Final = {
     type(threading.Lock()): Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
@@ -107,6 +120,7 @@ class PlaceFinder:
         self.names: set[str] = set()  # that the code has
         self.has_finalizers = False
         self._own_names: set[str] = set()  # of `threading`, that the user's own code reads or derives a class from
+        self._calls: set[str] = set()  # of `_BLOCKING` that the user's own code reads, also behind the name before
         self._visited: dict[int, Any] = {}
         self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
@@ -120,6 +134,14 @@ class PlaceFinder:
             if identity(thing) not in self._visited:
                 self._visited[identity(thing)] = thing
                 self._visit(thing, way)
+
+    def names_blocking_calls(self, *, beside_asyncio: bool) -> bool:
+        """Check whether the user's own code may call other nodes, and wait for them."""
+        found = {(package, name) for package in self.foreign & _BLOCKING.keys() for name in _BLOCKING[package]}
+        if beside_asyncio:  # it has most names of sockets and of gRPC too, so these count behind their module only
+            found = {(package, name if package not in _SHARED else f"{package}.{name}") for package, name in found}
+            found |= {("socket", "sendall")} if "socket" in self.foreign else set()
+        return any(name in self._calls for _, name in found)
 
     def watch(self, thing: Any, way: Way, holder: Holder) -> StatePlace:
         """Add a place with a holder."""
@@ -298,6 +320,9 @@ class PlaceFinder:
         self.names |= names
         if not _THREAD_NAMES.isdisjoint(names) and is_user_file(code.co_filename):
             self._own_names |= _THREAD_NAMES.intersection(_names_read_by(code))
+        if not _BLOCKING_NAMES.isdisjoint(names) and is_user_file(code.co_filename):
+            for before, name in itertools.pairwise(("", *_names_read_by(code))):
+                self._calls |= {name, f"{before}.{name}"} if name in _BLOCKING_NAMES else set()
 
     # --- data ---------------------------------------------------------------------------------------------------------
 

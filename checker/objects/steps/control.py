@@ -289,9 +289,17 @@ class Control:
 def _install() -> None:
     boundary.install()
     lifetimes.install()
+    boundary.LIBRARY_HOOKS.add("grpc", _install_grpc)
     redirect(_BOOTSTRAP._find_and_load, _find_and_load)
     for function in (_BOOTSTRAP._find_spec, importlib.machinery.SourceFileLoader.get_code):
         redirect(function, partial(_call_outside, function))
+
+
+def _install_grpc(_module: Any) -> None:
+    with outside():
+        from checker.objects.runtimes.rpc import install  # it imports grpc
+
+        install.install()
 
 
 def _find_and_load(name: str, importer: Function) -> Any:

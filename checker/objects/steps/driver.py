@@ -31,7 +31,8 @@ from checker.objects.steps.methods import handler_for
 from checker.objects.world import disk
 from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.addresses import AddressBook
-from checker.objects.world.network.packets import Datagram, Segment
+from checker.objects.world.network.calls import DEADLINE, FAIL_CALL
+from checker.objects.world.network.packets import PACKETS
 from checker.objects.world.network.sockets import Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
@@ -41,6 +42,7 @@ from checker.objects.world.time_jumps import TIME_JUMP, jump, restart_monotonic_
 RESTART: Final = "restart"
 POWER_FAILURE: Final = "power_failure"
 START: Final = "start"  # a node sends what its object has sent while it was made, and its threads start
+_TAKEN_GAP: Final = "calls never ended by `deadline` or `fail_call`, since an event has that name: give it another one"
 _SCHEDULER: Final = Marker("scheduler")
 _LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
 _OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
@@ -101,11 +103,16 @@ class NodeDriver:
         handlers = program.on_message, program.on_disconnect, program.on_command, *program.events.values()
         functions = [one for one in (program.make, *handlers) if one]
         self.control = Control(functions, program.packages, program.ignore, self._order)
+        finder = self.control.finder
         redirect_loops()
         self._poll_snapshotter = Snapshotter(program.ignore)
         self._threads: Any = None  # the runtime with threads, once it is needed
         self.threaded: dict[ActorId, bool] = {}  # the nodes whose `make` needs it, and whether they need a loop too
         self.runtime = self._first_runtime(has_coroutines=any(map(inspect.iscoroutinefunction, functions)))
+        self._blocks_beside_asyncio = type(self.runtime) is AsyncioRuntime and finder.names_blocking_calls(
+            beside_asyncio=True
+        )
+        self.expects_calls = "grpc" in finder.foreign  # also once a node serves or makes calls from its start
         self.addresses = AddressBook(self._order)
         self.sends_at_start = self.listens_at_start = self.has_read_clock = False
         self.gaps: set[str] = set()  # what the steps of all nodes have left out
@@ -116,9 +123,8 @@ class NodeDriver:
     def _first_runtime(self, *, has_coroutines: bool) -> Runtime:
         """Return the runtime that the names in the code suggest. A `make` that starts a thread replaces it."""
         control, program = self.control, self.program
-        if program.interleave == "lines" or (
-            control.finder.names_threads and not has_coroutines and not control.uses_asyncio
-        ):
+        may_block = control.finder.names_threads or control.finder.names_blocking_calls(beside_asyncio=False)
+        if program.interleave == "lines" or (may_block and not has_coroutines and not control.uses_asyncio):
             return self._thread_runtime()
         if has_coroutines or control.names_asyncio:
             return AsyncioRuntime(timers_in_order=program.timers_in_order)
@@ -180,6 +186,19 @@ class NodeDriver:
             snapshotter.release()
 
     @property
+    def kinds(self) -> tuple[str, ...]:
+        """Return the events that waiting code can make possible: those of the runtime, and the ends of calls."""
+        if self.expects_calls and self.runtime.has_sockets:
+            return (*self.runtime.kinds, DEADLINE, FAIL_CALL)
+        return self.runtime.kinds if self._threads is None else (*self.runtime.kinds, DEADLINE)
+
+    def _pending_events(self, node: Node) -> Mapping[str, Action]:
+        pending, calls = self._runtime_of(node).pending_events(node), node.memory.sockets.call_events()
+        if calls and not self.program.events.keys().isdisjoint(calls):
+            self.gaps.add(_TAKEN_GAP)
+        return {**pending, **calls} if calls else pending
+
+    @property
     def hears_of_connections(self) -> bool:
         """Check whether nodes are told that a connection was lost."""
         return self.program.on_disconnect is not None or self.runtime.has_sockets
@@ -203,8 +222,8 @@ class NodeDriver:
         """Return the events of the runtime that are impossible for *node* now."""
         if not self.runtime.kinds:
             return ()
-        pending = self._runtime_of(node).pending_events(node)
-        return tuple([kind for kind in self.runtime.kinds if kind not in pending and kind not in self.program.events])
+        pending = self._pending_events(node)
+        return tuple([kind for kind in self.kinds if kind not in pending and kind not in self.program.events])
 
     def sends_of(self, node: Node) -> tuple[Send, ...]:
         """Return what *node* has sent in its step. Only the order of messages to the same target matters."""
@@ -247,6 +266,8 @@ class NodeDriver:
         later, node.need_threads = node.need_threads, partial(self._need_threads, node, is_first_make=True)
         try:
             self._make(node)
+            if self._blocks_beside_asyncio:
+                node.need_threads()
         except _MakeNeedsThreads as interruption:
             self.end_waiting_code(node)
             self.use_threads({node.name: interruption.args[0]})
@@ -277,6 +298,10 @@ class NodeDriver:
         make = partial(self.program.make, node.name, node)
         memory.object = self.control.context.run(self._runtime_of(node).start, node, make)
         self.listens_at_start |= memory.sockets is not None and bool(memory.sockets.servers)
+        if memory.sockets is not None and not self.expects_calls:
+            self.expects_calls = "calls" in vars(memory.sockets) or (
+                self._threads is not None and self.listens_at_start
+            )
 
     def end_waiting_code(self, node: Node) -> bool:
         """End the tasks of *node*. Return whether this may have changed objects."""
@@ -353,10 +378,12 @@ class NodeDriver:
     def _own_action(self, node: Node, event: Event) -> Action | None:
         """Return the action for an event of the sockets or of the runtime, and None for any other."""
         if isinstance(event, Deliver):
-            is_packet = type(event.message) in (Datagram, Segment)
+            is_packet = type(event.message) in PACKETS
             return partial(node.memory.sockets.receive, event.source, event.message) if is_packet else None
-        if type(event) is Local and event.kind in self.runtime.kinds and event.kind not in self.program.events:
-            return self._runtime_of(node).pending_events(node).get(event.kind, _impossible)
+        if type(event) is Local and event.kind == START and self._threads and START not in self.program.events:
+            return lambda: bool(node.sends)  # a loop that is held could not say at once that this is impossible
+        if type(event) is Local and event.kind in self.kinds and event.kind not in self.program.events:
+            return self._pending_events(node).get(event.kind, _impossible)
         return None
 
     def _action(self, node: Node, event: Event, unpack: Callable[[Any], Any]) -> Action:

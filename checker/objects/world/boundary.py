@@ -45,10 +45,6 @@ _SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran at once and in one go, so no other event came before its "
     "end: to try that, await loop.run_in_executor, or let an event (events=) run it"
 )
-_GRPC: Final = (
-    "uses gRPC, whose threads and sockets are in C code that no search controls: call the servicer's methods from "
-    "on_message, and give the client a stub that sends with node.send(target, message)"
-)
 
 
 @cache
@@ -214,12 +210,14 @@ class LibraryHooks:
             "_posixshmem": close_module,
             "_posixsubprocess": close_module,
             "resource": partial(close_module, harmless=("getpagesize",)),
-            "grpc": _refuse_calls(_GRPC, "server", "insecure_channel", "secure_channel"),
-            "grpc.aio": _refuse_calls(_GRPC, "server", "insecure_channel", "secure_channel", "init_grpc_aio"),
             "duckdb": _refuse_library("duckdb", "connect"),
             "psycopg2": _refuse_library("psycopg2", "connect"),
             "uvloop": _refuse_library("uvloop", "new_event_loop", "run"),
         }
+
+    def add(self, name: str, hook: Callable[[Any], None]) -> None:
+        """Call hook(module) before the next step, or else when the module *name* has been imported."""
+        self._waiting[name], self._module_count = hook, 0
 
     def run(self) -> None:
         """Run the hooks of the modules that were imported since the last call."""

@@ -22,7 +22,11 @@ from checker.objects.ground.redirects import RUNNING, Function, original, redire
 from checker.objects.world.guard import refuse
 
 REPLACE: Final = "replace the call while the class is checked"
-_SEND: Final = "let the object send through node.send(target, message), and hand what arrives to on_message"
+_SEND: Final = (
+    'blocking sockets need a node with threads, so open one in make=, or write interleave="lines"; or let the object '
+    "send through node.send(target, message)"
+)
+NEEDS_THREADS: Final = f"makes a blocking call, and nobody would answer: {_SEND}"
 _NO_ANSWER: Final = "and nobody would answer during a search"
 THREAD: Final = (
     "starts a thread where none can run: use threading.Thread, and start the first one in make=, or write "
@@ -80,6 +84,7 @@ def install() -> None:
     for start in starts:
         redirect(start, refusal(THREAD))
     redirect(threading.Thread.start, _start_thread)
+    redirect(socket.socketpair, _socket_pair)
     for name in _SOCKET_METHODS:
         if hasattr(socket.socket, name):
             redirect_method(socket.socket, name, refusal(f"uses a real socket ({name}), {_NO_ANSWER}: {_SEND}"))
@@ -94,6 +99,12 @@ def _start_thread(_thread: threading.Thread) -> NoReturn:
     """Refuse a thread in a runtime that has none, unless the node can still begin again in one that has."""
     RUNNING.node.need_threads()
     refuse(THREAD)
+
+
+def _socket_pair(*given: Any, **named: Any) -> Any:
+    """Begin again with threads if that is possible. Otherwise each use of the pair is refused."""
+    RUNNING.node.need_threads()
+    return original(socket.socketpair)(*given, **named)
 
 
 def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> None:
@@ -130,6 +141,8 @@ def _check(event: str, arguments: tuple[Any, ...]) -> None:
     if event in _EXCEPTIONS and _EXCEPTIONS[event](*arguments):
         return
     if event in _EVENTS:
+        if event.startswith("socket."):
+            RUNNING.node.need_threads()
         what, advice = _EVENTS[event]
         refuse(f"{what} ({event}), {_NO_ANSWER}: {advice}")
     if event.startswith("ctypes.") and sys._getframe(2).f_globals.get("__name__") == redirect.__module__:

@@ -19,7 +19,7 @@ from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.ground.values import FrozenDict, FrozenList
 from checker.objects.memory.messages import pack, unpack
-from checker.objects.world.network.packets import Datagram, Segment
+from checker.objects.world.network.packets import PACKETS, content_of
 from checker.raft.view import (
     APPEND,
     APPENDED,
@@ -303,9 +303,10 @@ class Reader:
 
     def read_message(self, message: Any) -> MessageView:
         """Return the view of *message*."""
-        if type(message) is Segment and not message.data:  # a handshake
+        is_packet = type(message) in PACKETS
+        content = content_of(message) if is_packet else unpack(message)
+        if is_packet and content is None:
             return MessageView(OTHER)
-        content = message.data if type(message) in (Segment, Datagram) else unpack(message)
         fields = _Fields("message", self._message, content, MESSAGE_FIELDS)
         if fields.given is None or isinstance(fields.given, MessageView):
             return fields.given or MessageView(OTHER)
@@ -319,7 +320,9 @@ class Reader:
     def describe(self, message: Message) -> str:
         """Return one line, the type first. A message that is not the paper's shows its own fields."""
         view = self.message(message)
-        return f"{OTHER} {describe_as_message(unpack(message))}" if view.type == OTHER else str(view)
+        if view.type != OTHER:
+            return str(view)
+        return f"{OTHER} {repr(message) if type(message) in PACKETS else describe_as_message(unpack(message))}"
 
     def answer(self, output: Hashable) -> Confirmation | None:
         """Return what *output* tells a client, or None if it reports no success."""

@@ -79,7 +79,7 @@ class HidesInTask(Toy):
         (Hides, "starts a process (subprocess.Popen)", "replace the call"),
         (HidesInTask, "opens a connection (socket.connect)", "node.send(target, message)"),
         (StartsThread, "starts a thread", "use threading.Thread"),
-        (Connects, "opens a connection (socket.connect)", "node.send(target, message)"),
+        (Connects, "calls an address outside of the system", "use the name of a node as host"),
         (RunsCommand, "starts a process (subprocess.Popen)", "replace the call"),
         (Asks, "waits for input (builtins.input)", "replace the call"),
     ],

@@ -27,7 +27,6 @@ from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
 from checker.objects.runtimes.aio.failed_tasks import can_be_awaited
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
-from checker.objects.runtimes.aio.transports import SPLIT_GAP
 from checker.objects.runtimes.aio.turns import (
     STEP,
     is_service_callback,
@@ -38,7 +37,7 @@ from checker.objects.runtimes.aio.turns import (
     task_of,
 )
 from checker.objects.world.guard import StepInterrupted
-from checker.objects.world.network.sockets import Sockets
+from checker.objects.world.network.sockets import SPLIT_GAP, Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.replacements import LoopTimer
 

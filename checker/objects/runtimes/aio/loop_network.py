@@ -139,6 +139,7 @@ def look_up_name() -> None:
 def _virtual(sock: Any) -> VirtualSocket:
     if not isinstance(sock, VirtualSocket):
         raise UsageError("the event loop got a real socket, which was opened before the search: open it in make=")
+    sock.hand_over()
     return sock
 
 

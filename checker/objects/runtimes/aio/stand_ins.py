@@ -17,7 +17,7 @@ from functools import cache, partial
 from importlib import import_module
 from typing import Any, Final
 
-from checker.objects.ground.redirects import original, redirect
+from checker.objects.ground.redirects import RUNNING, original, redirect
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.loop_network import LoopNetwork
 from checker.objects.runtimes.aio.turns import STEP, read_stream
@@ -35,6 +35,8 @@ def _node_loop() -> Any:
 
 
 def _new_socket(kind: Any, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> Any:
+    if RUNNING.is_here and (made := STAND_INS.make_socket(kind, family, type, proto, fileno)) is not None:
+        return made
     if kind is socket.socket and fileno is None and _node_loop() is not None:
         return VirtualSocket(family, type, proto)
     return socket.SocketType.__new__(kind)
@@ -115,14 +117,14 @@ def _digest(*parts: Any) -> bytes:
 def _recorded(make: Callable[..., Any]) -> Callable[..., Any]:
     def make_recorded(*given: Any, **named: Any) -> Any:
         stream = make(*given, **named)
-        return stream if _node_loop() is None else RecordedStream(stream, _digest(make.__name__, *given, named))
+        return stream if not RUNNING.is_here else RecordedStream(stream, _digest(make.__name__, *given, named))
 
     return make_recorded
 
 
 def _skipped(method: Callable[..., Any]) -> Callable[..., Any]:
     """Return a method that loads no certificates. That would read real files, and take 20 ms in each replay."""
-    return lambda *given, **named: method(*given, **named) if _node_loop() is None else None
+    return lambda *given, **named: method(*given, **named) if not RUNNING.is_here else None
 
 
 def _is_readable(sock: Any) -> bool:
@@ -201,6 +203,13 @@ class StandIns:
         self._depth = self._module_count = 0
         self._patches: list[Patch] = []
         self._originals: list[Patch] = []
+        self._added: list[Patch] = []
+        self.make_socket: Callable[..., Any] = lambda *_given: None  # gives a node with threads a blocking one
+
+    def add(self, owner: Any, name: str, stand_in: Any) -> None:
+        """Replace one more name, from the next block on."""
+        self._added.append((owner, name, stand_in))
+        self._module_count = 0
 
     def __enter__(self) -> None:
         self._depth += 1
@@ -208,7 +217,7 @@ class StandIns:
             return
         self._restore()
         if self._module_count != len(sys.modules):
-            self._patches, self._module_count = list(_patches()), len(sys.modules)
+            self._patches, self._module_count = [*_patches(), *self._added], len(sys.modules)
         self._originals = [(owner, name, vars(owner).get(name, _ABSENT)) for owner, name, _ in self._patches]
         for owner, name, stand_in in self._patches:
             setattr(owner, name, stand_in)

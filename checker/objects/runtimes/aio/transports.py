@@ -8,7 +8,7 @@ import socket
 import sys
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Final
+from typing import Any
 
 from attrs import evolve
 
@@ -18,14 +18,15 @@ from checker.objects.runtimes.aio.turns import STEP, ProtocolOwner, pause, waits
 from checker.objects.world.network.addresses import Address
 from checker.objects.world.network.packets import Datagram, Segment
 from checker.objects.world.network.raw_sockets import VirtualSocket
-from checker.objects.world.network.sockets import DELAYED, Sockets, StreamEnd
-
-SPLIT_GAP: Final = (
-    "the code reads whatever bytes a stream has; several writes arrived together, but none arrived in pieces"
+from checker.objects.world.network.sockets import (
+    DELAYED,
+    FLOW_GAP,
+    HIGH_WATER,
+    MAX_DATAGRAM,
+    SPLIT_GAP,
+    Sockets,
+    StreamEnd,
 )
-MAX_DATAGRAM: Final = 65_507  # bytes, over IPv4
-HIGH_WATER: Final = 64 * 1024  # as in asyncio
-FLOW_GAP: Final = "a write was larger than the buffer of its connection, but `drain()` never had to wait for the peer"
 
 
 def _as_bytes(data: Any) -> bytes:
@@ -34,9 +35,18 @@ def _as_bytes(data: Any) -> bytes:
     return bytes(data)
 
 
+def _call_in(loop: asyncio.AbstractEventLoop, function: Callable[..., Any], *given: Any) -> None:
+    """Call *function* in *loop*. A packet arrives outside of a loop that a thread runs."""
+    if asyncio._get_running_loop() is loop:
+        function(*given)
+    else:
+        loop.call_soon(function, *given)
+
+
 class TransportBase(ProtocolOwner):
     """The members that streams and datagrams have in common. Whatever is written is sent at once."""
 
+    _loop: asyncio.AbstractEventLoop
     limits = (HIGH_WATER // 4, HIGH_WATER)
 
     def get_protocol(self) -> Any:
@@ -66,7 +76,7 @@ class TransportBase(ProtocolOwner):
     def _report(self, error: Exception, method: str) -> None:
         """Hand an exception of the protocol to the handler of the loop."""
         context = {"message": f"protocol.{method}() failed", "exception": error, "protocol": self.protocol}
-        asyncio.get_running_loop().call_exception_handler({**context, "transport": self})
+        self._loop.call_exception_handler({**context, "transport": self})
 
 
 class Endpoint(TransportBase, asyncio.DatagramTransport):
@@ -77,7 +87,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
         self.socket = VirtualSocket(type=socket.SOCK_DGRAM).at(address, remote)
         super().__init__({"sockname": address, "peername": remote, "socket": self.socket})
         self.sockets, self.protocol, self.address, self.remote = sockets, protocol, address, remote
-        sockets.endpoints[address[1]] = self
+        sockets.endpoints[address[1]], self._loop = self, asyncio.get_running_loop()
 
     def __repr__(self) -> str:
         return f"datagrams of port {self.address[1]}"
@@ -100,10 +110,14 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
         """Hand *datagram* to the protocol. An endpoint with a remote address hears only that one."""
         STEP.has_run_service = is_service_module(type(self.protocol).__module__)
         if self.remote is None or (self.sockets.node_at(self.remote), self.remote[1]) == (source, datagram.source[1]):
-            try:
+            _call_in(self._loop, self._feed, datagram)
+
+    def _feed(self, datagram: Datagram) -> None:
+        try:
+            if not self.is_closing():
                 self.protocol.datagram_received(datagram.data, datagram.source)
-            except Exception as error:
-                self._report(error, "datagram_received")
+        except Exception as error:
+            self._report(error, "datagram_received")
 
     def is_closing(self) -> bool:
         """Check whether this endpoint was closed."""
@@ -113,7 +127,7 @@ class Endpoint(TransportBase, asyncio.DatagramTransport):
         """Stop receiving."""
         if not self.is_closing():
             del self.sockets.endpoints[self.address[1]]
-            asyncio.get_running_loop().call_soon(self.protocol.connection_lost, None)
+            self._loop.call_soon(self.protocol.connection_lost, None)
 
     abort = close
 
@@ -122,6 +136,7 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
     """A connection that hands its data to a protocol. Without a *server* that has accepted it, it is a client's."""
 
     is_paused = False
+    _is_read_due = False  # in the loop of a thread that has not run since
 
     def __init__(
         self,
@@ -137,7 +152,8 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
         info = {"peername": remote, "sockname": local, "socket": self.socket}
         asyncio.Transport.__init__(self, info if server is None else {**server.extra, **info})
         self.socket.connection, self.server = self, server
-        self.established: Any = asyncio.get_running_loop().create_future() if server is None else None
+        self._loop = asyncio.get_running_loop() if server is None else server.get_loop()
+        self.established: Any = self._loop.create_future() if server is None else None
 
     def begin(self, protocol: Any) -> None:
         """Hand the connection to *protocol*."""
@@ -191,7 +207,7 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
     @property
     def can_read(self) -> bool:
         """Check whether a segment of the backlog can be read now."""
-        return bool(self.backlog) and self.protocol is not None and self.is_reading()
+        return bool(self.backlog) and self.protocol is not None and self.is_reading() and not self._is_read_due
 
     def read_or_delay(self, *, may_delay: bool) -> None:
         """Let the search decide whether the protocol reads its backlog in this step."""
@@ -211,6 +227,11 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
     def read_delayed(self) -> None:
         """Read as the first thing of a step."""
         STEP.has_run_service = is_service_module(type(self.protocol).__module__)
+        self._is_read_due = True
+        _call_in(self._loop, self._read_now)
+
+    def _read_now(self) -> None:
+        del self._is_read_due
         self.read()
 
     def read(self) -> None:
@@ -245,12 +266,12 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
             raise RuntimeError("get_buffer() returned an empty buffer")
         if count < len(segment.data):
             self.backlog.insert(0, evolve(segment, data=segment.data[count:]))
-            asyncio.get_running_loop().call_soon(self.read)
+            self._loop.call_soon(self.read)
         self.protocol.buffer_updated(count)
 
     def _read_soon(self) -> None:
         if self.can_read:
-            asyncio.get_running_loop().call_soon(self.read)
+            self._loop.call_soon(self.read)
 
     def tell_answer(self, error: OSError | None) -> bool:
         """Complete the future `established`. Return False if it was cancelled."""
@@ -263,8 +284,8 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
     def tell_end(self, error: Exception | None) -> None:
         """Tell the protocol, after everything that is ready now."""
         if self.protocol is not None:
-            asyncio.get_running_loop().call_soon(self.protocol.connection_lost, error)
-            asyncio.get_running_loop().call_soon(self.set_protocol, None)  # its contents tell no states apart any more
+            self._loop.call_soon(self.protocol.connection_lost, error)
+            self._loop.call_soon(self.set_protocol, None)  # its contents tell no states apart any more
         if self.server is not None:
             self.server.wake()
 
@@ -274,7 +295,7 @@ class StreamServer(asyncio.AbstractServer):
 
     def __init__(self, sockets: Sockets, factory: Callable[[], Any] | None, host: Any, port: Any) -> None:
         self.factory, self.address, self._sockets = factory, sockets.bind_streams(host, port), sockets
-        sockets.servers[self.address[1]] = self
+        sockets.servers[self.address[1]], self._loop = self, asyncio.get_running_loop()
         self.socket = VirtualSocket().at(self.address, None)
         self.extra: dict[str, Any] = {}  # for `get_extra_info` of its connections
         self.accepted: list[StreamConnection] = []  # without a factory, they wait here for `sock_accept`
@@ -290,8 +311,8 @@ class StreamServer(asyncio.AbstractServer):
         return () if self._is_closed() else (self.socket,)
 
     def get_loop(self) -> asyncio.AbstractEventLoop:
-        """Return the loop of the node."""
-        return asyncio.get_running_loop()
+        """Return the loop that has opened this server."""
+        return self._loop
 
     def is_serving(self) -> bool:
         """Check whether new connections are accepted."""
@@ -307,7 +328,10 @@ class StreamServer(asyncio.AbstractServer):
             self.accepted.append(connection)
             self.wake()
         else:
-            connection.begin(self.factory())
+            _call_in(self._loop, self._begin, connection, self.factory)
+
+    def _begin(self, connection: StreamConnection, factory: Callable[[], Any]) -> None:
+        connection.begin(factory())
 
     def start(self) -> None:
         """Accept connections from now on."""

@@ -18,6 +18,11 @@ _ANY_HOST: Final = ("", "0.0.0.0", "::", "None")
 _THIS_HOST: Final = (*_ANY_HOST, "127.0.0.1", "::1", "localhost")
 
 
+def is_this_host(host: Any) -> bool:
+    """Check whether *host* means the machine on which it is used."""
+    return str(host) in _THIS_HOST
+
+
 class AddressBook:
     """The addresses of all nodes. Before `is_complete`, an unknown one may belong to a node that has not started."""
 
@@ -35,6 +40,10 @@ class AddressBook:
         if not self.is_complete and actor not in self._bound.setdefault(address, []):
             self._bound[address].append(actor)
         return (str(actor), port) if address[0] in _ANY_HOST or self._bound.get(address) != [actor] else address
+
+    def knows(self, port: Any) -> bool:
+        """Check whether a node had bound *port* at its start."""
+        return any(bound == port for _, bound in self._bound)
 
     def of(self, actor: ActorId, port: int) -> Address:
         """Return the address of a port that *actor* has not bound, such as that of a client."""

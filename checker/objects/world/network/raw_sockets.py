@@ -38,6 +38,9 @@ class VirtualSocket:
         self.local, self.remote, self.timeout = local, remote, 0.0
         return self
 
+    def hand_over(self) -> None:
+        """Do nothing: only an event loop can use this socket."""
+
     def __enter__(self) -> VirtualSocket:
         return self
 

@@ -11,25 +11,34 @@ from __future__ import annotations
 
 import errno
 import itertools
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Callable, Iterator, Mapping
+from functools import cached_property, partial
 from typing import Any, Final, Protocol, TypeVar
 
 from attrs import evolve
 
+from checker.errors import UsageError
 from checker.model.system import ActorId, Send
 from checker.objects.ground.choices import Unfinished
-from checker.objects.world.network.addresses import Address, AddressBook
-from checker.objects.world.network.packets import Datagram, Segment
+from checker.objects.world.guard import refuse
+from checker.objects.world.network.addresses import Address, AddressBook, is_this_host
+from checker.objects.world.network.calls import Calls
+from checker.objects.world.network.packets import Datagram, RpcMessage, Segment
 from checker.objects.world.network.payloads import HTTP_REQUEST
 from checker.objects.world.node import Node
 
 FIRST_OWN_PORT: Final = 49152  # for endpoints that ask for none
+MAX_DATAGRAM: Final = 65_507  # bytes, over IPv4
+HIGH_WATER: Final = 64 * 1024  # as in asyncio
 DELAYED: Final = "not read yet"
 OVERTAKING_GAP: Final = (
     "a node opened a second connection to a peer, which overtook the end of the first one but not its data: "
     'ObjectSystem(..., interleave="all") tries that'
 )
+SPLIT_GAP: Final = (
+    "the code reads whatever bytes a stream has; several writes arrived together, but none arrived in pieces"
+)
+FLOW_GAP: Final = "a write was larger than the buffer of its connection, but its sender never had to wait for the peer"
 DUPLICATE_GAP: Final = "datagrams beside streams were reordered and delayed without end, but never duplicated"
 
 AnyEnd = TypeVar("AnyEnd", bound="StreamEnd")
@@ -198,6 +207,9 @@ class StreamEnd:
 class Sockets:
     """All endpoints, servers and connections of one node, by port or number."""
 
+    first_own_port = FIRST_OWN_PORT
+    default_timeout_s: tuple[float | None] | None = None  # once `socket.setdefaulttimeout` has set it
+
     def __init__(self, node: Node, addresses: AddressBook, first_number: int = 0) -> None:
         self.node, self._addresses, self._first_number = node, addresses, first_number
         self.endpoints: dict[int, Receiver] = {}
@@ -206,11 +218,27 @@ class Sockets:
         self.connections: dict[tuple[ActorId, bool, int], StreamEnd] = {}
         self._delayed: list[tuple[ActorId, Datagram]] = []
 
+    @cached_property
+    def calls(self) -> Calls:
+        """Return the open calls. A node pays for them only once it makes or serves one."""
+        return Calls(self.node)
+
+    @cached_property
+    def files(self) -> dict[int, Any]:
+        """Return the open blocking sockets, by their numbers."""
+        return {}
+
+    def call_events(self) -> Mapping[str, Callable[[], None]]:
+        """Return the action of each event that would end an open call."""
+        return self.calls.pending_events() if "calls" in vars(self) else {}
+
     def after_crash(self) -> Sockets:
         """Return the sockets of the next process. It uses no number for which old segments may be under way."""
         numbers = [number for _, is_client, number in self.connections if is_client]
         sockets = Sockets(self.node, self._addresses, max([self._first_number - 1, *numbers]) + 1)
         sockets._delayed = self._delayed[:]  # they are still in the network
+        if "calls" in vars(self):
+            sockets.calls = self.calls.after_crash()
         return sockets
 
     def for_inner_loop(self) -> Sockets:
@@ -222,13 +250,31 @@ class Sockets:
         for connection in self.connections.values():
             connection.was_closed = True
         self.endpoints.clear()
+        vars(self).pop("files", None)
+        if "calls" in vars(self):
+            self.calls.is_over = True
 
     def node_at(self, address: Any) -> ActorId | None:
         """Return the node that has *address*, or None if it may still start."""
+        if is_this_host(address[0]) and not self._addresses.knows(address[1]) and self._has_port(address[1]):
+            return self.node.name
         return self._addresses.find(self.node.name, address[0], address[1])
 
-    def receive(self, source: ActorId, message: Datagram | Segment) -> None:
+    def _has_port(self, port: int) -> bool:
+        return port in self.servers or port in self.endpoints or ("calls" in vars(self) and port in self.calls.servers)
+
+    def peer_at(self, address: Any) -> ActorId | None:
+        """Do what `node_at` does, but end the step for an unknown address: clients catch every exception."""
+        try:
+            return self.node_at(address)
+        except UsageError as error:
+            refuse(f"calls an address outside of the system; {error}")
+
+    def receive(self, source: ActorId, message: Datagram | Segment | RpcMessage) -> None:
         """Handle what arrives from the node *source*."""
+        if isinstance(message, RpcMessage):
+            self.calls.receive(source, message.rpc_frame)
+            return
         if isinstance(message, Datagram):
             self._receive_datagram(source, message)
             return
@@ -292,6 +338,10 @@ class Sockets:
         self._addresses.has_streams |= not self._addresses.is_complete
         return address
 
+    def bind_calls(self, host: Any, port: Any) -> Address:
+        """Return the address of a new server of gRPC, which the caller adds to `calls.servers`."""
+        return self._bind({**self.servers, **self.calls.servers}, host, port)
+
     def connect(self, make: Callable[[ActorId, int, Address, Address], AnyEnd], host: Any, port: Any) -> AnyEnd:
         """Ask a node for a connection. Return make(peer, number, own address, address of the peer)."""
         port = int(port)
@@ -314,7 +364,7 @@ class Sockets:
         for key in lost:
             self.connections[key].fail("lost")
             self.connections.pop(key, None)
-        return bool(lost)
+        return ("calls" in vars(self) and self.calls.lose_peer(peer)) or bool(lost)
 
     def send_segment(self, connection: StreamEnd, kind: str, data: bytes = b"") -> None:
         """Send a segment on *connection*."""
@@ -380,7 +430,7 @@ class Sockets:
 
     def _bind(self, used: dict[int, Any], host: Any, port: Any) -> Address:
         """Return the address of a new socket. Raise OSError if the port is taken."""
-        number = int(port or next(free for free in itertools.count(FIRST_OWN_PORT) if free not in used))
+        number = int(port or next(free for free in itertools.count(self.first_own_port) if free not in used))
         if number in used:
             raise OSError(errno.EADDRINUSE, f"port {number} of {self.node.name} is in use already")
         return self._addresses.bind(self.node.name, host, number)

@@ -1,0 +1,147 @@
+"""`select`, `poll` and `epoll` for the sockets of a node. The classes of `selectors` run on top of them."""
+
+from __future__ import annotations
+
+import errno
+from collections.abc import Iterable, Mapping
+from functools import partial
+from typing import Any, Final
+
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.runtimes.blocking.waiting import wait
+from checker.objects.world.guard import refuse
+from checker.objects.world.network.buffers import FAILED, HUNG_UP, READABLE, WRITABLE, is_socket_number, os_error
+from checker.objects.world.network.sockets import Sockets
+
+_URGENT, _INVALID = 0x2, 0x20  # POLLPRI and POLLNVAL
+_OF_SELECT: Final = (READABLE | HUNG_UP | FAILED, WRITABLE | FAILED, _URGENT)
+_EDGES: Final = 0b11 << 30  # EPOLLET and EPOLLONESHOT
+
+
+def _number_of(file: Any) -> int:
+    """Return the number of a socket of the node. Refuse any other file."""
+    if not isinstance(file, int) and not hasattr(file, "fileno"):
+        raise TypeError("argument must be an int, or have a fileno() method.")
+    number = file if isinstance(file, int) else int(file.fileno())
+    if number < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({number})")
+    if not is_socket_number(number):
+        refuse(
+            f"waits for the file {number}, which is no blocking socket of its node: wait for sockets only, and wake "
+            f"the thread through socket.socketpair()"
+        )
+    return number
+
+
+def _events(sockets: Sockets, number: int) -> int:
+    file = sockets.files.get(number)
+    return _INVALID if file is None else int(file.buffer.events())
+
+
+def _has_events(sockets: Sockets, wanted: Iterable[tuple[int, int]]) -> bool:
+    return any(_events(sockets, number) & mask for number, mask in wanted)
+
+
+def select(read: Any, write: Any, error: Any, timeout: float | None = None) -> tuple[list[Any], ...]:
+    """Do what `select.select` does."""
+    if timeout is not None and timeout < 0:
+        raise ValueError("timeout must be non-negative")
+    sockets, lists = (
+        RUNNING.node.memory.sockets,
+        [[(one, _number_of(one)) for one in files] for files in (read, write, error)],
+    )
+    wanted = [(number, mask) for files, mask in zip(lists, _OF_SELECT, strict=True) for _, number in files]
+    if any(number not in sockets.files for number, _ in wanted):
+        raise os_error(errno.EBADF)
+    wait(partial(_has_events, sockets, wanted), timeout)
+    return tuple(
+        [one for one, number in files if _events(sockets, number) & mask]
+        for files, mask in zip(lists, _OF_SELECT, strict=True)
+    )
+
+
+class Poll:
+    """The result of `select.poll`."""
+
+    def __init__(self) -> None:
+        self._sockets: Sockets = RUNNING.node.memory.sockets
+        self._masks: dict[int, int] = {}
+
+    def register(self, fd: Any, eventmask: int = READABLE | _URGENT | WRITABLE) -> None:
+        """Watch a socket."""
+        self._masks[_number_of(fd)] = eventmask
+
+    def modify(self, fd: Any, eventmask: int) -> None:
+        """Watch a socket for other events."""
+        if _number_of(fd) not in self._masks:
+            raise os_error(errno.ENOENT)
+        self._masks[_number_of(fd)] = eventmask
+
+    def unregister(self, fd: Any) -> None:
+        """Stop watching a socket."""
+        del self._masks[_number_of(fd)]
+
+    def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
+        """Return the sockets that have events, with these. *timeout* is in milliseconds."""
+        wait(self._ready, None if timeout is None or timeout < 0 else timeout / 1000)
+        return self._ready()
+
+    def _watched(self) -> Mapping[int, int]:
+        return self._masks
+
+    def _ready(self) -> list[tuple[int, int]]:
+        always = FAILED | HUNG_UP | _INVALID
+        found = [(number, _events(self._sockets, number) & (mask | always)) for number, mask in self._watched().items()]
+        return [pair for pair in found if pair[1]]
+
+
+class Epoll(Poll):
+    """A `select.epoll` that reports levels. A socket leaves it when it is closed."""
+
+    closed = False
+
+    def __init__(self, sizehint: int = -1, flags: int = 0) -> None:
+        super().__init__()
+        self._files: dict[int, Any] = {}
+
+    def __enter__(self) -> Epoll:
+        return self
+
+    def __exit__(self, *_error: object) -> None:
+        self.close()
+
+    def _watched(self) -> Mapping[int, int]:
+        files = self._sockets.files
+        return {number: mask for number, mask in self._masks.items() if files.get(number) is self._files[number]}
+
+    def _checked(self, fd: Any, eventmask: int, *, is_watched: bool) -> int:
+        number = _number_of(fd)
+        if eventmask & _EDGES:
+            refuse("uses EPOLLET or EPOLLONESHOT, which are not modelled: leave them out while it is checked")
+        if number not in self._sockets.files:
+            raise os_error(errno.EBADF)
+        if (number in self._watched()) != is_watched:
+            raise os_error(errno.ENOENT if is_watched else errno.EEXIST)
+        return number
+
+    def register(self, fd: Any, eventmask: int = READABLE | _URGENT | WRITABLE) -> None:
+        """Watch a socket."""
+        number = self._checked(fd, eventmask, is_watched=False)
+        self._masks[number], self._files[number] = eventmask, self._sockets.files[number]
+
+    def modify(self, fd: Any, eventmask: int) -> None:
+        """Watch a socket for other events."""
+        self._masks[self._checked(fd, eventmask, is_watched=True)] = eventmask
+
+    def unregister(self, fd: Any) -> None:
+        """Stop watching a socket."""
+        number = self._checked(fd, 0, is_watched=True)
+        del self._masks[number], self._files[number]
+
+    def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
+        """Return the sockets that have events, with these. *timeout* is in seconds."""
+        return super().poll(None if timeout is None else timeout * 1000)[: maxevents if maxevents > 0 else None]
+
+    def close(self) -> None:
+        """Stop watching all sockets."""
+        self._masks, self._files, self.closed = {}, {}, True

@@ -1,0 +1,497 @@
+"""The `socket.socket` of a node that runs on threads.
+
+A timeout is a timer of its thread, with one exception. On a connection that the node has opened, the thread waits for
+the answer to a call, so the timeout is a deadline: see `world/network/calls.py`.
+"""
+
+from __future__ import annotations
+
+import _pyio  # type: ignore[import-not-found]  # it has no types
+import errno
+import operator
+import socket
+import struct
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final, NoReturn
+
+from checker.objects.memory.awaitables import read_only_attributes
+from checker.objects.runtimes.blocking.waiting import is_in_own_step, need_scheduler, wait
+from checker.objects.world.callers import is_called_by_service
+from checker.objects.world.guard import refuse
+from checker.objects.world.network.buffers import (
+    Buffer,
+    Mailbox,
+    OpenSocket,
+    PairEnd,
+    Port,
+    StreamBuffer,
+    TcpConnection,
+    os_error,
+)
+from checker.objects.world.network.calls import SocketWait, deadline_in
+from checker.objects.world.network.raw_sockets import VirtualSocket
+from checker.objects.world.network.sockets import FLOW_GAP, HIGH_WATER, MAX_DATAGRAM, SPLIT_GAP, Sockets
+
+_FLAGS: Final = socket.MSG_PEEK | socket.MSG_WAITALL | socket.MSG_DONTWAIT | getattr(socket, "MSG_NOSIGNAL", 0)
+_NUMERIC: Final = {"": "0.0.0.0", "localhost": "127.0.0.1"}
+_RESETS: Final = struct.pack("ii", 1, 0)  # as SO_LINGER
+_KERNEL_TIMEOUTS: Final = {(socket.SOL_SOCKET, socket.SO_RCVTIMEO)}
+
+
+def numeric_host(host: str) -> str:
+    """Return a host as the system would report it. The name of a node stays what it is."""
+    return _NUMERIC.get(host, host)
+
+
+def _checked_address(address: Any) -> tuple[str, int]:
+    if not isinstance(address, tuple) or len(address) < 2:
+        raise TypeError(f"AF_INET address must be tuple, not {type(address).__name__}")
+    if not isinstance(address[0], str | bytes):
+        raise TypeError(f"str, bytes or bytearray expected, not {type(address[0]).__name__}")
+    if not 0 <= operator.index(address[1]) <= 0xFFFF:
+        raise OverflowError("port must be 0-65535.")
+    return address[0].decode() if isinstance(address[0], bytes) else address[0], address[1]
+
+
+def _as_bytes(data: Any) -> bytes:
+    try:
+        return bytes(memoryview(data))
+    except TypeError:
+        raise TypeError(f"a bytes-like object is required, not {type(data).__name__!r}") from None
+
+
+def _has_bytes(stream: StreamBuffer, size: int) -> bool:
+    return len(stream.data) >= size or stream.has_ended or stream.is_dead
+
+
+def _always() -> bool:
+    return True
+
+
+_RawFile: Any = vars(_pyio)["RawIOBase"]
+
+
+class _SocketFile(_RawFile):  # type: ignore[misc]  # `_pyio` has no types
+    """A `socket.SocketIO` without C code, in which a waiting thread could not be read."""
+
+    def __init__(self, sock: BlockingSocket, mode: str) -> None:
+        self._sock: Any = sock
+        self._mode, self._reading, self._writing, self._timeout_occurred = mode, "r" in mode, "w" in mode, False
+
+    def close(self) -> None:
+        if not self.closed:
+            super().close()
+            sock, self._sock = self._sock, None
+            sock._decref_socketios()
+
+
+for _name in ("readinto", "write", "readable", "writable", "seekable", "fileno", "name", "mode"):
+    setattr(_SocketFile, _name, vars(socket.SocketIO)[_name])
+
+
+class BlockingSocket(VirtualSocket):
+    """A socket whose calls let a thread wait. Once an event loop has got it, it is a `VirtualSocket` like any other.
+
+    It is closed when nobody refers to it any more, so only the user's code may hold it.
+    """
+
+    __class__ = property(lambda _self: socket.socket)  # for `isinstance`
+    _io_refs = 0  # files of `makefile` that are open
+
+    def __init__(
+        self, sockets: Sockets, family: int = -1, type: int = -1, proto: int = -1, number: int | None = None
+    ) -> None:
+        self._file: OpenSocket | None = None
+        super().__init__(family, type, proto)
+        self._sockets, self.timeout = sockets, socket.getdefaulttimeout()
+        if number is None:
+            buffer = Mailbox(sockets) if self.type == socket.SOCK_DGRAM else Buffer()
+            number = OpenSocket(buffer).add_to(sockets)
+        self._number, self._file = number, sockets.files[number]
+        self._note_addresses()
+
+    def __hash__(self) -> int:
+        return self._number
+
+    def __del__(self) -> None:
+        self._release()
+
+    @property
+    def contents(self) -> tuple[Any, ...]:
+        """Return all that this socket holds, for a snapshot. One that could put it back would keep it alive."""
+        return tuple([part for item in sorted(vars(self).items()) for part in item])
+
+    @property
+    def _closed(self) -> bool:
+        return self.is_closed
+
+    @property
+    def _buffer(self) -> Buffer:
+        """Return the kernel's side. Raise OSError if the socket is closed."""
+        if self.connection is not None or self.server is not None:
+            refuse("makes a blocking call on a socket of an event loop: await the loop's sock_recv or sock_sendall")
+        if self._file is None or not self._is_current():
+            raise os_error(errno.EBADF)
+        return self._file.buffer
+
+    def _expect_open(self) -> None:
+        if self._file is None and self.is_closed:
+            raise os_error(errno.EBADF)
+
+    def _is_current(self) -> bool:
+        return is_in_own_step(self._sockets) and self._sockets.files.get(self._number) is self._file
+
+    def _become(self, buffer: Buffer) -> None:
+        assert self._file is not None, "the caller has read `_buffer`"
+        self._file.buffer = buffer
+
+    def _note_addresses(self) -> None:
+        buffer = self._file and self._file.buffer
+        if isinstance(buffer, TcpConnection):
+            self.local, self.remote = buffer.local, buffer.remote
+        elif isinstance(buffer, Port | Mailbox):
+            self.local = self.local or buffer.address
+            self.type = socket.SOCK_DGRAM if isinstance(buffer, Mailbox) else socket.SOCK_STREAM
+
+    # --- waiting ------------------------------------------------------------------------------------------------------
+
+    def _wait(self, is_ready: Callable[[], Any], name: str, flags: int = 0) -> None:
+        """Wait until is_ready(). Raise what a real socket raises when its time is over."""
+        if flags & ~_FLAGS:
+            refuse(f"gives a socket the flags {flags:#x}, which are not modelled: leave them out while it is checked")
+        buffer, timeout = self._buffer, 0.0 if flags & socket.MSG_DONTWAIT else self.timeout
+        if timeout and isinstance(buffer, TcpConnection) and buffer.is_client:
+            is_in_time = self._wait_for_answer(is_ready, f"{name} to {buffer.peer}", timeout)
+        else:
+            is_in_time = wait(is_ready, timeout)
+        if not is_in_time:
+            raise TimeoutError("timed out") if timeout else os_error(errno.EAGAIN)
+        if self._file is None:  # another thread has closed it
+            raise os_error(errno.EBADF)
+
+    def is_readable(self) -> bool:
+        """Check whether `recv` or `accept` would return at once."""
+        return self._file is not None and self._file.buffer.can_receive()
+
+    def _wait_for_answer(self, is_ready: Callable[[], Any], name: str, timeout: float) -> bool:
+        deadline = deadline_in(self._sockets.node, timeout)
+        if deadline is None or is_ready():
+            return wait(is_ready)
+        call, waits = SocketWait(name, deadline, is_ready), self._sockets.calls.waits
+        waits.append(call)
+        try:
+            wait(call.is_over)
+        finally:
+            waits.remove(call)
+        return not call.has_failed
+
+    # --- addresses and connections ------------------------------------------------------------------------------------
+
+    def bind(self, address: Any) -> None:
+        """Take a port. Raise OSError if it is in use."""
+        (host, port), buffer = _checked_address(address), self._buffer
+        if self.local is not None:
+            raise os_error(errno.EINVAL)
+        if isinstance(buffer, Mailbox):
+            port = buffer.bind((host, port))[1]
+        else:
+            buffer = Port(self._sockets, host, port)
+            self._become(buffer)
+            port = buffer.address[1]
+        self.local = numeric_host(host), port
+
+    def listen(self, _backlog: int = 0) -> None:
+        """Accept connections from now on, however many."""
+        if type(self._buffer) is Buffer:
+            self.bind(("", 0))
+        port = self._buffer
+        if not isinstance(port, Port):
+            raise os_error(errno.EOPNOTSUPP if isinstance(port, Mailbox) else errno.EINVAL)
+        port.is_listening = True
+
+    def accept(self) -> tuple[BlockingSocket, Any]:
+        """Return the socket and the address of the next client."""
+        port = self._buffer
+        if isinstance(port, Port) and port.is_listening:
+            self._wait(port.can_receive, "accept")
+        if not isinstance(port, Port) or not port.accepted:
+            raise os_error(errno.EOPNOTSUPP if isinstance(port, Mailbox) else errno.EINVAL)
+        connection = port.accepted.pop(0)
+        number = OpenSocket(connection).add_to(self._sockets)
+        return BlockingSocket(self._sockets, self.family, self.type, self.proto, number), connection.remote
+
+    def connect(self, address: Any) -> None:
+        """Connect to a node. No answer can come while `make` runs, so there a refusal shows at the next call."""
+        address, buffer = _checked_address(address), self._buffer
+        if isinstance(buffer, Mailbox):
+            self.remote = buffer.remote = address
+            self.local = self.local or buffer.bind(None)
+            return
+        if isinstance(buffer, StreamBuffer) or (isinstance(buffer, Port) and buffer.is_listening):
+            self._connect_again(buffer)
+            return
+        self._sockets.peer_at(address)
+        buffer.release()
+        connection = self._sockets.connect(partial(TcpConnection, self._sockets), *address)
+        self._become(connection)
+        self._note_addresses()
+        current = need_scheduler().current
+        if self._sockets.node.memory.object is None and current is not None and current.thread is None:
+            connection.is_hasty = True
+        if self.timeout == 0:
+            raise os_error(errno.EINPROGRESS)
+        self._wait(connection.has_answer, "connect")
+        if connection.error == errno.ECONNREFUSED:
+            self._connect_again(connection)
+
+    def _connect_again(self, buffer: Buffer) -> NoReturn:
+        """Raise the error of a socket that has tried to connect. After a refusal, it can try again."""
+        if isinstance(buffer, TcpConnection) and buffer.error == errno.ECONNREFUSED:
+            self._become(Buffer())
+            self.local = self.remote = None
+            raise os_error(errno.ECONNREFUSED)
+        raise os_error(errno.EALREADY if isinstance(buffer, TcpConnection) and buffer.is_pending else errno.EISCONN)
+
+    def connect_ex(self, address: Any) -> int:
+        """Do what `connect` does, and return the number of its error, or 0."""
+        try:
+            self.connect(address)
+        except OSError as error:
+            return error.errno or errno.EAGAIN
+        return 0
+
+    def getsockname(self) -> Any:
+        """Return the local address."""
+        self._expect_open()
+        return "" if self.family == socket.AF_UNIX else super().getsockname()
+
+    def getpeername(self) -> Any:
+        """Return the remote address. Raise OSError if there is no connection."""
+        self._expect_open()
+        buffer = self._file and self._file.buffer
+        if isinstance(buffer, TcpConnection) and not buffer.is_connected:
+            raise os_error(errno.ENOTCONN)
+        return "" if self.family == socket.AF_UNIX else super().getpeername()
+
+    # --- data ---------------------------------------------------------------------------------------------------------
+
+    def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Any]:
+        """Return up to *size* bytes, and the sender if they are a datagram."""
+        buffer, peeks = self._buffer, bool(flags & socket.MSG_PEEK)
+        if size < 0:
+            raise ValueError("negative buffersize in recv")
+        if isinstance(buffer, Mailbox):
+            self._wait(buffer.can_receive, "recv", flags)
+            datagram = buffer.datagrams[0] if peeks else buffer.datagrams.pop(0)
+            return datagram.data[:size], datagram.source
+        if not isinstance(buffer, StreamBuffer):
+            raise os_error(errno.ENOTCONN)
+        if size > 1 and isinstance(buffer, TcpConnection) and not buffer.is_framed and not flags & socket.MSG_WAITALL:
+            self._sockets.node.gaps.add(SPLIT_GAP)
+        waits_for_all = flags & socket.MSG_WAITALL and self.timeout is None
+        self._wait(partial(_has_bytes, buffer, size if waits_for_all else min(size, 1)), "recv", flags)
+        return buffer.take(size, peeks=peeks), None
+
+    def recv(self, size: int, flags: int = 0) -> bytes:
+        """Return up to *size* bytes, or none at the end of the data."""
+        return self.recvfrom(size, flags)[0]
+
+    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        """Read into *buffer*, and return the number of bytes and the sender."""
+        data, sender = self.recvfrom(nbytes or memoryview(buffer).nbytes, flags)
+        memoryview(buffer).cast("B")[: len(data)] = data
+        return len(data), sender
+
+    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
+        """Read into *buffer*, and return the number of bytes."""
+        return self.recvfrom_into(buffer, nbytes, flags)[0]
+
+    def send(self, data: Any, flags: int = 0) -> int:
+        """Send all of *data*, and return its length. What one step writes arrives together."""
+        return self._send(_as_bytes(data), flags, None)
+
+    def sendall(self, data: Any, flags: int = 0) -> None:
+        """Send all of *data*."""
+        self._send(_as_bytes(data), flags, None)
+
+    def sendto(self, data: Any, *flags_and_address: Any) -> int:
+        """Send a datagram, and return its length."""
+        *flags, address = flags_and_address
+        return self._send(_as_bytes(data), sum(flags), _checked_address(address))
+
+    def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
+        """Send *buffers* as one piece."""
+        if ancdata:
+            refuse("sends ancillary data, which is not modelled: send plain bytes while it is checked")
+        return self._send(b"".join(buffers), flags, address and _checked_address(address))
+
+    def sendfile(self, file: Any, offset: int = 0, count: int | None = None) -> int:
+        """Send the contents of a file, and return their length."""
+        if offset:
+            file.seek(offset)
+        return self._send(file.read(-1 if count is None else count), 0, None)
+
+    def _send(self, data: bytes, flags: int, target: Any) -> int:
+        buffer = self._buffer
+        if flags & ~_FLAGS or (isinstance(buffer, TcpConnection) and buffer.is_pending):
+            self._wait(getattr(buffer, "has_answer", _always), "connect", flags)
+        if isinstance(buffer, Mailbox):
+            if len(data) > MAX_DATAGRAM or not (target or self.remote):
+                raise os_error(errno.EMSGSIZE if len(data) > MAX_DATAGRAM else errno.EDESTADDRREQ)
+            buffer.send(data, target or self.remote)
+            self._note_addresses()
+        elif isinstance(buffer, StreamBuffer):
+            buffer.put(data)
+            if len(data) > HIGH_WATER:
+                self._sockets.node.gaps.add(FLOW_GAP)
+        else:
+            raise os_error(errno.EPIPE)
+        if is_called_by_service():  # the answer can come before the sender's next line
+            wait(_always)
+        return len(data)
+
+    def makefile(self, mode: str = "r", buffering: int | None = None, **text: Any) -> Any:
+        """Return a file for the socket. Its buffers are those of `_pyio`, since a snapshot cannot read those in C."""
+        if not {*mode} <= {*"rwb"}:
+            raise ValueError(f"invalid mode {mode!r} (only r, w, b allowed)")
+        if buffering == 0 and "b" not in mode:
+            raise ValueError("unbuffered streams must be binary")
+        reads, writes = "r" in mode or "w" not in mode, "w" in mode
+        raw: Any = _SocketFile(self, "r" * reads + "w" * writes + "b")
+        self._io_refs += 1
+        if buffering == 0:
+            return raw
+        if reads and self._file is not None and isinstance(self._file.buffer, StreamBuffer):
+            self._file.buffer.is_framed = True
+        size = _pyio.DEFAULT_BUFFER_SIZE if buffering is None or buffering < 0 else buffering
+        if reads and writes:
+            file: Any = _pyio.BufferedRWPair(raw, raw, size)
+        else:
+            file = _pyio.BufferedReader(raw, size) if reads else _pyio.BufferedWriter(raw, size)
+        return file if "b" in mode else _pyio.TextIOWrapper(file, **text)
+
+    # --- options ------------------------------------------------------------------------------------------------------
+
+    def settimeout(self, timeout: float | None) -> None:
+        """Set the seconds that a call waits at most."""
+        if timeout is not None and timeout < 0:
+            raise ValueError("Timeout value out of range")
+        self._expect_open()
+        self.timeout = None if timeout is None else float(timeout)
+
+    def setsockopt(self, level: int, option: int, value: Any) -> None:
+        """Remember an option. Only `SO_LINGER` has an effect."""
+        self._expect_open()
+        if (level, option) in _KERNEL_TIMEOUTS:
+            refuse("sets SO_RCVTIMEO, which is not modelled: use settimeout()")
+        super().setsockopt(level, option, value)
+
+    def getsockopt(self, level: int, option: int, _length: int = 0) -> Any:
+        """Return an option as it was set, or the pending error."""
+        self._expect_open()
+        buffer = self._file and self._file.buffer
+        if (level, option) == (socket.SOL_SOCKET, socket.SO_ERROR) and isinstance(buffer, StreamBuffer):
+            return buffer.take_error()
+        return (
+            self.type if (level, option) == (socket.SOL_SOCKET, socket.SO_TYPE) else super().getsockopt(level, option)
+        )
+
+    def get_inheritable(self) -> bool:
+        """Return False."""
+        return False
+
+    def _refuse(self, *_given: Any, **_named: Any) -> NoReturn:
+        refuse("receives ancillary data, which is not modelled: use recv() or recvfrom() while it is checked")
+
+    recvmsg = recvmsg_into = _refuse
+
+    # --- the end ------------------------------------------------------------------------------------------------------
+
+    def fileno(self) -> int:
+        """Return a number that only `select`, `poll` and `selectors` know, or -1 if the socket is closed."""
+        return super().fileno() if self._file is None else self._number
+
+    def dup(self) -> BlockingSocket:
+        """Return another socket for the same connection."""
+        file = self._file
+        if file is None:
+            raise os_error(errno.EBADF)
+        twin = BlockingSocket(self._sockets, self.family, self.type, self.proto, file.add_to(self._sockets))
+        twin.timeout, twin.local = self.timeout, self.local
+        return twin
+
+    def detach(self) -> int:
+        """Close this object but not its connection, and return the number for `socket(fileno=...)`."""
+        number, self._file, self.is_closed = self.fileno(), None, True
+        return number
+
+    def shutdown(self, how: int) -> None:
+        """End the data from the peer, that to the peer, or both. A thread that waits for data gets none."""
+        if self.connection is not None:
+            super().shutdown(how)
+            return
+        buffer = self._buffer
+        if isinstance(buffer, Port) and buffer.is_listening:
+            buffer.stop()
+        elif not isinstance(buffer, StreamBuffer) or (isinstance(buffer, TcpConnection) and not buffer.is_connected):
+            raise os_error(errno.ENOTCONN)
+        else:
+            if how != socket.SHUT_WR:
+                buffer.has_ended = True
+            if how != socket.SHUT_RD:
+                buffer.shut()
+
+    def close(self) -> None:
+        """Close the socket, once the files of `makefile` are closed too."""
+        super().close()
+        if not self._io_refs:
+            self._release()
+
+    def _decref_socketios(self) -> None:
+        self._io_refs -= 1
+        if self.is_closed:
+            self.close()
+
+    def _release(self) -> None:
+        if self._file is not None and self._is_current():
+            file, self._file = self._sockets.files.pop(self._number), None
+            if file not in self._sockets.files.values():
+                file.buffer.release(resets=self.options.get((socket.SOL_SOCKET, socket.SO_LINGER)) == _RESETS)
+
+    def hand_over(self) -> None:
+        """Leave the socket to an event loop, which takes its port anew."""
+        if self._file is not None and isinstance(self._file.buffer, StreamBuffer):
+            refuse(
+                "hands a connected blocking socket to an event loop, which is not modelled: let the loop connect or "
+                "accept, or wake it with call_soon_threadsafe"
+            )
+        self._release()
+
+
+read_only_attributes(BlockingSocket, "contents")
+
+
+def new_socket(sockets: Sockets, family: int, type: int, proto: int, number: int | None) -> BlockingSocket:
+    """Do what `socket.socket` does. Refuse all but TCP and UDP."""
+    if number is not None and number not in sockets.files:
+        refuse(f"makes a socket of the real file number {number}: open the socket in make=")
+    kind = socket.SOCK_STREAM if type == -1 else type & 0xF
+    if family not in (-1, socket.AF_INET, socket.AF_INET6) or kind not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+        refuse("opens a Unix socket or a raw one, which is not modelled: use TCP or UDP while it is checked")
+    made = BlockingSocket(sockets, family, type, proto, number)
+    if type != -1 and type & getattr(socket, "SOCK_NONBLOCK", 0):
+        made.timeout = 0.0
+    return made
+
+
+def socket_pair(sockets: Sockets, type: int) -> tuple[BlockingSocket, BlockingSocket]:
+    """Do what `socket.socketpair` does, for streams."""
+    if type & 0xF != socket.SOCK_STREAM:
+        refuse("opens a pair of datagram sockets, which is not modelled: use SOCK_STREAM, or a queue")
+    one, other = PairEnd(), PairEnd()
+    one.other, other.other = other, one
+    first, second = (OpenSocket(end).add_to(sockets) for end in (one, other))
+    return BlockingSocket(sockets, socket.AF_UNIX, type, 0, first), BlockingSocket(
+        sockets, socket.AF_UNIX, type, 0, second
+    )

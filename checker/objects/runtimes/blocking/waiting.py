@@ -1,0 +1,32 @@
+"""The way in which sockets and gRPC let the running thread wait."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
+from checker.objects.world.guard import refuse
+from checker.objects.world.network.sockets import Sockets
+from checker.objects.world.refusals import NEEDS_THREADS
+
+
+def need_scheduler() -> Scheduler:
+    """Return the scheduler of the running node. Without one, the nodes are made again, or the step is refused."""
+    scheduler = running_scheduler()
+    if scheduler is None:
+        RUNNING.node.need_threads()
+        refuse(NEEDS_THREADS)
+    return scheduler
+
+
+def wait(is_ready: Callable[[], Any], timeout_s: float | None = None) -> bool:
+    """Wait until is_ready(). Return False if a timer has ended the wait after *timeout_s* seconds."""
+    scheduler = need_scheduler()
+    return scheduler.wait(is_ready, scheduler.deadline_in(timeout_s))
+
+
+def is_in_own_step(sockets: Sockets) -> bool:
+    """Check whether the process that has *sockets* runs now. A finalizer can be called at any time."""
+    return RUNNING.is_here and RUNNING.node.memory.sockets is sockets

@@ -1,0 +1,237 @@
+"""Blocking sockets in a search: what can come late or break, and what is refused."""
+
+import asyncio
+import http.client
+import os
+import select
+import socket
+import socketserver
+import ssl
+import threading
+import time
+
+import pytest
+import requests
+
+from checker import Bounds, ObjectSystem, check
+from checker.errors import UsageError
+
+SERVER = "server", 7000
+
+
+class Counter(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:
+            self.server.got.append(line)
+            self.wfile.write(b"%d\n" % (len(self.server.got) // len(line.strip())))
+
+
+class Server(socketserver.ThreadingTCPServer):
+    def __init__(self):
+        super().__init__(("", SERVER[1]), Counter)
+        self.got = []
+        threading.Thread(target=self.serve_forever).start()
+
+
+class AioServer:
+    async def start(self):
+        self.got, self.server = [], await asyncio.start_server(self.count, "0.0.0.0", SERVER[1])
+        return self
+
+    async def count(self, reader, writer):
+        async for line in reader:
+            self.got.append(line)
+            writer.write(b"%d\n" % len(self.got))
+
+
+class Client:
+    def __init__(self, act):
+        self.act, self.seen = act, []
+
+    def call(self):
+        try:
+            self.seen.append(self.act())
+        except OSError as error:
+            self.seen.append(type(error).__name__)
+
+
+def ask(timeout=None, line=b"x\n"):
+    with socket.create_connection(SERVER, timeout) as sock:
+        sock.sendall(line)
+        return sock.recv(100)
+
+
+def system_of(act, server=Server, **named):
+    def make(name, _node):
+        return Client(act) if name == "client" else server()
+
+    return ObjectSystem(["client", "server"], make, events={"call": Client.call}, **named)
+
+
+def endings(system, **bounds):
+    """Return what the client can have seen, each with what the server has got by then."""
+    found = set()
+
+    def note(nodes):
+        found.update((seen, tuple(nodes["server"].got)) for seen in nodes["client"].seen)
+
+    report = check(system, properties=[note], bounds=Bounds({"call": 1, **bounds}), network="tcp")
+    assert report.verdict == "pass", str(report)
+    return found
+
+
+@pytest.mark.parametrize("server", [Server, lambda: AioServer().start()], ids=["threads", "asyncio"])
+def test_a_timeout_passes_before_or_after_the_server_has_the_request(server):
+    found = endings(system_of(lambda: ask(timeout=1), server))
+
+    assert found == {(b"1\n", (b"x\n",)), ("TimeoutError", ()), ("TimeoutError", (b"x\n",))}
+
+
+def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
+    def ask_while_time_passes():
+        start = time.monotonic()
+        threading.Timer(10, list).start()
+        return ask(timeout=1) and time.monotonic() - start
+
+    assert (10, (b"x\n",)) in endings(system_of(ask_while_time_passes))
+
+
+@pytest.mark.parametrize("fault", ["disconnects", "restarts"])
+def test_a_connection_breaks(fault):
+    seen = {seen for seen, _ in endings(system_of(ask), **{fault: 1})}
+
+    assert seen == {b"1\n", "ConnectionRefusedError", "ConnectionResetError"}
+
+
+def test_make_can_connect_and_send():
+    def make(name, _node):
+        if name == "server":
+            return Server()
+        sock = socket.create_connection(SERVER)
+        sock.sendall(b"x\n")
+        return Client(lambda: sock.recv(100))
+
+    assert endings(ObjectSystem(["client", "server"], make, events={"call": Client.call})) == {(b"1\n", (b"x\n",))}
+
+
+def test_two_writes_can_arrive_together():
+    class Reader:
+        def __init__(self):
+            self.got, self.listener = [], socket.create_server(("", SERVER[1]))
+            threading.Thread(target=self.read).start()
+
+        def read(self):
+            sock = self.listener.accept()[0]
+            while data := sock.recv(100):
+                self.got.append(data)
+
+    def write_twice():
+        with socket.create_connection(SERVER) as sock:
+            sock.send(b"a")
+            time.sleep(1)
+            sock.send(b"b")
+
+    assert {got for _, got in endings(system_of(write_twice, Reader))} >= {(b"a", b"b"), (b"ab",)}
+
+
+def test_a_late_datagram_does_not_reach_the_next_socket():
+    class Echo(socketserver.UDPServer):
+        got = ()
+
+        def __init__(self):
+            super().__init__(("", SERVER[1]), None)
+            threading.Thread(target=self.serve_forever).start()
+
+        def finish_request(self, request, address):
+            self.socket.sendto(request[0], address)
+
+    def ask_twice():
+        for question in (b"first", b"second"):
+            with socket.socket(type=socket.SOCK_DGRAM) as sock:
+                sock.sendto(question, SERVER)
+                if select.select([sock], [], [], 1)[0]:
+                    return question, sock.recv(100)
+        return None
+
+    seen = {seen for seen, _ in endings(system_of(ask_twice, Echo))}
+
+    assert seen == {(b"first", b"first"), (b"second", b"second"), None}
+
+
+def test_an_idle_server_has_no_timer():
+    report = check(system_of(ask, timer_budget="timeouts"), bounds=Bounds({"call": 1, "timeouts": 1}), network="tcp")
+
+    assert "timer" not in report.happened
+
+
+def test_the_report_names_a_handler_that_raises():
+    system = system_of(lambda: ask(line=b"\n"))
+
+    report = check(system, properties=[lambda nodes: True], bounds=Bounds({"call": 1}), network="tcp")
+
+    assert "a handler of Server raised ZeroDivisionError" in str(report)
+
+
+def test_streams_need_a_network_that_keeps_their_order():
+    with pytest.raises(UsageError, match="use the network 'tcp'"):
+        check(system_of(ask), bounds=Bounds({"call": 1}), network="unordered")
+
+
+def test_a_node_ignores_the_proxy_of_the_real_machine(monkeypatch):
+    monkeypatch.setenv("http_proxy", "http://proxy:3128")
+
+    def get():
+        return requests.get("http://server:7001")
+
+    assert endings(system_of(get)) == {("ConnectionError", ())}
+
+
+def test_blocking_calls_choose_the_runtime_although_no_thread_is_started():
+    def get():
+        connection = http.client.HTTPConnection("server", 7001)
+        connection.request("GET", "/")
+
+    def make(name, _node):
+        return Client(get) if name == "client" else AioServer().start()
+
+    system = ObjectSystem(["client", "server"], make, events={"call": Client.call})
+
+    assert endings(system) == {("ConnectionRefusedError", ())}
+
+
+class OwnSocket(socket.socket):
+    pass
+
+
+@pytest.mark.filterwarnings("ignore:System time is way off")
+@pytest.mark.parametrize(
+    ("act", "reason"),
+    [
+        (lambda: ssl.create_default_context().wrap_socket(socket.socket()), "use plain connections"),
+        (lambda: requests.get("https://server:7000"), "use plain connections"),
+        (lambda: socket.socket(socket.AF_UNIX), "use TCP or UDP"),
+        (lambda: OwnSocket(), "let it hold a socket"),
+        (lambda: socket.socket(fileno=1), "open the socket in make="),
+        (lambda: select.select([0], [], []), "wait for sockets only"),
+        (lambda: socket.create_connection(("elsewhere", 80)), "use the name of a node as host"),
+        (lambda: socket.socket(type=socket.SOCK_DGRAM).sendto(b"", ("elsewhere", 9)), "use the name of a node as host"),
+        (lambda: socket.socketpair()[0].recv(1, socket.MSG_OOB), "leave them out"),
+    ],
+)
+def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):
+    report = check(system_of(act), bounds=Bounds({"call": 1}), network="tcp")
+
+    assert reason in report.violations[0].reason
+
+
+@pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="it counts the open files of the process")  # noqa: PTH112
+def test_a_node_opens_no_real_socket():
+    def hold():
+        return socket.socketpair(), socket.socket(), select.epoll(), socket.create_server(("", 0))
+
+    nodes = ObjectSystem(["it"], lambda *_: hold()).live()
+    before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208
+    nodes.begin(0)
+
+    assert len(os.listdir("/proc/self/fd")) == before  # noqa: PTH208
+    nodes.close()
