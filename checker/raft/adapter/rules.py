@@ -226,11 +226,14 @@ def _leader_commit(move: ServerStep) -> Reason:
 
 
 def _applying(move: ServerStep) -> Reason:
-    """A restarted server may keep what it has applied, and learn its commit index again."""
+    """A restarted server may keep what it has applied, and learn its commit index again. A snapshot from the leader is
+    committed, and figure 13 leaves the commit index as it is.
+    """
     before, after = move.before, move.after
     if after.applied is None or before.applied is None or is_crash(move.event):
         return None
-    if after.applied > max(after.commit, before.commit, before.applied):
+    installs = move.received.type == SNAPSHOT and after.log.base_index > before.log.base_index
+    if after.applied > max(after.commit, before.commit, before.applied) and not installs:
         return f"applied index {after.applied}, although it has committed only {after.commit} (§5.3)"
     return (
         f"went back from applied index {before.applied} to {after.applied} (§5.3)"
