@@ -109,3 +109,45 @@ def test_raftos_never_leads_alone(raftos_server):
     do(state.to_candidate)
 
     assert type(state.state).__name__ == "Candidate"
+
+
+def test_raftos_counts_a_vote_of_an_earlier_term(raftos_server):
+    state, do, _ = raftos_server()
+    do(state.to_candidate), do(state.to_candidate)
+
+    do("request_vote_response", term=1, vote_granted=True)
+
+    assert (type(state.state).__name__, state.storage.term) == ("Leader", 2)
+
+
+def leader_of_term_2(raftos_server, *terms):
+    """Return a leader whose log has entries of *terms*."""
+    state, do, sent = raftos_server()
+    for term in terms:
+        state.log.write(term, {"x": term})
+    do(state.to_candidate), do(state.to_candidate), do("request_vote_response", term=2, vote_granted=True)
+    return state, do, sent
+
+
+def test_raftos_counts_an_acknowledgement_of_an_earlier_term(raftos_server):
+    state, do, _ = leader_of_term_2(raftos_server, 2)
+
+    do("append_entries_response", term=1, success=True, last_log_index=1, request_id=1)
+
+    assert state.log.commit_index == 1
+
+
+def test_raftos_commits_nothing_behind_an_open_entry_of_an_earlier_term(raftos_server):
+    state, do, _ = leader_of_term_2(raftos_server, 1, 2)
+
+    do("append_entries_response", term=2, success=True, last_log_index=2, request_id=1)
+
+    assert (state.log.match_index["peer0:0"], state.log.commit_index) == (2, 0)
+
+
+def test_raftos_sends_entries_in_the_term_that_has_deposed_it(raftos_server):
+    state, do, sent = leader_of_term_2(raftos_server, 2)
+
+    do("append_entries_response", term=3, success=False, request_id=1), do(lambda: None)
+
+    assert (type(state.state).__name__, sent[-1]["type"], sent[-1]["term"]) == ("Follower", "append_entries", 3)
