@@ -81,6 +81,7 @@ def chosen_outcome(run: AnyRun, name: str, event: Event, choice: str | None) -> 
     if choice is not None:
         return choice
     outcomes = run.cluster.outcomes_to_choose(name, event)
-    if len(outcomes) > 1 and all(outcome.step.choice for outcome in outcomes):
+    takes_first = getattr(event, "kind", None) == "fail_call"  # as in a program that offers only its oldest call
+    if len(outcomes) > 1 and not takes_first and all(outcome.step.choice for outcome in outcomes):
         raise ActionError(f"this has {len(outcomes)} outcomes at {name}: {choices_of(outcomes)}")
     return "" if len(outcomes) > 1 else None

@@ -1,0 +1,29 @@
+"""The cache on Flask keeps an old price if a write passes between the store's answer and the lock."""
+
+import inspect
+
+import pytest
+
+from checker.model.system import Deliver
+from examples import flask_cache
+from tests.differential.network.runs import Run
+
+
+@pytest.mark.parametrize(
+    ("cache", "reason"), [(flask_cache.Cache, "the cache has an old price of tea"), (flask_cache.MendedCache, None)]
+)
+def test_a_write_passes_while_the_reader_is_held_behind_its_request(cache, reason):
+    lines, first = inspect.getsourcelines(cache.look_up)
+    line = first + next(place for place, text in enumerate(lines) if "requests.get" in text)
+    hold = f"thread 0 in {cache.__name__}.look_up is held at flask_cache.py:{line}"
+
+    with Run(flask_cache.system_of(cache)) as run:
+        run.take("cache", "read")
+        for _ in ("connect", "accept", "request"):
+            run.deliver()
+        run.take("cache", Deliver("store", run.flight.popleft()[1].message), hold)
+        run.take("store", "write")
+        run.settle()
+
+        assert run.read("store", lambda store: store.confirmed["tea"]) == 2
+        assert flask_cache.no_stale_copy(run.states) == reason
