@@ -18,7 +18,7 @@ from attrs import evolve, frozen
 
 from checker.errors import CheckerError
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
-from checker.objects.ground.choices import NodeEvent, without_options
+from checker.objects.ground.choices import Chosen, NodeEvent, without_options
 from checker.objects.ground.redirects import outside
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
@@ -28,6 +28,7 @@ from checker.objects.runtimes.base import Action, Runtime
 from checker.objects.runtimes.plain import PlainRuntime
 from checker.objects.steps.control import Control
 from checker.objects.steps.methods import handler_for
+from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.world import disk
 from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.addresses import AddressBook
@@ -342,6 +343,9 @@ class NodeDriver:
         FIXED.begin_step()
         self.control.variables.forget_reading()
         event = without_options(chosen)
+        if type(event) is TimedEvent:
+            plain = evolve(chosen, event=Local(event.kind)) if isinstance(chosen, Chosen) else Local(event.kind)
+            return event.happen(node, partial(self.handle, node, plain, unpack))
         if type(event) is Local and event.kind in self.crashes:
             self._crash(node)
             node.choices.begin(chosen)

@@ -1,13 +1,23 @@
-"""Lets a part of an election timeout pass at a follower, to see that a heartbeat restarts its timer."""
+"""Lets a part of an election timeout pass at a follower, to see that a heartbeat restarts its timer.
+
+A *tick* is a short time. A Raft that counts has an event for it. For an `ObjectSystem` that reads its clock or waits
+for timers, a tick is a fraction of the time that a follower takes to stand:
+
+* If the next timer is due within the tick, it fires.
+* If the event sleeps for a fixed time and then looks at the clock, the clock is set back by the excess first.
+* Otherwise the event would wait for its deadline, so only the clock moves.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import Any, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.model.system import ActorId, Event, Local, State, Step, Steps, as_steps
+from checker.objects.steps.timed_event import TimedEvent
+from checker.objects.system import ObjectSystem
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
 from checker.raft.adapter.views import AdaptedServer
@@ -15,18 +25,37 @@ from checker.raft.view import FOLLOWER
 
 PASS_TIME: Final = "pass time"  # an event of scenarios only
 LEAST_TICKS_TO_STAND: Final = 3  # one event may end a lease, and the next one be the whole timeout
+_FRACTIONS: Final = tuple(4**-power for power in range(1, 8))  # an event may sleep much longer than it needs to
+_PRECISION_S: Final = 1e-5
 
 
 @frozen
 class Ticker:
-    """The system of *stepper*, in which each event is a tick: the event *kind*."""
+    """The system of *stepper*, in which each event is a tick: the event *kind*, or *length_s* seconds of it."""
 
     stepper: Stepper
     kind: str
+    length_s: float | None = None
 
     def step(self, actor: ActorId, state: State, _event: Event) -> Step | None:
         """Return the next tick of *actor*."""
-        return next(iter(as_steps(self.stepper.system.step(actor, state, Local(self.kind)))), None)
+        if self.length_s is None:
+            return next(iter(as_steps(self.stepper.system.step(actor, state, Local(self.kind)))), None)
+        step, taken_s = self.timed(actor, state, self.kind)
+        if step is None or taken_s <= self.length_s:
+            return step
+        if self.kind != "timer":
+            step, again_s = self.timed(actor, state, self.kind, self.length_s - taken_s)
+            if abs(again_s - taken_s) < _PRECISION_S:
+                return step
+        return self.timed(actor, state, "", self.length_s)[0]
+
+    def timed(self, actor: ActorId, state: State, kind: str, shift_s: float = 0.0) -> tuple[Step | None, float]:
+        """Return the step of a `TimedEvent`, and the seconds that it has taken."""
+        for step in as_steps(self.stepper.system.step(actor, state, TimedEvent(kind, shift_s=round(shift_s, 6)))):
+            taken_s: Any = step.outputs[-1]
+            return evolve(step, outputs=step.outputs[:-1]), taken_s
+        return None, 0.0
 
     def until_election(self, name: str, server: AdaptedServer) -> Iterator[tuple[int, Step, Step]]:
         """Yield the number of ticks after which *server* stands, all of them but the last as one step, and the last."""
@@ -47,16 +76,33 @@ def find_ticker(stepper: Stepper) -> Ticker | None:
     servers, (leader, name) = {one: stepper.initial(one) for one in stepper.names}, stepper.names[:2]
     stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("timeout")))
     stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("heartbeat")))
-    for ticker in _tickers(stepper):
+    for ticker in _tickers(stepper, name, servers[name]):
         ticks = next((ticks for ticks, _, _ in ticker.until_election(name, servers[name])), 0)
         if ticks >= LEAST_TICKS_TO_STAND:
             return ticker
     return None
 
 
-def _tickers(stepper: Stepper) -> Iterator[Ticker]:
+def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Ticker]:
     own = Ticker(stepper, stepper.events["timeout"])
     if own.kind != "tick" and any(kind.name == "tick" and not kind.numbered for kind in stepper.system.local_kinds):
         yield Ticker(stepper, "tick")
-    if own.kind == stepper.timer or own.kind not in ("timeout", "election_timeout"):  # else it is a whole timeout
+    timeout_s = (
+        _time_to_stand(own, stepper.actor_of(name), server.state) if isinstance(stepper.system, ObjectSystem) else 0
+    )
+    if timeout_s:
+        yield from (evolve(own, length_s=timeout_s * fraction) for fraction in _FRACTIONS)
+    elif own.kind == stepper.timer or own.kind not in ("timeout", "election_timeout"):  # else it is a whole timeout
         yield own
+
+
+def _time_to_stand(ticker: Ticker, actor: ActorId, state: State) -> float:
+    """Return the seconds that pass until a server in *state* stands, or 0."""
+    total_s = 0.0
+    for _ in range(MOST_TICKS):
+        step, taken_s = ticker.timed(actor, state, ticker.kind)
+        total_s += taken_s
+        if step is None or ticker.stepper.campaigns(state, step):
+            return 0.0 if step is None else total_s
+        state = step.state
+    return 0.0

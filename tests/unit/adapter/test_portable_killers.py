@@ -16,7 +16,7 @@ from raftframe.states.follower import FollowerState
 from raftframe.states.leader import LeaderState
 from raftframe.states.pre_candidate import PreCandidateState
 from scenarios.adapted.portable import FOLDER
-from tests.unit.adapter import unusual_rafts
+from tests.unit.adapter import timed_rafts, unusual_rafts
 from tests.unit.adapter.test_portable_suite import run  # noqa: F401  # a fixture
 
 
@@ -128,6 +128,17 @@ def test_a_follower_that_never_restarts_its_timer_fails(result_of):
     name = "elections/heartbeat_restarts_the_timer"
 
     correct, wrong = (result_of(raft, name) for raft in (small_raft.raft, unusual_rafts.adapt(KeepsItsTimerRunning)))
+
+    assert (correct.verdict, wrong.verdict) == ("pass", "fail")
+    assert "the election timer of s2 has run out" in repr(wrong.failures[0].diagnostic)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("style", timed_rafts.STYLES)
+def test_a_follower_that_never_restarts_its_timer_fails_with_any_kind_of_timer(result_of, style):
+    rafts = (timed_rafts.adapt(style, restarts=restarts) for restarts in (True, False))
+
+    correct, wrong = (result_of(raft, "elections/heartbeat_restarts_the_timer") for raft in rafts)
 
     assert (correct.verdict, wrong.verdict) == ("pass", "fail")
     assert "the election timer of s2 has run out" in repr(wrong.failures[0].diagnostic)
