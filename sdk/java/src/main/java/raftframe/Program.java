@@ -12,6 +12,7 @@ import java.util.logging.Handler;
 import java.util.logging.Level;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
+import java.util.stream.Stream;
 
 /** Describes a system of nodes, and serves it to raftframe. */
 public final class Program {
@@ -91,8 +92,10 @@ public final class Program {
     /**
      * Fails a service that catches an exception and logs it as {@code SEVERE} with {@code java.util.logging}. The
      * library slf4j-jdk14 sends the errors of SLF4J there. Other records are printed only by {@code raftframe replay}.
+     *
+     * @param harmless an exception whose message has one of these texts fails nothing
      */
-    public Program failOnLoggedExceptions() {
+    public Program failOnLoggedExceptions(String... harmless) {
         Logger root = Logger.getLogger("");
         if (System.getenv("RAFTFRAME_REPLAY") == null) {
             root.setLevel(Level.SEVERE);
@@ -101,8 +104,12 @@ public final class Program {
             @Override
             public void publish(LogRecord logged) {
                 Host host = Host.current;
-                if (host != null && logged.getThrown() != null && logged.getLevel() == Level.SEVERE) {
-                    host.fail(logged.getThrown());
+                Throwable thrown = logged.getThrown();
+                if (host != null
+                        && thrown != null
+                        && logged.getLevel() == Level.SEVERE
+                        && Stream.of(harmless).noneMatch(String.valueOf(thrown.getMessage())::contains)) {
+                    host.fail(thrown);
                 }
             }
 

@@ -71,11 +71,12 @@ class FailuresTest {
 
     @Test
     void aLoggedExceptionIsReported() {
-        new Program().failOnLoggedExceptions();
+        new Program().failOnLoggedExceptions("harmless");
 
         JsonNode answer = answer(host -> Logger.getLogger("any").log(Level.SEVERE, "", new Exception("logged")));
 
         assertEquals("java.lang.Exception: logged", answer.path("error").asText());
+        assertEquals("", outputs(answer(host -> Logger.getLogger("any").log(Level.SEVERE, "", new Error("harmless")))));
         assertEquals("", outputs(answer(host -> Logger.getLogger("any").severe("without an exception"))));
     }
 
