@@ -70,7 +70,10 @@ def _build(folder: Path, fields: Path | None) -> Solution:
             raise UsageError(
                 f"the solution in {folder} cannot be read:\n{mistakes}{describe_structs(result['structs'])}"
             )
-        program = build_program(module, "-mod=mod")
+        try:
+            program = build_program(module, "-mod=mod")
+        except UsageError as error:  # its lines are those of the originals already
+            raise UsageError(re.sub(r"# solution\S*\n", "", str(error).replace(str(module), str(folder)))) from None
     command = ("sh", "-c", _START, program, work)
     return Solution(command, tuple(result["lines"]), result["structs"], tuple(result["features"] or ()))
 

@@ -159,7 +159,7 @@ def test_a_bug_of_snapshots_or_of_applying_is_found(right, wrong, reason, soluti
 
 def test_lines_name_unusual_fields(solution, failures):
     pairs = ("commitIndex", "safe"), ("Leader\n", "Boss\n"), ("== Leader", "== Boss"), ("Success", "Fine")
-    lines = "# mine\ncommit = rf.safe\nleader = rf.state == Boss\nsuccess = reply.Fine\n"
+    lines = "# mine\ncommit = rf.safe\nleader = rf.state == Boss\ncandidate = false\nsuccess = reply.Fine\n"
 
     assert failures(solution(*pairs, lines=lines)) == ""
 
@@ -195,6 +195,13 @@ def test_the_compiler_names_the_line_of_the_original(solution, tmp_path):
 
     with pytest.raises(UsageError, match=rf"raft1/raft.go:{line}:\d+: undefined: bytes.Bufer"):
         solution(("bytes.Buffer", "bytes.Bufer"))
+
+
+def test_a_handler_is_known_by_its_arguments_and_make_may_take_options(solution):
+    renamed = ("AppendEntries", "Sync"), ("Copy               Stored", "Copy Stored; Entries []Entry")
+    sent = ("*d, rf.snapshot}", "*d, nil, rf.snapshot}")
+
+    solution(*renamed, sent, ("ApplyMsg) raftapi.Raft", "ApplyMsg, _ ...int) raftapi.Raft")).validate()
 
 
 def test_an_empty_method_snapshot_means_no_snapshots(solution, tmp_path):

@@ -29,9 +29,7 @@ func (s *server) call(peer, method string, args, reply any) bool {
 	request := encode(args)
 	decoded, emptyReply := s.solution.decode(method, request)
 	call := s.solution.read(method, decoded, emptyReply)
-	if call.Type == "RequestVote" || call.Type == "PreVote" {
-		s.campaigns++
-	}
+	s.note(call, true)
 	var response []byte
 	if s.Call(peer, method, goroutines.Described{Value: request, Fields: s.requestFields(call)}, &response) != nil {
 		return false
@@ -43,6 +41,19 @@ func (s *server) call(peer, method string, args, reply any) bool {
 		s.noteVote(peer, *call.Term, s.solution.read(method, decoded, reflect.ValueOf(reply)).Grant)
 	}
 	return true
+}
+
+func (s *server) note(call Call, isOwn bool) {
+	if isOwn && (call.Type == "RequestVote" || call.Type == "PreVote") {
+		s.campaigns++
+	}
+	switch {
+	case call.Term == nil:
+	case call.Type == "RequestVote" && isOwn:
+		s.askedTerm = max(s.askedTerm, *call.Term)
+	case call.Type == "AppendEntries" || call.Type == "InstallSnapshot":
+		s.ledTerm = max(s.ledTerm, *call.Term)
+	}
 }
 
 func (s *server) noteVote(peer string, term int, isGranted bool) {
@@ -62,6 +73,7 @@ func (s *server) Serve(_, method string, encoded json.RawMessage) (any, error) {
 	}
 	args, reply := s.solution.decode(method, request)
 	before := s.solution.read(method, args, reply) // the handler may change its arguments
+	s.note(before, false)
 	handler := reflect.ValueOf(s.raft).MethodByName(method)
 	if handler.Type().In(0).Kind() == reflect.Pointer {
 		handler.Call([]reflect.Value{args, reply})

@@ -33,6 +33,8 @@ type Solution struct {
 	Raft any
 	// View reads a server.
 	View func(raft any) View
+	// HasNoCandidates says that no field tells a candidate from a follower. Its calls then do.
+	HasNoCandidates bool
 	// Snapshot returns the index and the term of the last entry in the snapshot. It is nil without snapshots.
 	Snapshot func(raft any) (index, term int)
 	// Handlers reads the calls of each method. It gets pointers to the arguments and to the reply.
@@ -75,7 +77,8 @@ type server struct {
 		Patience      int `json:"patience"`       // the timer events after which a call fails
 		SnapshotEvery int `json:"snapshot_every"` // commands; with 0, only the event compact takes a snapshot
 	}
-	campaigns int // its requests for votes
+	campaigns          int // its requests for votes
+	askedTerm, ledTerm int // the last terms in which it has asked for votes, and has seen a leader's call
 	// Settle waits only once for each election and each commit index.
 	votes                      map[int]map[string]bool // the peers that have granted theirs, by term
 	awaitedTerm, awaitedCommit int
@@ -128,7 +131,13 @@ func start(solution *Solution, node *goroutines.Node) *server {
 	return s
 }
 
-func (s *server) view() View { return s.solution.View(s.raft) }
+func (s *server) view() View {
+	view := s.solution.View(s.raft)
+	if s.solution.HasNoCandidates {
+		view.IsCandidate = !view.IsLeader && view.Term == s.askedTerm && view.Term > s.ledTerm
+	}
+	return view
+}
 
 // Handle reacts to an event. It returns false if the event is impossible now.
 func (s *server) Handle(event raftframe.Event) bool {

@@ -4,13 +4,16 @@ import (
 	"encoding/json"
 	"fmt"
 	"raftframe/goroutines"
-	"raftframe/lab/internal/switches"
 	"reflect"
+	"runtime"
 	"slices"
 )
 
 // firstCommand is the value of command 0. Some solutions take 0 for a no-op.
 const firstCommand = 100
+
+// scheduler is a part of the overlay of package goroutines, which every program of the lab is built with.
+var scheduler, _ = any(new(runtime.Frames)).(interface{ WithoutSwitches(func()) })
 
 // service is what the course's tests put above a Raft. One goroutine reads applyCh and takes the snapshots. A message
 // that breaks the contract of applyCh is a panic, and so a finding.
@@ -49,7 +52,7 @@ func (s *service) run(applied reflect.Value) {
 		var chosen int
 		var message reflect.Value
 		var isOpen bool
-		switches.Without(func() { chosen, message, isOpen = reflect.Select(cases) })
+		scheduler.WithoutSwitches(func() { chosen, message, isOpen = reflect.Select(cases) })
 		switch {
 		case !isOpen:
 			return

@@ -1,44 +1,22 @@
-// Package labgob stands in for the course's package of this name, and for encoding/gob in a solution.
-//
-// Package gob numbers a type and locks a new mutex when a process first uses that type. Neither may change a run: so
-// [Number] fixes the numbers, and no other goroutine comes inside a call of gob.
+// Package labgob stands in for the course's package of this name. It is encoding/gob, without the course's warnings.
 package labgob
 
 import (
 	"encoding/gob"
 	"io"
-	"raftframe/lab/internal/switches"
 )
 
-// Encoder writes values.
-type Encoder struct{ inner *gob.Encoder }
+// LabEncoder writes values.
+type LabEncoder = gob.Encoder
 
-// Decoder reads values.
-type Decoder struct{ inner *gob.Decoder }
-
-// The course's names.
-type (
-	LabEncoder = Encoder
-	LabDecoder = Decoder
-)
+// LabDecoder reads values.
+type LabDecoder = gob.Decoder
 
 // NewEncoder returns an encoder that writes to w.
-func NewEncoder(w io.Writer) *Encoder { return &Encoder{gob.NewEncoder(w)} }
+func NewEncoder(w io.Writer) *LabEncoder { return gob.NewEncoder(w) }
 
 // NewDecoder returns a decoder that reads from r.
-func NewDecoder(r io.Reader) *Decoder { return &Decoder{gob.NewDecoder(r)} }
-
-// Encode writes a value.
-func (e *Encoder) Encode(value any) (err error) {
-	switches.Without(func() { err = e.inner.Encode(value) })
-	return err
-}
-
-// Decode reads the next value into the one that pointer points to.
-func (d *Decoder) Decode(pointer any) (err error) {
-	switches.Without(func() { err = d.inner.Decode(pointer) })
-	return err
-}
+func NewDecoder(r io.Reader) *LabDecoder { return gob.NewDecoder(r) }
 
 // Register lets an interface hold values of this type.
 func Register(value any) {
@@ -52,7 +30,8 @@ func RegisterName(name string, value any) {
 	Number(value)
 }
 
-// Number gives the type of the value its number now, which is in the bytes of each message with that type.
+// Number gives the type of the value its number now. Package gob numbers types at their first use in a process, and
+// the bytes of a message must not depend on what other runs have sent before.
 func Number(value any) {
 	defer func() { _ = recover() }() // gob panics on a nil pointer, and a real call reports every error
 	_ = NewEncoder(io.Discard).Encode(value)

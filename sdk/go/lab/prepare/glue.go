@@ -45,6 +45,7 @@ func (r *reading) glue() (string, error) {
 		c.WriteString("type Persister = raftframe_tester.Persister\n")
 	}
 	c.WriteString("func RaftframeSolution() (s_ raftframe_lab.Solution) {\ns_.Make, s_.Raft = Make, (*Raft)(nil)\n")
+	fmt.Fprintf(c, "s_.HasNoCandidates = %t\n", r.given["candidate"].expression == "false")
 	log, entry := r.view(c)
 	if r.takesSnapshots() {
 		r.snapshot(c, log, entry)
@@ -118,6 +119,9 @@ func kindOf(method *types.Func) string {
 			return known.kind
 		}
 	}
+	if usualField(variable{"args", args}, slice, `(log)?entr(ie|y)s|logs?`) != "" {
+		return "AppendEntries"
+	}
 	return method.Name()
 }
 
@@ -156,7 +160,7 @@ func (r *reading) handler(c *code, method *types.Func, entry variable) {
 	fmt.Fprintf(c, "args, reply := args_.(%s), reply_.(%s)\n", c.typeName(args.of), c.typeName(reply.of))
 	fmt.Fprintf(c, "_, _, c_.Type = args, reply, %q\n", kind)
 	setNumber := func(field, expression string) { c.set("c_."+field+" = raftframe_lab.Number(int(%s))", expression) }
-	terms := `term|(cur(r|rent)?|leaders?|candidates?|follower|reply)term`
+	terms := `term|(cur(r|rent)?|leaders?|candidates?|follower|reply|response)term`
 	setNumber("Term", usualField(args, number, terms))
 	setNumber("ReplyTerm", usualField(reply, number, terms))
 	switch kind {

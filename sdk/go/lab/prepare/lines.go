@@ -36,7 +36,7 @@ var rules = []rule{
 	{"term", "rf.currentTerm", number, []string{`(.*\.)?cur(r|rent)?term`, `(.*state\.|my)?term(id)?`}},
 	{"vote", "rf.votedFor", number, []string{`(.*\.)?vote[ds]?(for|to)(id)?`}},
 	{"commit", "rf.commitIndex", number, []string{`(.*\.)?commit(t?ed)?(index|idx)`, `(.*\.)?commit(t?ed)?`}},
-	{"log", "rf.log", slice, []string{`(raft)?logs?`, `(log)?entr(ie|y)s`, `(.*\.)?(tail)?logs?`, `.*logs?\.(log)?entr(ie|y)s`}},
+	{"log", "rf.log", slice, []string{`(raft)?logs?`, `(log)?entr(ie|y)s`, `(.*\.)?(tail)?logs?`, `.*logs?\.(\w+\.)?((log)?entr(ie|y)s|ents?|data)`}},
 	{"entry_term", "entry.Term", number, []string{`term`, `.*term.*`}},
 	{"entry_command", "entry.Command", anything, []string{`command|cmd`, `data|value|op|log|entry|content`}},
 	{"snapshot_index", "rf.lastIncludedIndex", number, []string{snapshotLast + `(index|idx)`, `snapshot\.(last)?index`}},
@@ -55,7 +55,7 @@ var rules = []rule{
 }
 
 // snapshotLast leaves out the fields of a snapshot that waits to be applied, or to be sent.
-const snapshotLast = `((raft)?logs?\.|snapshot\.|\w*state\.)?(lastincluded?|(last)?snap(shot)?(last)?(included)?)(log)?`
+const snapshotLast = `(\w*logs?\.|snapshot\.|\w*state\.)?(lastincluded?|(last)?snap(shot)?(last|end)?(included)?)(log)?`
 
 // line is a line of the user's file.
 type line struct{ expression, place string }
@@ -114,10 +114,14 @@ func newReading(all *sources, raft *source, given map[string]line) (*reading, er
 	scope := raft.types.Scope()
 	construct, _ := scope.Lookup("Make").(*types.Func)
 	server, _ := scope.Lookup("Raft").(*types.TypeName)
-	if construct == nil || server == nil || construct.Signature().Params().Len() != 4 {
+	if construct == nil || server == nil || !takesFourArguments(construct.Signature()) {
 		return nil, errors.New("it has no type Raft with a func Make(peers, me, persister, applyCh)")
 	}
 	return &reading{sources: all, raft: raft, rf: variable{"rf", types.NewPointer(server.Type())}, given: given}, nil
+}
+
+func takesFourArguments(function *types.Signature) bool {
+	return function.Params().Len() == 4 || function.Params().Len() == 5 && function.Variadic()
 }
 
 // find returns the expression of a line with its type: the user's, a usual field of the variable, or else the guess.
@@ -189,10 +193,10 @@ type member struct {
 	of              types.Type
 }
 
-// members returns the fields of a variable, and then the fields of those. An atomic number is read with Load.
+// members returns the fields of a variable, and then those of its structs, three levels in all. An atomic number is read with Load.
 func members(in variable) []member {
 	all := []member{{in.name, "", in.of}}
-	for i := 0; i < len(all) && strings.Count(all[i].key, ".") < 2; i++ {
+	for i := 0; i < len(all) && strings.Count(all[i].key, ".") < 3; i++ {
 		parent := all[i]
 		fields := structOf(parent.of)
 		if fields == nil || i > 0 && types.Identical(parent.of, in.of) {

@@ -134,9 +134,7 @@ func (p packagesByPath) Import(path string) (*types.Package, error) {
 // resolve returns the path of an import in the new module.
 func (s *sources) resolve(from, imported string, known packagesByPath) (string, error) {
 	name := path.Base(imported)
-	if imported == "encoding/gob" {
-		return "raftframe/lab/labgob", nil
-	} else if imported == "crypto/rand" || slices.Contains(standIns, name) {
+	if imported == "crypto/rand" || slices.Contains(standIns, name) {
 		return "raftframe/lab/" + name, nil
 	}
 	if !build.IsLocalImport(imported) && hasGoFiles(filepath.Join(build.Default.GOROOT, "src", imported)) {
@@ -265,8 +263,6 @@ func (s *sources) copyOf(f *file, needed map[ast.Decl]bool) (text string, isNeed
 		name, used := "", strings.TrimSuffix(path.Base(pathOf(spec)), "1") // the package in tester1 is tester
 		if spec.Name != nil {
 			name, used = spec.Name.Name, spec.Name.Name
-		} else if pathOf(spec) == "encoding/gob" {
-			name = "gob"
 		}
 		if !f.isTester || regexp.MustCompile(`\b`+regexp.QuoteMeta(used)+`\.[A-Z]`).MatchString(body.String()) {
 			fmt.Fprintf(&imports, "\n//line %s:%d:1\nimport %s %q", f.path, s.positions.Position(spec.Pos()).Line, name, f.imports[spec])
