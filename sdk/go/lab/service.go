@@ -132,7 +132,7 @@ func (s *service) raft() any {
 
 func (s *service) askForSnapshot() (isPossible bool) {
 	if len(s.commands) == s.base || len(s.compact) > 0 {
-		return false
+		return s.base > 0 && s.server.settings.SnapshotEvery > 0 // the service may just have taken it by itself
 	}
 	s.compact <- struct{}{}
 	return true
