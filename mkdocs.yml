@@ -24,6 +24,7 @@ nav:
       - Debugging: docs/debugging.md
       - Your application: docs/application.md
       - Your Raft: docs/your_raft.md
+      - MIT's lab: docs/lab.md
       - Classes and asyncio: docs/your_code.md
       - CI: docs/ci.md
       - Editors: docs/editors.md
