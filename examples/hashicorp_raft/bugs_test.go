@@ -5,7 +5,9 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,20 +25,30 @@ type pair struct {
 	s1      *raft.Raft
 	machine *Machine
 	s2      *raft.InmemTransport
+	own     *fastTransport
 }
+
+// fastTransport keeps the handler that NetworkTransport calls for each heartbeat, beside the main loop.
+type fastTransport struct {
+	*raft.InmemTransport
+	onHeartbeat func(raft.RPC)
+}
+
+func (f *fastTransport) SetHeartbeatHandler(handler func(raft.RPC)) { f.onHeartbeat = handler }
 
 func withPair(t *testing.T, test func(*testing.T, pair)) {
 	synctest.Test(t, func(t *testing.T) {
-		_, own := raft.NewInmemTransport("s1")
+		own := &fastTransport{}
+		_, own.InmemTransport = raft.NewInmemTransportWithTimeout("s1", 10*time.Second) // as Consul's
 		_, peer := raft.NewInmemTransport("s2")
 		own.Connect("s2", peer)
-		peer.Connect("s1", own)
+		peer.Connect("s1", own.InmemTransport)
 		config, store, snapshots, machine := raft.DefaultConfig(), raft.NewInmemStore(), raft.NewInmemSnapshotStore(), NewMachine()
 		config.LocalID, config.Logger, config.PreVoteDisabled = "s1", hclog.NewNullLogger(), true
 		must(0, raft.BootstrapCluster(config, store, store, snapshots, own, voters))
 		server := must(raft.NewRaft(config, machine, store, store, snapshots, own))
-		defer func() { server.Shutdown(); time.Sleep(time.Minute) }()
-		test(t, pair{server, machine, peer})
+		defer func() { server.Shutdown(); time.Sleep(time.Hour) }()
+		test(t, pair{server, machine, peer, own})
 	})
 }
 
@@ -77,7 +89,7 @@ func TestLateSnapshotUndoesAnAppliedEntry(t *testing.T) {
 	})
 }
 
-// A leader without the earlier entries answers each refusal with the same snapshot.
+// Issue 697. A leader without the earlier entries answers each refusal with the same snapshot.
 func TestFollowerWithStaleEntriesRefusesTheEntryBehindItsSnapshot(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.sendEntry(2, 2, 1, 0)
@@ -164,6 +176,107 @@ func TestServerWithItsOwnRemovalOpenNeitherStandsNorVotes(t *testing.T) {
 
 		if term != 2 || len(p.s2.Consumer()) > 0 || vote.Granted {
 			t.Errorf("s1 has stood or voted: term %d, vote %v", term, vote.Granted)
+		}
+	})
+}
+
+// heartbeat lets s2 send a heartbeat on the fast path.
+func (p pair) heartbeat(term uint64) {
+	p.own.onHeartbeat(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: fromS2, Term: term}, RespChan: make(chan raft.RPCResponse, 1)})
+}
+
+// nextVoteRequest waits until s1 stands, and leaves its other calls unanswered.
+func (p pair) nextVoteRequest() (raft.RPC, uint64) {
+	for {
+		call := <-p.s2.Consumer()
+		if request, isVote := call.Command.(*raft.RequestVoteRequest); isVote {
+			return call, request.Term
+		}
+	}
+}
+
+func (p pair) elect() (term uint64) {
+	call, term := p.nextVoteRequest()
+	call.Respond(&raft.RequestVoteResponse{Term: term, Granted: true}, nil)
+	synctest.Wait()
+	return term
+}
+
+// Issue 695. The sender of the heartbeat leads the same term.
+func TestLateVoteElectsInTheTermOfAFastHeartbeat(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		call, term := p.nextVoteRequest()
+		p.heartbeat(term + 1)
+
+		call.Respond(&raft.RequestVoteResponse{Term: term, Granted: true}, nil)
+		synctest.Wait()
+
+		if p.s1.State() != raft.Leader || p.s1.CurrentTerm() != term+1 {
+			t.Errorf("s1 is %v in term %d", p.s1.State(), p.s1.CurrentTerm())
+		}
+	})
+}
+
+// Issue 695. The sender of the heartbeat has another entry with that index and term.
+func TestDeposedLeaderAppendsInTheTermOfAFastHeartbeat(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		term := p.elect()
+		p.heartbeat(term + 1)
+
+		p.s1.Apply(p.machine.Command(7), 0)
+		synctest.Wait()
+
+		if stats := p.s1.Stats(); stats["state"] != "Follower" || stats["last_log_term"] != fmt.Sprint(term+1) {
+			t.Errorf("s1 is %s, and its last entry has the term %s", stats["state"], stats["last_log_term"])
+		}
+	})
+}
+
+// Issue 696. The second transfer waits for a goroutine that ends with the reign.
+func TestTransferOfAnEarlierReignRefusesCommandsForEver(t *testing.T) {
+	defer func() {
+		if problem := fmt.Sprint(recover()); !strings.Contains(problem, "blocked goroutines remain") {
+			t.Errorf("synctest ends with %s", problem)
+		}
+	}()
+	withPair(t, func(t *testing.T, p pair) {
+		p.elect()
+		var slow raft.RPC // the call with the first entry
+		answerHeartbeats := func(duration time.Duration) {
+			for end := time.Now().Add(duration); time.Now().Before(end); {
+				call := <-p.s2.Consumer()
+				if request := call.Command.(*raft.AppendEntriesRequest); request.PrevLogEntry == 0 {
+					call.Respond(&raft.AppendEntriesResponse{Term: request.Term, Success: true}, nil)
+				} else {
+					slow = call
+				}
+			}
+		}
+		for range 2 {
+			p.s1.LeadershipTransferToServer("s2", "s2")
+			answerHeartbeats(2 * time.Second)
+		}
+		slow.Respond(&raft.AppendEntriesResponse{Term: p.s1.CurrentTerm() + 1}, nil)
+
+		p.elect()
+		answerHeartbeats(time.Minute)
+
+		if err := p.s1.Apply(p.machine.Command(7), 0).Error(); err != raft.ErrLeadershipTransferInProgress {
+			t.Errorf("the command ends with %v", err)
+		}
+	})
+}
+
+// The response for the entry is lost. A leader without the earlier entries answers each refusal with the snapshot.
+func TestFollowerRefusesToTakeTheEntryBehindAnInstalledSnapshotAgain(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.sendSnapshot(2)
+		first := p.sendEntry(2, 3, 2, 2)
+
+		for range 3 {
+			if !first || p.sendEntry(2, 3, 2, 2) || !p.sendSnapshot(2) {
+				t.Fatal("s1 refuses the first entry or the snapshot, or takes the entry again")
+			}
 		}
 	})
 }
