@@ -38,6 +38,7 @@ nav:
       - Real servers: docs/servers.md
   - Reference:
       - Python: docs/api.md
+      - Rust: docs/rust.md
       - The pipe: docs/pipes.md
       - JSON: docs/json.md
       - Glossary: docs/glossary.md

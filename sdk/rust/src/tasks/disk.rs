@@ -43,16 +43,17 @@ impl<T: Clone> Disk<T> {
         result
     }
 
+    /// Returns the number of writes that have begun and are not durable yet.
+    pub fn pending_writes(&self) -> usize {
+        self.contents().pending.len()
+    }
+
     pub(super) fn new(stored: Arc<T>) -> Self {
         Disk(Arc::new(Mutex::new(Contents { cached: stored, pending: VecDeque::new(), is_slow: false })))
     }
 
     pub(super) fn set_slow(&self, is_slow: bool) {
         self.contents().is_slow = is_slow;
-    }
-
-    pub(super) fn pending_writes(&self) -> usize {
-        self.contents().pending.len()
     }
 
     /// Makes the oldest write durable. Returns false if there is none.
