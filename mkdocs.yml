@@ -26,6 +26,9 @@ nav:
       - Your Raft: docs/your_raft.md
       - MIT's lab: docs/lab.md
       - Classes and asyncio: docs/your_code.md
+      - Threads: docs/threads.md
+      - Go: docs/go.md
+      - Java: docs/java.md
       - CI: docs/ci.md
       - Editors: docs/editors.md
   - Topics:

@@ -11,6 +11,8 @@ from functools import partial
 from types import MappingProxyType
 from typing import Any, Final
 
+from attrs import evolve
+
 from checker.errors import CannotCheckError, NondeterminismError, UsageError, did_you_mean
 from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message, show
@@ -158,6 +160,18 @@ class ObjectSystem:
             self._judge = Judge(self._started_runner)
         return self._started_runner
 
+    def keep_whole(self, shown: Callable[[Any], object]) -> None:
+        """Hold no thread that has begun to change shown(object), until it waits or has let go of its locks."""
+        self._program = evolve(self._program, shown=shown)
+        if self._started_runner is not None and self._started_runner.driver.has_threads:
+            self._forget()
+
+    @property
+    def has_threads(self) -> bool:
+        """Check whether a node can have threads."""
+        self._make_all()
+        return self.runner.driver.has_threads
+
     # --- what the checker calls ---------------------------------------------------------------------------------------
 
     @property
@@ -221,6 +235,8 @@ class ObjectSystem:
         if not record.options:
             return step
         steps = (*([] if step is None else [step]), *self._further_outcomes(record, event))
+        if self._program.shown is not None and self.runner.driver.has_threads:  # a refused hold repeats an outcome
+            steps = tuple({step.choice: step for step in steps}.values())
         return as_result(without_idle_orders(steps))
 
     def _further_outcomes(self, record: Record, event: Event) -> Iterator[Step]:

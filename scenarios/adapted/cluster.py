@@ -15,6 +15,7 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve
 
+from checker.model.preemption import PREEMPTION
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
@@ -92,7 +93,7 @@ class AdaptedCluster(RaftCluster):
             return super().outcomes(name, event)
         known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
         if key not in known:
-            with OUTPUT.discarded():  # most steps are only tried, and never taken
+            with OUTPUT.discarded(), PREEMPTION.only_if(False):  # most steps are only tried, and never taken
                 known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
         return known[key]
 

@@ -21,7 +21,7 @@ from checker.model.system import Event
 MAX_CHOICES: Final = 100  # in one step: a loop that chooses until it is content would never end
 MAX_TEXT: Final = 40  # characters of an option in a trace
 MAX_POINTS: Final = 16  # at which one step can hold a thread; the step that continues it has the next ones
-HOLD_RATE: Final = 1 / MAX_POINTS  # of a live node, at each point
+HOLD_RATE: Final = 1 / 8  # of a live node, at each point
 _HOLD_OR_GO: Final = -2  # in place of the number of options: there are two, if threads are to be held
 
 T = TypeVar("T")
@@ -74,6 +74,7 @@ class Choices:
 
     def __init__(self) -> None:
         self.chooser: Chooser | None = None
+        self.is_repeating = False  # known steps are taken again, and nobody asks for their other outcomes
         self.end()
 
     def end(self) -> None:
@@ -127,10 +128,20 @@ class Choices:
         chooser = self.chooser
         if isinstance(chooser, str):
             return self.is_open and holds_thread(chooser)
-        return self.is_open and (chooser is None or PREEMPTION.is_on)
+        if chooser is None:
+            return self.is_open and (bool(self._planned) or not self.is_repeating)
+        return self.is_open and PREEMPTION.is_on
 
-    def holds(self, text_of: Callable[[], str]) -> bool:
-        """Return False, and True in another outcome of the step, whose choice is text_of(): a thread is held here."""
+    @property
+    def is_plain(self) -> bool:
+        """Check whether it is known that this step takes the first option of each choice."""
+        return self.chooser is None and not self._planned
+
+    def holds(self, text_of: Callable[[], str], is_allowed: Callable[[], bool]) -> bool:
+        """Return False, and True in another outcome of the step, whose choice is text_of(): a thread is held here.
+
+        Unless it *is_allowed*, that outcome repeats the one without a hold, and the caller of the step has to drop it.
+        """
         points, place, chooser = self._points, len(self.taken), self.chooser
         if not self.is_open or len(points) >= MAX_POINTS or (points and place > len(points) and self._is_crowded()):
             return False
@@ -146,6 +157,9 @@ class Choices:
         else:
             is_held = self._select((None, text)) == 1
         self.taken += ((int(is_held), _HOLD_OR_GO),)
+        if is_held and not is_allowed():
+            points += [""] * MAX_POINTS * (chooser is None)
+            return False
         self.texts += (text,) if is_held else ()
         return is_held
 

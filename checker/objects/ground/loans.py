@@ -9,6 +9,7 @@ from __future__ import annotations
 import _thread
 import queue
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.redirects import RUNNING, Change, Function, change_of, real_thread, rename
@@ -70,9 +71,29 @@ def borrow(owner: Any, name: str, replace: Callable[[Function], Function]) -> Ch
     needed = LENDER.needed
     LENDER.lend(())
     try:
-        return change_of(owner, name, lambda real: _switch(real, replace(real), name))
+        return change_of(owner, name, partial(_switch_for, replace, owner, name))
     finally:
         LENDER.lend(needed)
+
+
+def set_in_local(local: Any, name: str, *value: Any) -> None:
+    """Set or delete an attribute of a `threading.local`. Python refuses its own method while that is on loan."""
+    descriptor = getattr(type(local), name, None)
+    values = C_METHODS[_thread._local]["__getattribute__"](local, "__dict__")
+    if hasattr(type(descriptor), "__set__"):
+        getattr(descriptor, "__set__" if value else "__delete__")(local, *value)
+    elif value:
+        (values[name],) = value
+    elif name in values:
+        del values[name]
+    else:
+        raise AttributeError(name)
+
+
+def _switch_for(replace: Callable[[Function], Function], owner: Any, name: str, real: Function) -> Function:
+    if owner is _thread._local and name in ("__setattr__", "__delattr__"):
+        real = set_in_local
+    return _switch(real, replace(real), name)
 
 
 def _switch(real: Function, replacement: Function, name: str) -> Function:

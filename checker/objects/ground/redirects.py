@@ -20,7 +20,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache, partial
 from threading import get_ident
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, cast
 
 from checker.errors import UsageError
 
@@ -110,8 +110,8 @@ def change_of(owner: Any, name: str, wrap: Callable[[Function], Any]) -> Change:
     """Return the change that puts wrap(function) in the place of a function of a class or a module."""
     if not isinstance(owner, type):
         return _in_place(getattr(owner, name), wrap(_copy_of(getattr(owner, name))))
-    before = vars(owner).get(name, _ABSENT)
-    return Change(partial(_set, owner, name, wrap(getattr(owner, name, None))), partial(_set, owner, name, before))
+    before, inherited = vars(owner).get(name, _ABSENT), cast(Function, getattr(owner, name, None))
+    return Change(partial(_set, owner, name, wrap(inherited)), partial(_set, owner, name, before))
 
 
 def _set(kind: type, name: str, value: Any) -> None:
@@ -196,11 +196,11 @@ def _switch(real: Function, replacement: Function) -> Function:
     return switch
 
 
-def rename(switch: Any, name: str) -> Any:
+def rename(switch: Any, name: str) -> Function:
     """Return *switch* with *name* and code of its own. A snapshot tells it apart by that, and does not look into it."""
     switch.__name__ = switch.__qualname__ = name
     switch.__code__, switch.IS_TOOL = switch.__code__.replace(co_name=name), True
-    return switch
+    return cast(Function, switch)
 
 
 # --- functions that are written in Python -----------------------------------------------------------------------------

@@ -37,7 +37,7 @@ from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.clock import Instant
 from checker.objects.ground.redirects import Running
-from checker.objects.memory.awaitables import reader_of
+from checker.objects.memory.awaitables import Contents, reader_of
 from checker.objects.memory.foreign import CannotSnapshot, ForeignObjects, is_tool
 from checker.objects.memory.holders import holder_of
 from checker.objects.memory.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker
@@ -119,6 +119,10 @@ class Snapshotter(ForeignObjects):
         self._sets: list[set[Any]] = []  # to visit later
         self._ignored: list[tuple[int, KeyPart]] = []  # behind the number of the contents
         self._can_put_back = True
+
+    def read_by(self, kind: type, read: Callable[[Any], Contents]) -> None:
+        """Let *read* give the contents of the objects whose class is exactly *kind*."""
+        self._handlers[kind] = functools.partial(self._read_only, read)
 
     def release(self) -> None:
         """Forget the objects of the last walk, so that they can die. A function may refer to them."""

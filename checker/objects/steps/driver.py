@@ -69,6 +69,7 @@ class UserProgram:
     timers_in_order: bool
     interleave: str
     free_kinds: frozenset[str]  # of the user's events and `timer`, those without a budget
+    shown: Callable[[Any], object] | None = None  # see `ObjectSystem.keep_whole`
 
     def for_class(self, kind: type) -> UserProgram:
         """Return the program with the handlers that objects of the class *kind* have."""
@@ -143,6 +144,7 @@ class NodeDriver:
                     interleave=program.interleave,
                     timers_in_order=program.timers_in_order,
                     free_kinds=program.free_kinds,
+                    shown=program.shown,
                 )
             self.control.use_loan(self._threads.loan)
         runtime: Runtime = self._threads
@@ -198,6 +200,11 @@ class NodeDriver:
         if calls and not self.program.events.keys().isdisjoint(calls):
             self.gaps.add(_TAKEN_GAP)
         return {**pending, **calls} if calls else pending
+
+    @property
+    def has_threads(self) -> bool:
+        """Check whether a node can have threads."""
+        return self._threads is not None
 
     @property
     def hears_of_connections(self) -> bool:
@@ -279,7 +286,8 @@ class NodeDriver:
         if node.sends:
             node.memory.unsent = node.sends
             self.sends_at_start = True
-        if self._threads is not None and self._runtime_of(node) is self._threads and self._threads.races_at_start(node):
+        threads: Any = self._threads if self._runtime_of(node) is self._threads else None
+        if threads is not None and threads.races_at_start(node):
             node.memory.is_new = self.sends_at_start = True
         node.begin_step()
 

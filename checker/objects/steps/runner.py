@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import threading
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -14,6 +15,7 @@ from checker.errors import CannotCheckError, UsageError
 from checker.model.system import ActorId, Local, Send
 from checker.objects.ground.choices import NodeEvent, Taken, without_options
 from checker.objects.memory import lifetimes
+from checker.objects.memory.awaitables import Contents
 from checker.objects.memory.messages import Deliveries
 from checker.objects.memory.paths import path_to
 from checker.objects.memory.restoring import turn_set
@@ -46,6 +48,7 @@ class History:
     event: NodeEvent | None = None
     picture: Any = None  # the data of the object, if it takes long to read them later
     idle_kinds: tuple[str, ...] = ()  # events of the runtime that are impossible, which saves a replay to find out
+    answer: tuple[Any, Any] | None = None  # the runner's `question`, and its result
     depends_on_clock: bool = False  # time has passed, and the node has a time that its key does not compare with now
 
     @property
@@ -92,6 +95,7 @@ class ObjectRunner:
         self._nodes = {actor: self.driver.new_node(actor) for actor in actors}
         self._parked = ParkedNodes(self.driver)
         self.pictures = Pictures()
+        self.question: Callable[[Any], Any] | None = None  # that `read` will get for most states; it changes nothing
         self.ignore = (*program.ignore, IgnoredChanges.NAME)
         self._snapshotter = Snapshotter(self.ignore)
         self._snapshotter.statics = self._control.finder.statics
@@ -122,6 +126,8 @@ class ObjectRunner:
 
         def act() -> History:
             self._begin(node)
+            if self._driver.has_threads:  # their scheduler has the waiters, and the other attributes never change
+                self._snapshotter.read_by(threading.Condition, lambda one: Contents((one._lock,), False, False))
             return History(node, self._snapshot(node, None, None), idle_kinds=self._driver.idle_kinds(node))
 
         history: History = self._controlled(node, act)
@@ -154,6 +160,8 @@ class ObjectRunner:
             idle_kinds = self._driver.idle_kinds(node)
             owner = node if snapshot.can_put_back else self._nodes[node.name]
             self._reached = History(owner, snapshot, before, event, picture, idle_kinds)
+            if self.question is not None and not snapshot.can_put_back:
+                self._reached.answer = self._answer(node, self.question)
             if node.has_read_clock or self._driver.has_read_clock:
                 self._reached.depends_on_clock = has_slept_with_plain_times(node, self._times.find(snapshot.key))
             return self._reached, self._reaction(node)
@@ -167,6 +175,13 @@ class ObjectRunner:
             self.always_replays = True
             result = self._continue(before, act, turned, is_step=True)
         return result
+
+    def _answer(self, node: Node, question: Callable[[Any], Any]) -> tuple[Any, Any] | None:
+        """Ask *question* behind a step, which saves a replay. If it raises, it will do so again when it is due."""
+        node.show_times()
+        with suppress(Exception):
+            return question, self._control.context.run(question, node.memory.object)
+        return None
 
     def replay(self, actor: ActorId, events: Sequence[NodeEvent], look: Callable[[Node, Reaction | None], Any]) -> Any:
         """Make the object of *actor*, let it handle *events*, and return what *look* says. No snapshot is taken.
@@ -229,6 +244,8 @@ class ObjectRunner:
             node.show_times()
             return self._control.context.run(question, node.memory.object)
 
+        if history.answer is not None and history.answer[0] == question:
+            return history.answer[1]
         return self._continue(history, ask)
 
     # --- coming back to a state ---------------------------------------------------------------------------------------
@@ -262,8 +279,12 @@ class ObjectRunner:
             self._is_plain_run = not self._has_begun_anew and not events
             if begins:
                 self._begin(node)
-            for event in reversed(events):
-                self._driver.handle(node, event, self._unpack)
+            node.choices.is_repeating = True
+            try:
+                for event in reversed(events):
+                    self._driver.handle(node, event, self._unpack)
+            finally:
+                node.choices.is_repeating = False
             if events:
                 node.begin_step()
             result = act(node)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from checker.errors import NondeterminismError, UsageError
 from checker.model.live import Answer, Chooser, LiveNodes, Request, StaleState
@@ -21,6 +21,7 @@ from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Read
 from checker.raft.view import ServerView
 
 ReadChange: TypeAlias = Callable[[Any, Any, ServerView], ServerView]  # of a state, the one before, and that one's view
+_HOLDING_RATE: Final = 1 / 8
 
 
 class _LiveServer:
@@ -66,6 +67,11 @@ class _MomentSystem:
             self.return_to(moment)
         step = self.take(moment._server, event)
         return step and Step(moment._server.now, step.sends, step.marks, step.outputs, step.choice, step.disconnects)
+
+    def wants_hold(self, moment: Moment) -> bool:
+        """Draw whether the step from *moment* looks for a thread to hold, which costs the way back to a state."""
+        chooser = moment._server.chooser
+        return not isinstance(chooser, str) and chooser.random() < _HOLDING_RATE
 
     def take(self, server: _LiveServer, event: Event) -> Step | None:
         """Let *server* take *event*, and return its own step."""

@@ -38,6 +38,7 @@ from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
+from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft, ReadChange
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
@@ -177,6 +178,8 @@ class RaftAdapter:
             raise
         except Exception as error:
             raise AdapterError(f"making the system of {names} raised {describe_error(error)}") from error
+        if isinstance(system, ObjectSystem):
+            system.keep_whole(shown_by(self._readers[0]))
         validate_system(system)
         if isinstance(system, ObjectSystem):
             system.owner = self
@@ -194,7 +197,9 @@ class RaftAdapter:
         else:
             reader = Reader(self.system, *self._readers, self._first_index, self._outsiders)
         has_replies = self._readers[2] is not None or "reads" in self._declared
-        return Stepper(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
+        kind: Any = HoldingStepper if isinstance(self.system, ObjectSystem) and self.system.has_threads else Stepper
+        stepper: Stepper = kind(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
+        return stepper
 
     @property
     def _outsiders(self) -> int:
@@ -415,7 +420,8 @@ class RaftAdapter:
 
     def not_explored(self) -> str | None:
         """Return what the user's system has left out."""
-        return self.system.not_explored() if isinstance(self.system, SupportsGaps) else None
+        gaps = self.system.not_explored() if isinstance(self.system, SupportsGaps) else None
+        return f"{gaps}\n{HOLDING_GAP}" if gaps and isinstance(self.stepper, HoldingStepper) else gaps
 
     def forget_states(self) -> None:
         """Let the user's system forget its states, if it keeps them, and forget their views."""

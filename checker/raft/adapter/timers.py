@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
+from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
 from checker.pipes.system import PipeState
@@ -41,22 +42,29 @@ def _visible(state: State) -> object:
 def sequences(
     system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int, most_idle: int = MOST_TICKS
 ) -> Iterator[tuple[int, Step, Step]]:
-    """Yield the shortest sequences of at *most* so many events *kind* whose last step passes *happens*.
+    """Return the shortest sequences of at *most* so many events *kind* whose last step passes *happens*.
 
     Each comes as its length, all steps before the last one as one step, and the last step. Give up after *most_idle*
     events in a row that change nothing visible.
     """
+    with PREEMPTION.only_if(False):  # a held thread would wait for `loop_turn`, and for no timer
+        return iter(_sequences(system, actor, state, kind, happens, most, most_idle))
+
+
+def _sequences(
+    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int, most_idle: int
+) -> list[tuple[int, Step, Step]]:
     waiting, seen, last_change = [Step(state)], {state}, 0
     for length in range(1, most + 1):
         pairs = [(idle, step) for idle in waiting for step in as_steps(system.step(actor, idle.state, Local(kind)))]
         found = [(length, idle, step) for idle, step in pairs if happens(idle.state, step)]
         if found or not pairs:
-            yield from found[:MAX_OUTCOMES]
-            return
+            return found[:MAX_OUTCOMES]
         if any(_visible(step.state) != _visible(idle.state) for idle, step in pairs):
             last_change = length
         elif length - last_change >= most_idle:
-            return
+            break
         fresh = {step.state: joined(idle, step) for idle, step in reversed(pairs) if step.state not in seen}
         seen.update(fresh)
         waiting = [*reversed(fresh.values())][:MAX_OUTCOMES]
+    return []

@@ -20,6 +20,7 @@ from attrs import fields, frozen
 
 from checker.errors import UsageError
 from checker.model.description import show
+from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Local, Message
 from checker.raft.adapter.properties import server_of
@@ -62,7 +63,8 @@ def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
     trial = _Trial(stepper, features)
     is_whole, error = False, None
     try:
-        trial.run()
+        with PREEMPTION.only_if(False):
+            trial.run()
         is_whole = True
     except AdapterError as mistake:
         error = mistake

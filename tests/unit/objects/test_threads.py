@@ -273,3 +273,94 @@ def test_threads_that_keep_waking_each_other_go_on_with_loop_turn():
         state = system.step("it", system.initial("it"), Local("go")).state
 
         assert system.step("it", state, Local("loop_turn")) is not None
+
+
+# --- races ------------------------------------------------------------------------------------------------------------
+
+GLOBAL_LOCK = threading.Lock()
+
+
+class Hall:
+    def __init__(self):
+        self.free, self.other = 1, threading.Lock()
+
+    def request(self):
+        start(self.sell)
+
+    def audit(self):
+        with self.other, GLOBAL_LOCK:
+            print("audited")
+
+    def sell(self):
+        if self.free > 0:
+            with GLOBAL_LOCK, self.other:
+                self.free -= 1
+
+
+halls = ObjectSystem(["hall"], lambda _name, _node: Hall(), events={"request": Hall.request, "audit": Hall.audit})
+
+
+def test_a_scenario_repeats_the_race_that_a_search_has_found():
+    report = check(halls, properties=[lambda nodes: nodes["hall"].free >= 0], bounds=Bounds({"request": 2}))
+    schedule = report.violations[0].trace.schedule
+
+    assert f"in Hall.sell is held at test_threads.py:{Hall.sell.__code__.co_firstlineno + 2}" in schedule[0]
+    passes(
+        "\n".join([*(f"event {line}" for line in schedule), "expect hall.free == -1"]),
+        header=f"system: {__name__}:halls\n",
+    )
+
+
+def test_a_deadlock_shows_the_stack_of_each_thread():
+    report = check(halls, bounds=Bounds({"request": 1, "audit": 1}), strategy=Full())
+
+    assert "DeadlockError" in report.violations[0].reason
+    assert "in sell: with GLOBAL_LOCK, self.other:" in str(report)
+    assert "in audit: with self.other, GLOBAL_LOCK:" in str(report)
+
+
+def test_a_held_thread_leaves_the_real_lock_free_and_its_methods_as_they_were():
+    with closing(halls.live()) as live:
+        live.begin(0)
+        held = [
+            step.choice for step in halls.step("hall", halls.initial("hall"), Local("request")) if "#2" in step.choice
+        ]
+        (step,) = live.take([(0, "hall", Local("request"), held[0])])
+
+        assert halls.read(step.state, lambda _hall: GLOBAL_LOCK.locked())
+        assert not GLOBAL_LOCK.locked()
+        assert type(GLOBAL_LOCK.__enter__) is type(GLOBAL_LOCK.acquire) is type(len)
+
+
+def test_a_real_thread_sets_its_local_values_while_a_node_is_read():
+    local = threading.local()
+
+    def use(_hall):
+        local.size = 1
+        return local.size
+
+    assert halls.read(halls.initial("hall"), use) == 1
+
+
+def counts(log):
+    lock = threading.Lock()
+    for _ in range(300):
+        with lock:
+            pass
+    log.append("done")
+
+
+def test_a_long_loop_over_a_lock_is_not_taken_for_polling():
+    assert plain_step(workers(counts), "it", "go").state.log == ["done"]
+
+
+def spins(log):
+    while not log:
+        pass
+
+
+def test_a_loop_without_a_call_is_told_the_way_out(monkeypatch):
+    monkeypatch.setattr(GUARD, "limit_s", 0.2)
+
+    with pytest.raises(BlockingCallError, match=r"has not returned.*time\.sleep\(0\)"):
+        plain_step(workers(spins), "it", "go")

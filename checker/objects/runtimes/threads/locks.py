@@ -45,7 +45,7 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
     if not step.is_open:
         return blocking or claim is None
     if claim is not None and claim.owner == number and type(lock) is not LOCK:
-        claims[lock] = Claim(number, claim.count + 1, True, claim.is_inner)
+        claims[lock] = Claim(number, claim.depth + 1, True, claim.is_inner)
         return True
     scheduler.poll()
     is_service, is_inner = caller()
@@ -62,6 +62,8 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
         deadline = None if timeout == -1 else scheduler.deadline_in(timeout)
         if not scheduler.block(partial(_is_free, scheduler, lock), deadline, lock):
             return False
+    if step.watches_shown and not is_inner:
+        scheduler.note_lock(is_taken=True)
     scheduler.claims[lock] = Claim(number, 1, is_kept, is_inner)
     if is_inner and thread is not None:
         thread.inner_locks += 1
@@ -129,10 +131,12 @@ def release(scheduler: Scheduler, lock: Any, *_error: object) -> None:
     claim, thread = scheduler.claims.get(lock), scheduler.current
     if claim is None or (type(lock) is not LOCK and claim.owner != _number_in(scheduler)):
         raise RuntimeError("release unlocked lock" if type(lock) is LOCK else "cannot release un-acquired lock")
-    if claim.count > 1:
-        scheduler.claims[lock] = claim._replace(count=claim.count - 1)
+    if claim.depth > 1:
+        scheduler.claims[lock] = claim._replace(depth=claim.depth - 1)
         return
     del scheduler.claims[lock]
+    if scheduler.step.watches_shown and not claim.is_inner:
+        scheduler.note_lock(is_taken=False)
     if claim.is_inner and thread is not None and claim.owner == thread.number:
         thread.inner_locks -= 1
         point_behind_call(scheduler)
@@ -199,7 +203,7 @@ def wait(scheduler: Scheduler, condition: Any, timeout: float | None = None) -> 
     _expect_owner(scheduler, condition, "wait")
     thread, lock = scheduler.current, condition._lock
     if thread is None or not scheduler.step.is_open:
-        return scheduler.suspend()  # it refuses
+        return (timeout is None or timeout > 0) and scheduler.suspend()  # which refuses
     claim = scheduler.claims.pop(lock, None)
     saved = condition._release_save() if claim is None else None  # a lock of the user's own class
     inner_locks, thread.inner_locks = thread.inner_locks, 0

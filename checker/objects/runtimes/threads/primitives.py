@@ -15,7 +15,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cache, partial
 from typing import Any, Final
 
-from checker.objects.ground.loans import C_METHODS, Loan, borrow
+from checker.objects.ground.loans import C_METHODS, Loan, borrow, set_in_local
 from checker.objects.ground.redirects import RUNNING, Change, Function, change_of, original, redirect, replacement_of
 from checker.objects.memory.holders import read_queue
 from checker.objects.runtimes.threads import locks
@@ -81,7 +81,7 @@ def _with_scheduler(owner: Any, name: str, replacement: Function, real: Function
 
 
 def _replacements() -> Iterator[tuple[Any, str, Function]]:
-    of_locks = {"acquire": locks.acquire, "__enter__": locks.enter, "locked": locks.locked}
+    of_locks: dict[str, Any] = {"acquire": locks.acquire, "__enter__": locks.enter, "locked": locks.locked}
     of_locks |= dict.fromkeys(("release", "__exit__"), locks.release)
     tables: dict[Any, dict[str, Any]] = {
         locks.LOCK: of_locks,
@@ -114,16 +114,16 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
 
 def _describe(scheduler: Scheduler, thing: Any) -> str:
     """Return a short text for traces. Python's own would show the real lock or thread, which is never used."""
-    kind = type(thing).__name__
+    kind, private = type(thing).__name__, thing
     if isinstance(thing, threading.Timer):
-        is_on = not (_has_ended(scheduler, thing) or thing.finished._flag)
+        is_on = not (_has_ended(scheduler, thing) or private.finished._flag)
         return f"{kind}({thing.interval:g} s)" if is_on else f"{kind}(off)"
     if isinstance(thing, threading.Thread):
-        life = "new" if not thing._started._flag else "ended" if _has_ended(scheduler, thing) else "alive"
+        life = "new" if not private._started._flag else "ended" if _has_ended(scheduler, thing) else "alive"
         return f"{kind}({thing.name!r}, {life})"
     if isinstance(thing, queue.Queue | queue.SimpleQueue):
         return f"{kind}({list(thing.queue if isinstance(thing, queue.Queue) else read_queue(thing))!r})"
-    lock = thing._lock if isinstance(thing, threading.Condition) else thing
+    lock = private._lock if isinstance(thing, threading.Condition) else thing
     return f"{'Lock' if kind == 'lock' else kind}({'taken' if lock in scheduler.claims else 'free'})"
 
 
@@ -242,7 +242,7 @@ def _get_local(scheduler: Scheduler, local: Any, name: str) -> Any:
 
 def _set_local(scheduler: Scheduler, local: Any, name: str, value: Any = _ABSENT) -> None:
     if scheduler.current is None or _is_stored_by_class(local, name):
-        _LOCAL["__delattr__"](local, name) if value is _ABSENT else _LOCAL["__setattr__"](local, name, value)
+        set_in_local(local, name, *(() if value is _ABSENT else (value,)))
     elif value is not _ABSENT:
         _values_in(scheduler.current, local)[name] = value
     elif _values_in(scheduler.current, local).pop(name, _ABSENT) is _ABSENT:
@@ -273,7 +273,7 @@ class _Workers(list[threading.Thread]):
 def _make_future(scheduler: Scheduler, future: Any) -> None:
     _MAKE_FUTURE(future)
     if type(future) is Future:
-        future.__class__, future._number = _Future, next(scheduler.node.numbers)
+        future.__class__, vars(future)["_number"] = _Future, next(scheduler.node.numbers)
 
 
 def _keep_order(_scheduler: Scheduler, lock_of_all: Any, futures: Any) -> None:

@@ -70,10 +70,11 @@ class ThreadRuntime:
         interleave: str,
         timers_in_order: bool,
         free_kinds: frozenset[str],
+        shown: Callable[[Any], object] | None,
     ) -> None:
         self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
         follower = Follower(finder.is_tracked if interleave == "lines" else None)
-        self._settings = Settings(_SWITCH_GAPS.get(interleave, _LOCK_GAP), fingerprint, follower)
+        self._settings = Settings(_SWITCH_GAPS.get(interleave, _LOCK_GAP), fingerprint, follower, shown)
         self.is_threaded = interleave == "lines"
         self.with_loop: set[Hashable] = set()
         self.loan = primitives.install()

@@ -65,10 +65,10 @@ def caller() -> tuple[bool, bool]:
 
 
 class Claim(NamedTuple):
-    """A lock is taken `count` times by the thread `owner`. Unless it `is_kept`, another thread may release it."""
+    """A lock is taken `depth` times by the thread `owner`. Unless it `is_kept`, another thread may release it."""
 
     owner: int
-    count: int = 1
+    depth: int = 1
     is_kept: bool = False
     is_inner: bool = False  # it is part of a queue, an event or the like
 
@@ -79,6 +79,7 @@ class Settings(NamedTuple):
     gap: str
     fingerprint: Fingerprint
     follower: Follower
+    shown: Callable[[Any], object] | None  # no thread is held while it has half changed shown(object)
 
 
 class _Step:
@@ -95,6 +96,9 @@ class _Step:
         self.skips_library = False  # the first thread that wakes is not held if it runs only a library
         self.maker: NodeThread | None = None  # the thread of `make`, until the object exists
         self.clock_reads = 0
+        self.shown, self.watches_shown = settings.shown, False
+        self.whole: object = None  # what was shown when the running thread began, or when it last let go of its locks
+        self.was_whole = False  # when it took the first of these
 
 
 class Scheduler:
@@ -121,6 +125,7 @@ class Scheduler:
         step, node = self.step, self.node
         step.is_open, step.is_stopped, step.skips_library = True, False, False
         step.may_hold = node.interleave != "none" and node.choices.can_hold
+        step.watches_shown = step.shown is not None and step.may_hold and not node.choices.is_plain
         for thread in self.threads:
             thread.polls, thread.poll_watch = 0, None
 
@@ -208,15 +213,43 @@ class Scheduler:
 
     def _holds(self, thread: NodeThread, innermost: types.FrameType | None, word: str = "at") -> bool:
         """Let the search decide whether *thread* is held. Then the step ends, unless `make` has yet to return."""
-        if not self.node.choices.holds(partial(_text_of_hold, thread, innermost, word)):
+        is_allowed = always if innermost is None else self._is_whole
+        if not self.node.choices.holds(partial(_text_of_hold, thread, innermost, word), is_allowed):
             return False
         thread.is_held, self.step.may_hold = True, False
         self.step.is_stopped = self.step.maker is None or self.step.maker.stack.dead
         return True
 
+    def _is_whole(self) -> bool:
+        return not self.step.watches_shown or self._shown() == self.step.whole
+
+    def _shown(self) -> object:
+        assert self.step.shown is not None, "the step watches it"
+        thread, self.current, self.step.is_open = self.current, None, False
+        try:
+            return self.step.shown(self.node.memory.object)
+        except Exception:
+            return object()
+        finally:
+            self.current, self.step.is_open = thread, True
+
+    def note_lock(self, *, is_taken: bool) -> None:
+        """Note that the running thread is about to take a lock, or has released one.
+
+        A change that lies wholly within a lock is complete when the thread has let go of all its locks.
+        """
+        step, thread = self.step, self.current
+        if thread is not None and step.may_hold and all(one.owner != thread.number for one in self.claims.values()):
+            if is_taken:
+                step.was_whole = self._is_whole()
+            elif step.was_whole:
+                step.whole = self._shown()
+
     def switch_to(self, thread: NodeThread) -> None:
         """Run *thread* until it waits or ends."""
         thread.is_held = False
+        if self.step.watches_shown and self.step.may_hold:
+            self.step.whole, self.step.was_whole = self._shown(), True
         self._enter(thread, thread.stack.switch)
         if thread.stack.dead:
             self._remove(thread)
@@ -397,8 +430,8 @@ class Scheduler:
             refuse("waits for a thread where none can run, as in a property: let it read attributes")
         thread.is_ready, thread.deadline, thread.awaited, thread.handled = is_ready, deadline, awaited, sys.exception()
         thread.is_marked, thread.mark = False, None
-        loop = asyncio._get_running_loop()
-        task = loop and asyncio.current_task(loop)
+        loop: Any = asyncio._get_running_loop()
+        task: Any = loop and asyncio.current_task(loop)
         if task is not None:  # from Python 3.14 on, the real thread has the current task, and not the loop
             asyncio.tasks._leave_task(loop, task)
         try:

@@ -176,7 +176,7 @@ def _runs(function: Any, frame: types.FrameType) -> bool:
 def _layout_of(code: types.CodeType) -> tuple[int, dict[int, Position]]:
     """Return the number of variables of *code*, and its instruction for each value that `f_lasti` can have."""
     steps = list(dis.get_instructions(code))
-    depths, positions = _depths(code, steps), {}
+    depths, positions = _depths(code, steps), dict[int, Position]()
     ends = [step.offset for step in steps[1:]] + [len(code.co_code)]
     for place, step in enumerate(steps):
         if step.offset in depths:

@@ -49,8 +49,9 @@ class Follower:
 
     def _on_call(self, frame: types.FrameType, event: str, argument: Any) -> Any:
         assert self._is_own is not None, "lines are traced"
-        if not self._is_own(str(frame.f_globals.get("__name__")), frame.f_code.co_filename):
-            return None
+        module = str(frame.f_globals.get("__name__"))
+        if module.startswith("namedtuple_") or not self._is_own(module, frame.f_code.co_filename):
+            return None  # the generated code of a named tuple has no file, and the scheduler's own ones run it too
         if self._coverage is not None:
             self._coverage(frame, event, argument)
             sys.settrace(self._on_call)  # it has taken the place again

@@ -1,0 +1,84 @@
+"""Takes the steps of an adapted Raft whose threads can be held.
+
+A timeout or a heartbeat is made of many timers, and only the last one does something. So only that one can hold its
+thread. The step then ends before the election or the heartbeat, and the background event `loop_turn` brings these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Final
+
+from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.system import Event, Local, State, Step, Steps
+from checker.objects.runtimes.base import LOOP_TURN
+from checker.objects.system import ObjectSystem
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.timers import MOST_TICKS, joined
+from checker.raft.adapter.views import AdaptedServer, Reader
+from checker.raft.view import LEADER, ServerView
+
+HOLDING_GAP: Final = (
+    "no thread of a server was held while it started, in a timer that did nothing, or in the midst of changing the "
+    "fields that the adapter reads: a search of the ObjectSystem itself tries that"
+)
+_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
+_PLAIN: Final = ("crash", "restart", "start", "expire", "timer", "timeout", "heartbeat")
+
+
+def shown_by(server: Callable[[Any], Any] | None) -> Callable[[Any], str]:
+    """Return a function whose text changes with the fields that *server* reads of an object."""
+    return partial(_text_of, server)
+
+
+def _text_of(server: Callable[[Any], Any] | None, thing: Any) -> str:
+    return repr([getattr(thing, name, None) for name in _FIELDS] if server is None else server(thing))
+
+
+class HoldingStepper(Stepper):
+    """Adds the outcomes in which a thread is held to the steps that are made of several."""
+
+    def __init__(self, system: ObjectSystem, reader: Reader, *given: Any, **named: Any) -> None:
+        super().__init__(system, reader, *given, **named)
+        system.runner.question = reader._read_server
+
+    def _recovered(self, name: str, server: AdaptedServer) -> Steps:
+        with PREEMPTION.only_if(False):
+            return super()._recovered(name, server)
+
+    def step(self, name: str, server: AdaptedServer, event: Event) -> Steps:
+        """Return the outcomes of *event* at the server *name*."""
+        is_command = isinstance(event, Local) and event.kind == "command"
+        if not isinstance(event, Local) or not (is_command or event.kind in _PLAIN) or not PREEMPTION.is_on:
+            return super().step(name, server, event)
+        wants_hold = getattr(self.system, "wants_hold", None)  # a live node has to go back for it, so it rarely does
+        is_wanted = server.is_up and (wants_hold is None or wants_hold(server.state))
+        held = self._held(name, server, event) if is_wanted else ()
+        steps = tuple(self.checked(server, event, step) for step in held)
+        if steps and wants_hold is not None:
+            return steps
+        with PREEMPTION.only_if(False):
+            return (*super().step(name, server, event), *steps)
+
+    def adapted(self, server: AdaptedServer, event: Event, step: Step, view: ServerView, state: State) -> Step:
+        """Return the adapter's step. Nobody is told of a command whose entry is unknown, since its thread is held."""
+        is_early = isinstance(event, Local) and holds_thread(step.choice) and view.log == server.view.log
+        return super().adapted(server, Local(LOOP_TURN) if is_early else event, step, view, state)
+
+    def _held(self, name: str, server: AdaptedServer, event: Local) -> list[Step]:
+        """Return the steps of the user's system that begin *event*, and hold a thread."""
+        leads, state = server.role == LEADER, server.state
+        if event.kind == "command" and leads:
+            steps = self._own(name, state, Local(self.events["command"], event.number))
+            return [step for step in steps if holds_thread(step.choice)]
+        if event.kind != ("heartbeat" if leads else "timeout"):
+            return []
+        kind = self.events[event.kind]
+        found = self._sequences(name, state, kind, self._beats if leads else self.campaigns, 0 if leads else MOST_TICKS)
+        return [
+            joined(idle, step)
+            for idle in {id(idle): idle for idle, _ in found}.values()
+            for step in self._own(name, idle.state, Local(kind))
+            if holds_thread(step.choice)
+        ]
