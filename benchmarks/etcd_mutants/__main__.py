@@ -8,7 +8,7 @@ Rules make the mutants: a comparison flipped, its bound moved (< for <=), one ad
 one condition of several dropped, a statement dropped. A check kills a mutant if it fails with it, and passes without.
 The suite and the search run examples/etcd_raft, with the library's own stale read mended.
 
-`labels.txt` says which of the first 200 mutants do harm. It is model-labelled.
+`labels.txt` can declare a mutant harmless. One without a label counts as harmful.
 """
 
 from __future__ import annotations
