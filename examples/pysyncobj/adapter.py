@@ -1,25 +1,19 @@
 """PySyncObj behind a `RaftAdapter`. `store.py` runs its servers."""
 
-import pickle
 from typing import Any
 
 from checker import RaftAdapter
-from examples.pysyncobj.store import EVENTS, Store, cluster, compact
+from examples.pysyncobj.store import EVENTS, Store, cluster, compact, text_of
 
 ROLES = ("follower", "candidate", "leader")
 SETTINGS = {"journalFile": "journal", "fullDumpFile": "dump", "appendEntriesBatchSizeBytes": 30}
-
-
-def command(packed: bytes) -> str | None:
-    """Return the text of a call, which is pickled behind a zero. A no-op has none."""
-    return f"put {pickle.loads(packed[1:])[1][0]}" if packed[0] == 0 else None
 
 
 def server(s: Store) -> dict[str, Any]:
     (_, index, term), *log = s.log  # the first entry is a placeholder, or the last one of the snapshot
     fields = {"role": ROLES[s._SyncObj__raftState], "term": s.raftCurrentTerm, "vote": s._SyncObj__votedForNodeId}
     fields |= {"commit": s.raftCommitIndex, "applied": s.raftLastApplied, "data": s.values}
-    return fields | {"snapshot": (index, term), "log": [(term, command(packed)) for packed, _, term in log]}
+    return fields | {"snapshot": (index, term), "log": [(term, text_of(packed)) for packed, _, term in log]}
 
 
 def message(m: dict[str, Any]) -> dict[str, Any]:

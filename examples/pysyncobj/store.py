@@ -6,6 +6,7 @@ and threads. README.md shows what the checker finds.
 
 from __future__ import annotations
 
+import pickle
 from collections.abc import Iterable, Mapping
 from itertools import combinations
 from typing import Any
@@ -106,6 +107,11 @@ class Store(SyncObj):  # type: ignore[misc]  # PySyncObj has no types
             self.put(f"v{number}")
             self.doTick()
         return self._isLeader()
+
+
+def text_of(command: bytes) -> str | None:
+    """Return the text of a call in the log, which is pickled behind a zero. A no-op has none."""
+    return f"put {pickle.loads(command[1:])[1][0]}" if command[0] == 0 else None
 
 
 def compact(server: Store) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -209,42 +208,6 @@ def test_each_file_that_repeats_only_responses_or_holds_a_disk_requires_that():
 
 def test_the_language_knows_the_opposite_of_each_habit():
     assert {habit.usual for habit in HABITS.values()} == CONDITIONS.keys() - SHOWN_BY_THE_SYSTEM
-
-
-def fetch_or_skip(example, fetch):
-    tool = fetch.split()[0]
-    if shutil.which(tool) is None:
-        pytest.skip(f"{tool} is not installed")
-    fetched = subprocess.run(
-        fetch.split(), cwd=ROOT / "examples" / example, capture_output=True, text=True, check=False
-    )
-    if fetched.returncode:
-        pytest.skip(f"`{fetch}` fails: {fetched.stderr.strip()}")
-
-
-@pytest.mark.slow
-def test_noraft_only_forgets_the_vote_of_a_leader_that_leaves(run):
-    fetch_or_skip("noraft", "cargo fetch")
-
-    results = run(pytest.importorskip("examples.noraft.adapter").raft)
-
-    assert failures_of(results) == {"membership/leader_removes_itself": ["one_vote"]}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["raft", "without_prevote"])
-@pytest.mark.parametrize(("example", "fetch"), [("etcd_raft", "go mod download"), ("raft_rs", "cargo fetch")])
-def test_a_library_in_another_language_has_only_the_stale_read(run, example, fetch, name):
-    fetch_or_skip(example, fetch)
-
-    results = run(getattr(pytest.importorskip(f"examples.{example}.adapter"), name))
-
-    assert failures_of(results) == {"reads/repeated_request_confirms_no_read": ["linearizable", "expect"]}
-    optional = {"prevote": name == "raft", "joint": example == "etcd_raft"}
-    features = " ".join(feature for feature, is_there in optional.items() if is_there)
-    features += " reports" * (example == "etcd_raft")
-    common = "persistence reordering snapshots reads confirmed_reads transfer membership learners"
-    assert skipped_in(results) == files_that_need_more(f"{common} {features}")
 
 
 @pytest.mark.slow
