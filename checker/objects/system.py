@@ -161,8 +161,11 @@ class ObjectSystem:
         return self._started_runner
 
     def keep_whole(self, shown: Callable[[Any], object]) -> None:
-        """Hold no thread that has begun to change shown(object), until it waits or has let go of its locks."""
-        self._program = evolve(self._program, shown=shown)
+        """Hold no thread that has begun to change shown(object), until it waits or has let go of its locks.
+
+        The caller has to bound the timers: any number of them can come while a thread is held.
+        """
+        self._program = evolve(self._program, shown=shown, free_kinds=self._program.free_kinds - {TIMER})
         if self._started_runner is not None and self._started_runner.driver.has_threads:
             self._forget()
 

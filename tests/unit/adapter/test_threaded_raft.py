@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from checker import Bounds, Unbounded, check
+from checker import Deliver, Local, Unbounded, check
+from checker.model.preemption import PREEMPTION
+from checker.model.system import as_steps
 from examples.threaded_raft import careless, raft
 
 
@@ -16,9 +18,16 @@ def test_sampled_runs_that_hold_threads_find_nothing_in_a_right_raft():
 
 
 @pytest.mark.slow
-def test_a_search_finds_the_vote_that_is_counted_in_a_later_term():
-    pair = careless.with_servers(2)
+@pytest.mark.parametrize(("adapter", "role"), [(raft, "candidate"), (careless, "leader")])
+def test_a_vote_whose_thread_is_held_counts_in_a_later_term_only_at_the_careless_server(adapter, role):
+    with PREEMPTION.only_if(False):
+        (stands,) = as_steps(adapter.step("s1", adapter.initial("s1"), Local("timeout")))
+        (votes,) = as_steps(adapter.step("s2", adapter.initial("s2"), Deliver("s1", stands.sends[0].message)))
+    arrivals = as_steps(adapter.step("s1", stands.state, Deliver("s2", votes.sends[0].message)))
+    held = next(step for step in arrivals if "count_vote is held at its start" in step.choice)
 
-    report = check(pair, properties=pair.properties, network=pair.network, bounds=Bounds({"timeouts": 2}))
+    with PREEMPTION.only_if(False):
+        (again,) = as_steps(adapter.step("s1", held.state, Local("timeout")))
+        ends = as_steps(adapter.step("s1", again.state, Local("loop_turn")))
 
-    assert " is held " in "\n".join(report.violations[0].trace.schedule)
+    assert {(step.state.role, step.state.term) for step in ends} == {(role, 2)}

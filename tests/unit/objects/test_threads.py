@@ -305,8 +305,9 @@ def test_a_scenario_repeats_the_race_that_a_search_has_found():
     schedule = report.violations[0].trace.schedule
 
     assert f"in Hall.sell is held at test_threads.py:{Hall.sell.__code__.co_firstlineno + 2}" in schedule[0]
+    lines = [f"event {line}".replace("(", '("').replace(")", '")') for line in schedule]
     passes(
-        "\n".join([*(f"event {line}" for line in schedule), "expect hall.free == -1"]),
+        "\n".join([*lines, "expect hall.free == -1"]),
         header=f"system: {__name__}:halls\n",
     )
 
