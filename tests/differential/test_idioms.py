@@ -15,6 +15,7 @@ import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
 from checker.model.second_process import SWITCH
+from checker.model.system import as_steps
 
 from .idioms import in_objects, on_disk, outside_objects, unique_values
 
@@ -85,7 +86,8 @@ def real_runs(idiom, budget, folder):
 def seen_after(system, actor, schedule):
     state = system.initial(actor)
     for event in schedule:
-        state = system.step(actor, state, Local(event)).state
+        (plain,) = (step for step in as_steps(system.step(actor, state, Local(event))) if not step.choice)
+        state = plain.state  # in the other outcomes, a thread of a pool is held
     return state.seen
 
 

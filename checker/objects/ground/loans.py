@@ -12,9 +12,9 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, Final, TypeAlias
 
-from checker.objects.ground.redirects import RUNNING, Change, Function, change_of, real_thread, rename
+from checker.objects.ground.redirects import RUNNING, Function, Redirection, change_of, real_thread, rename
 
-Loan: TypeAlias = Sequence[Change]
+Loan: TypeAlias = Sequence[Redirection]
 # The real methods of the C classes that loans change.
 C_METHODS: Final[dict[type, dict[str, Any]]] = {
     kind: dict(vars(kind)) for kind in (_thread.LockType, vars(_thread)["RLock"], _thread._local, queue.SimpleQueue)
@@ -63,7 +63,7 @@ class Lender:
 LENDER: Final = Lender()
 
 
-def borrow(owner: Any, name: str, replace: Callable[[Function], Function]) -> Change:
+def borrow(owner: Any, name: str, replace: Callable[[Function], Function]) -> Redirection:
     """Return the change that makes steps call replace(function) for the function *name* of a class or a module.
 
     A function of a module is changed in place, so every reference to it follows.

@@ -43,7 +43,7 @@ class Running:
         return self.thread == real_thread()
 
 
-class Change(NamedTuple):
+class Redirection(NamedTuple):
     """A change of a function or an attribute that can be made and undone at any time."""
 
     make: Callable[[], object]
@@ -106,12 +106,12 @@ def redirect(function: Any, replacement: Function) -> Function:
     return real
 
 
-def change_of(owner: Any, name: str, wrap: Callable[[Function], Any]) -> Change:
+def change_of(owner: Any, name: str, wrap: Callable[[Function], Any]) -> Redirection:
     """Return the change that puts wrap(function) in the place of a function of a class or a module."""
     if not isinstance(owner, type):
         return _in_place(getattr(owner, name), wrap(_copy_of(getattr(owner, name))))
     before, inherited = vars(owner).get(name, _ABSENT), cast(Function, getattr(owner, name, None))
-    return Change(partial(_set, owner, name, wrap(inherited)), partial(_set, owner, name, before))
+    return Redirection(partial(_set, owner, name, wrap(inherited)), partial(_set, owner, name, before))
 
 
 def _set(kind: type, name: str, value: Any) -> None:
@@ -142,7 +142,7 @@ def _copy_of(function: Any) -> Function:
     return copied
 
 
-def _in_place(function: Any, switch: Function) -> Change:
+def _in_place(function: Any, switch: Function) -> Redirection:
     return (_change_python if isinstance(function, types.FunctionType) else _change_builtin)(function, switch)
 
 
@@ -215,7 +215,7 @@ def outer({free}):
 """
 
 
-def _change_python(function: Any, switch: Function) -> Change:
+def _change_python(function: Any, switch: Function) -> Redirection:
     """Give *function* code that calls *switch*. The code must have as many free variables as the old one."""
     code = function.__code__
     space: dict[str, Any] = {}
@@ -228,7 +228,7 @@ def _change_python(function: Any, switch: Function) -> Change:
     forward = space["outer"](*free).__code__
     constants = tuple(switch if one == "target" else one for one in forward.co_consts)
     new = forward.replace(co_consts=constants, co_name=code.co_name, co_qualname=code.co_qualname)
-    return Change(partial(setattr, function, "__code__", new), partial(setattr, function, "__code__", code))
+    return Redirection(partial(setattr, function, "__code__", new), partial(setattr, function, "__code__", code))
 
 
 # --- functions that are written in C ----------------------------------------------------------------------------------
@@ -246,7 +246,7 @@ class _Builtin(ctypes.Structure):
     _fields_ = tuple((name, _WORD) for name in ("definition", "owner", "module", "weak_references", "vectorcall"))
 
 
-def _change_builtin(function: Any, switch: Function) -> Change:
+def _change_builtin(function: Any, switch: Function) -> Redirection:
     """Make *function* call *switch*.
 
     CPython calls a C function as `call(owner, arguments, keywords)`. That is the signature of `PyObject_Call`, so the
@@ -268,7 +268,7 @@ def _change_builtin(function: Any, switch: Function) -> Change:
         memoryview(fields).cast("B")[:] = bytes(new)  # in one go, since other threads may call the function
 
     before = fields.definition, fields.owner, fields.vectorcall
-    return Change(partial(write, ctypes.addressof(definition), id(owner), None), partial(write, *before))
+    return Redirection(partial(write, ctypes.addressof(definition), id(owner), None), partial(write, *before))
 
 
 @cache

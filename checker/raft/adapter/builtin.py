@@ -90,7 +90,8 @@ class _Cluster:
     def _request(self, state: RaftServer, event: Local) -> ev.Event:
         if event.kind in ("command", "read"):
             operation = event.number if event.kind == "command" else "read"
-            return self._raft.states.event_for(Command(f"{event.kind} {event.number}", 1, operation))
+            serial = 1 if event.kind == "command" else 2  # a first one would open a session, which takes an entry
+            return self._raft.states.event_for(Command(f"{event.kind} {event.number}", serial, operation))
         if event.kind == "change_voters":
             wanted = {str(name) for position, name in enumerate(self.actors) if event.number >> position & 1}
             voters = {*(state.view.members or ())}

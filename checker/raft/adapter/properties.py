@@ -36,12 +36,14 @@ def is_crash(event: Event) -> bool:
 # Votes (§5.2)
 
 
-def last_kept_candidacy(before: AdaptedServer, after: AdaptedServer) -> int:
+def last_kept_candidacy(reader: Reader, before: AdaptedServer, after: AdaptedServer) -> int:
     """Return the last term in which the requests for votes of a server still bind it after a crash.
 
-    A candidate may ask for votes while it stores its term and its own vote. It has not counted that vote yet.
+    A candidate may ask for votes while it stores its term and its own vote. It has not counted that vote yet. Without
+    background work, its step has stored all that it ever will, so a restart must lose the term with the vote.
     """
-    return min(after.view.term, before.view.term - (before.role == CANDIDATE and after.view.role == FOLLOWER))
+    is_storing = reader.has_background and before.role == CANDIDATE and after.view.role == FOLLOWER
+    return min(after.view.term, before.view.term - is_storing)
 
 
 def votes_for_itself(name: ActorId, view: ServerView) -> bool:
@@ -56,7 +58,7 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
     """
     term = server_of(step.state).view.term
     if is_crash(event):
-        kept = last_kept_candidacy(server_of(before), server_of(step.state))
+        kept = last_kept_candidacy(reader, server_of(before), server_of(step.state))
         if kept < server_of(before).view.term:
             return actor, kept, None
     for send in step.sends:

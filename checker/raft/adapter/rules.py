@@ -259,7 +259,9 @@ def _persistence(move: ServerStep) -> Reason:
     votes = [move.name] if _leads_by_its_own_vote(move) else []
     votes += [target for target, vote in move.sent(VOTE) if vote.grant and vote.term in current]
     acknowledged = [view.index for _, view in move.sent(APPENDED) if view.grant and view.term in current]
-    if "restart" not in move.stepper.events or not (votes or any(acknowledged)):
+    asks = after.role == CANDIDATE and after.vote == move.name and any(move.sent(REQUEST_VOTE))
+    asks = asks and not move.stepper.reader.has_background  # see `last_kept_candidacy`
+    if "restart" not in move.stepper.events or not (asks or votes or any(acknowledged)):
         return None
     try:
         restarted = move.stepper.stored(move.name, server_of(move.step.state))
@@ -268,10 +270,10 @@ def _persistence(move: ServerStep) -> Reason:
             raise
         return f"could not restart after this step: {describe_error(error)}"
     for stored in restarted:
-        if stored.term < after.term:
+        if (votes or any(acknowledged)) and stored.term < after.term:
             return f"spoke in term {after.term}, and a restart takes it back to term {stored.term} (figure 2)"
-        if votes and stored.term == after.term and stored.vote != after.vote:
-            return f"voted for {votes[0]}, and a restart forgets that vote (figure 2)"
+        if (asks or votes) and stored.term == after.term and stored.vote != after.vote:
+            return f"voted for {votes[0] if votes else move.name}, and a restart forgets that vote (figure 2)"
         kept = max(stored.log.common_prefix(after.log), stored.log.base_index)
         if any(index is not None and kept < index <= after.log.last_index for index in acknowledged):
             return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2)"

@@ -245,6 +245,7 @@ class Reader:
         self._server, self._message, self._reply, self._shift = server, message, reply, 1 - first_index
         self._read = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
+        self.has_background = any(kind.budget is None for kind in system.local_kinds)
         self.founders = tuple(self.names.values())[: len(self.names) - outsiders]
         self._by_text = {str(actor): name for actor, name in self.names.items()}
         self._servers: dict[State, ServerView] = {}

@@ -83,7 +83,8 @@ class RaftWatch:
         if now.term < then.term and not is_crash(event):
             yield "monotonic_term"
         elif is_crash(event):
-            own = {(actor, term) for term in range(last_kept_candidacy(before, after) + 1, then.term + 1)}
+            kept_term = last_kept_candidacy(self._reader, before, after)
+            own = {(actor, term) for term in range(kept_term + 1, then.term + 1)}
             self._votes = {key: one for key, one in self._votes.items() if key not in own or one != self._names[actor]}
         if leads and not has_led and self._leaders.setdefault(now.term, actor) != actor:
             yield "election_safety"

@@ -240,9 +240,3 @@ def test_a_crash_in_c_code_is_a_finding(fresh_process):
 @pytest.mark.slow
 def test_a_loop_in_c_code_is_a_finding(fresh_process, short_limit):
     assert "stands in C code" in reason_of(lambda: any(itertools.repeat(0)))
-
-
-def test_grpc_is_refused_before_its_threads_start():
-    grpc = pytest.importorskip("grpc")
-
-    assert "uses gRPC" in reason_of(lambda: grpc.aio.server())

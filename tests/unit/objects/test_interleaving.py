@@ -274,9 +274,11 @@ class UnixClient:
 class BlockingClient:
     async def go(self):
         with suppress(Exception), socket.socket() as sock:
-            sock.connect(("it", 1))
+            sock.connect(("127.0.0.1", 1))
 
 
-@pytest.mark.parametrize(("kind", "call"), [(UnixClient, "create_unix_connection"), (BlockingClient, "socket.connect")])
+@pytest.mark.parametrize(
+    ("kind", "call"), [(UnixClient, "create_unix_connection"), (BlockingClient, "outside of the system")]
+)
 def test_a_socket_that_is_not_modelled_is_refused_although_the_code_catches_errors(kind, call):
     assert call in search(kind, lambda _: True, 1).violations[0].reason

@@ -163,7 +163,7 @@ def test_an_earlier_state_has_only_what_was_read_in_time(live):
 def test_a_refused_call_is_the_answer(live):
     answer = take(live, "connect")
 
-    assert isinstance(answer, BlockingCallError) and "opens a connection" in str(answer)
+    assert isinstance(answer, BlockingCallError) and "calls an address outside of the system" in str(answer)
 
 
 @lru_cache(maxsize=4)

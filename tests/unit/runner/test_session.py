@@ -10,6 +10,7 @@ import pytest
 from checker.errors import UsageError
 from scenarios.language.loader import load
 from scenarios.runner.execution import execute_instance
+from scenarios.runner.files import load_to_run
 from scenarios.runner.reporting import Sources
 from scenarios.runner.run import Run
 from scenarios.runner.verbs import HANDLERS
@@ -147,7 +148,7 @@ def test_every_event_that_is_offered_can_happen(seed: int) -> None:
     for _ in range(25):
         session.execute(choose.choice(session.events()).line)
 
-    (whole,) = load(session.path, text=session.text).instances
+    (whole,) = load_to_run(session.path, text=session.text).instances
     assert session._instance == whole, "though most lines were not read again"
     again = run_text(session).cluster
     assert again.servers == session.cluster.servers

@@ -18,6 +18,7 @@ import types
 from functools import lru_cache, partial
 from typing import Any, Final
 
+from checker.objects.ground import loans
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.redirects import Function
 from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, caller
@@ -26,7 +27,7 @@ from checker.objects.runtimes.threads.thread import never
 
 LOCK: Final[Any] = _thread.LockType
 RLOCK: Final[Any] = vars(_thread)["RLock"]
-_OWN_MODULES: Final = (__name__, "checker.objects.ground.loans", "checker.objects.runtimes.threads.primitives")
+OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
 
 
 def _is_free(scheduler: Scheduler, lock: Any) -> bool:
@@ -84,7 +85,7 @@ def _is_wanted(scheduler: Scheduler, lock: Any) -> bool:
 
 def _calling_frame() -> types.FrameType:
     frame = sys._getframe(1)
-    while frame.f_globals.get("__name__") in _OWN_MODULES and frame.f_back is not None:
+    while frame.f_globals.get("__name__") in OWN_MODULES and frame.f_back is not None:
         frame = frame.f_back
     return frame
 

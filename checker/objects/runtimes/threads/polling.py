@@ -23,8 +23,8 @@ POLLS_WITHIN_LOCK: Final = 64  # after so many, a thread is taken never to let g
 Fingerprint: TypeAlias = Callable[[Any, list[Any]], Hashable]  # of the node of a scheduler and a stack, or None
 
 
-class Verdict(enum.Enum):
-    """What becomes of a thread that polls."""
+class PollVerdict(enum.Enum):
+    """The fate of a thread that polls."""
 
     GOES_ON = enum.auto()
     WAITS_FOR_OTHERS = enum.auto()
@@ -43,16 +43,16 @@ class PollWatch:
         self._atoms: list[Any] = []
         self._key: Hashable = None
 
-    def judge(self, scheduler: Any, clock_reads: int, *, holds_lock: bool) -> Verdict:
+    def judge(self, scheduler: Any, clock_reads: int, *, holds_lock: bool) -> PollVerdict:
         """Look at one poll of the running thread. It should not doze while it *holds_lock*: others may need that."""
         self._polls += 1
         self._within_lock = self._within_lock + 1 if holds_lock else 0
         is_awkward = 0 < self._within_lock < POLLS_WITHIN_LOCK and not (self._has_dozed and self._polls == 1)
         if is_awkward and self._place_of(sys._getframe(1)) != self._place:
-            return Verdict.GOES_ON
+            return PollVerdict.GOES_ON
         reads_clock = clock_reads > self._clock_reads
         if self._polls > MOST_POLLS:
-            return Verdict.WAITS_FOR_TIME if reads_clock else Verdict.ENDLESS
+            return PollVerdict.WAITS_FOR_TIME if reads_clock else PollVerdict.ENDLESS
         if self._polls > self._next_sample:
             self._samples, self._comparisons, self._clock_reads = self._samples + 1, 0, clock_reads
             self._next_sample, self._place = 2 * self._polls + MOST_COMPARISONS, self._place_of(sys._getframe(1))
@@ -62,10 +62,10 @@ class PollWatch:
             key = self._look(scheduler, self._atoms)[1]
             if key is not None and key == self._key:
                 self.is_idle_since_doze = self._has_dozed and self._samples == 1
-                return Verdict.WAITS_FOR_TIME if reads_clock else Verdict.WAITS_FOR_OTHERS
+                return PollVerdict.WAITS_FOR_TIME if reads_clock else PollVerdict.WAITS_FOR_OTHERS
             if self._has_dozed and self._samples == 1:  # it has seen what has changed, and may be idle from now on
                 self._next_sample = self._polls if self._comparisons > 1 else self._next_sample
-        return Verdict.GOES_ON
+        return PollVerdict.GOES_ON
 
     def _place_of(self, frame: types.FrameType) -> list[int]:
         return [one.f_lasti for one in frames_from(frame)][2:]  # without those of the scheduler, which differ

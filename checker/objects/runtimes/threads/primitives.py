@@ -16,13 +16,23 @@ from functools import cache, partial
 from typing import Any, Final
 
 from checker.objects.ground.loans import C_METHODS, Loan, borrow, set_in_local
-from checker.objects.ground.redirects import RUNNING, Change, Function, change_of, original, redirect, replacement_of
+from checker.objects.ground.redirects import (
+    RUNNING,
+    Function,
+    Redirection,
+    change_of,
+    original,
+    redirect,
+    replacement_of,
+)
 from checker.objects.memory.holders import read_queue
 from checker.objects.runtimes.threads import locks
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration
+
+locks.OWN_MODULES.add(__name__)
 
 FIRST_IDENT: Final = 1_000  # of the main thread
 _NUMBERED_NAME: Final = re.compile(r"^Thread-0\b")
@@ -62,7 +72,7 @@ def install() -> Loan:
     ]
 
 
-def _method_of_lock(kind: type, name: str) -> Change:
+def _method_of_lock(kind: type, name: str) -> Redirection:
     return change_of(kind, name, partial(locks.MethodOfLock, name))
 
 

@@ -23,7 +23,7 @@ from checker.objects.runtimes.threads import loop, primitives
 from checker.objects.runtimes.threads.deadlocks import raise_for_deadlock
 from checker.objects.runtimes.threads.locks import LOCK
 from checker.objects.runtimes.threads.polling import Fingerprint
-from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, Settings
+from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, SchedulerSettings
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
 from checker.objects.world.node import Node
@@ -74,7 +74,7 @@ class ThreadRuntime:
     ) -> None:
         self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
         follower = Follower(finder.is_tracked if interleave == "lines" else None)
-        self._settings = Settings(_SWITCH_GAPS.get(interleave, _LOCK_GAP), fingerprint, follower, shown)
+        self._settings = SchedulerSettings(_SWITCH_GAPS.get(interleave, _LOCK_GAP), fingerprint, follower, shown)
         self.is_threaded = interleave == "lines"
         self.with_loop: set[Hashable] = set()
         self.loan = primitives.install()

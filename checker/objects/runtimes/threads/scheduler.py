@@ -22,7 +22,7 @@ from checker.model.preemption import HELD
 from checker.objects.ground.clock import NEVER_S
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, real_thread
-from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollWatch, Verdict
+from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollVerdict, PollWatch
 from checker.objects.runtimes.threads.silence import is_silent_since, only_returns
 from checker.objects.runtimes.threads.stacks import frames_from
 from checker.objects.runtimes.threads.thread import NodeThread, always, never, place_of
@@ -73,8 +73,8 @@ class Claim(NamedTuple):
     is_inner: bool = False  # it is part of a queue, an event or the like
 
 
-class Settings(NamedTuple):
-    """What all processes of a system share. `gap` tells the user where threads are switched."""
+class SchedulerSettings(NamedTuple):
+    """The settings that all processes of a system share. `gap` tells the user where threads are switched."""
 
     gap: str
     fingerprint: Fingerprint
@@ -87,7 +87,7 @@ class _Step:
 
     IS_ENVIRONMENT = True
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: SchedulerSettings) -> None:
         self.fingerprint, self.follower, self.gap = settings.fingerprint, settings.follower, settings.gap
         self.is_open = False  # else the node is read, or its process is over
         self.is_over = self.is_stopped = False
@@ -107,7 +107,7 @@ class Scheduler:
     Until the process `is_threaded`, its events sleep and time out as those of a plain object do.
     """
 
-    def __init__(self, node: Node, settings: Settings) -> None:
+    def __init__(self, node: Node, settings: SchedulerSettings) -> None:
         self.node, self.step, self.sockets = node, _Step(settings), node.memory.sockets
         self.is_threaded = False
         self.threads: list[NodeThread] = []
@@ -404,17 +404,17 @@ class Scheduler:
         step = self.step
         watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint)
         holds_lock = any(claim.owner == thread.number for claim in self.claims.values())
-        while (verdict := self._judge(watch, holds_lock)) is not Verdict.GOES_ON:
-            if verdict is Verdict.ENDLESS:
+        while (verdict := self._judge(watch, holds_lock)) is not PollVerdict.GOES_ON:
+            if verdict is PollVerdict.ENDLESS:
                 thread.is_held, thread.poll_watch = True, None
                 self.suspend()
                 return
             thread.is_dozing = True
-            self.suspend(never, self.deadline_in(DOZE_S) if verdict is Verdict.WAITS_FOR_TIME else None)
+            self.suspend(never, self.deadline_in(DOZE_S) if verdict is PollVerdict.WAITS_FOR_TIME else None)
             watch = thread.poll_watch = PollWatch(step.fingerprint, has_dozed=True)
             thread.is_dozing, thread.polls = False, MAX_POLLS
 
-    def _judge(self, watch: PollWatch, holds_lock: bool) -> Verdict:
+    def _judge(self, watch: PollWatch, holds_lock: bool) -> PollVerdict:
         thread, self.current, self.step.is_open = self.current, None, False  # a snapshot may call the user's code
         try:
             return watch.judge(self, self.step.clock_reads, holds_lock=holds_lock)

@@ -59,7 +59,7 @@ _PASSING_ON: Final[set[int]] = set()  # the addresses of code
 AnyFunction = TypeVar("AnyFunction", bound=Callable[..., Any])
 
 
-class Position(NamedTuple):
+class StackPosition(NamedTuple):
     """An instruction of a function. It begins with `depth` values, and `kept` of them stay while it calls.
 
     `kept` is None if the instruction may hide something.
@@ -173,10 +173,10 @@ def _runs(function: Any, frame: types.FrameType) -> bool:
 
 
 @functools.lru_cache(maxsize=4096)
-def _layout_of(code: types.CodeType) -> tuple[int, dict[int, Position]]:
+def _layout_of(code: types.CodeType) -> tuple[int, dict[int, StackPosition]]:
     """Return the number of variables of *code*, and its instruction for each value that `f_lasti` can have."""
     steps = list(dis.get_instructions(code))
-    depths, positions = _depths(code, steps), dict[int, Position]()
+    depths, positions = _depths(code, steps), dict[int, StackPosition]()
     ends = [step.offset for step in steps[1:]] + [len(code.co_code)]
     for place, step in enumerate(steps):
         if step.offset in depths:
@@ -186,7 +186,7 @@ def _layout_of(code: types.CodeType) -> tuple[int, dict[int, Position]]:
                 kept: int | None = depth + _effect(step, jump=False) - (2 if step.opname == "PRECALL" else 1)
             else:
                 kept = depth - _OPERANDS[step.opname] if step.opname in _OPERANDS else None
-            position = Position(first.offset, step.opname, depth, kept)
+            position = StackPosition(first.offset, step.opname, depth, kept)
             positions |= dict.fromkeys(range(step.offset, ends[place], 2), position)
     return len({*code.co_varnames, *code.co_cellvars}) + len(code.co_freevars), positions
 
