@@ -15,7 +15,6 @@ import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
 from checker.model.second_process import SWITCH
-from checker.model.system import as_steps
 
 from .idioms import in_objects, on_disk, outside_objects, unique_values
 
@@ -86,8 +85,7 @@ def real_runs(idiom, budget, folder):
 def seen_after(system, actor, schedule):
     state = system.initial(actor)
     for event in schedule:
-        (plain,) = (step for step in as_steps(system.step(actor, state, Local(event))) if not step.choice)
-        state = plain.state  # in the other outcomes, a thread of a pool is held
+        state = system.step(actor, state, Local(event)).state
     return state.seen
 
 
@@ -95,9 +93,9 @@ def compare(idiom, folder, monkeypatch):
     runs = [real_runs(idiom, budget, folder) for budget in BUDGETS]
     (folder / "search").mkdir()
     monkeypatch.chdir(folder / "search")
-    system = ObjectSystem(
-        ["a", "b"], lambda _name, _node: Subject(idiom), events={"add": Subject.add, "look": Subject.look}
-    )
+    events = {"add": Subject.add, "look": Subject.look}
+    in_turn = {"interleave": "none"} if "pool" in idiom.__name__ else {}  # as in the real runs; see test_races.py
+    system = ObjectSystem(["a", "b"], lambda _name, _node: Subject(idiom), events=events, **in_turn)
     for budget, real in zip(BUDGETS, runs, strict=True):
         bounds = Bounds({name.replace("restart", "restarts"): most for name, most in budget.items()})
         possible, last = set(real.values()), real[max(real, key=lambda one: (len(real[one]), one))]

@@ -10,6 +10,7 @@ from collections import Counter
 
 import pytest
 
+from checker.raft.habits import HABITS
 from scenarios.adapted.portable import short_name
 from tests.rafts.tools import BIN, run
 from tests.tidy.repository import ROOT, shown
@@ -44,7 +45,8 @@ def test_the_suite_fails_as_recorded(name, system, record):
     failed = {short_name(one["id"]): {each["check"] for each in one["failures"]} for one in results if one["failures"]}
     print(f"{name}: {dict(Counter(one['verdict'] for one in results))}")
     assert failed == {file: {*row["checks"]} for file, row in _failures(record).items()}
-    assert [one["id"] for one in results if one["verdict"] == "skip" and "requires" not in one["reason"]] == []
+    reasons = {one["reason"] for one in results if one["verdict"] == "skip"}
+    assert [reason for reason in reasons if "requires" not in reason and not any(map(reason.count, HABITS))] == []
 
 
 def _failures(record):

@@ -29,7 +29,7 @@ def after(*lines: str, servers: int = 3, state_map: str | None = None) -> Scenar
 
 def run_text(session: ScenarioSession) -> Run:
     """Run the scenario that *session* has written."""
-    loaded = load(session.path, text=session.text)
+    loaded = load_to_run(session.path, text=session.text)
     assert loaded.ok, "\n".join(map(str, loaded.errors))
     _, run = execute_instance(loaded.instances[0], Sources({session.path: session.text.splitlines()}), HANDLERS)
     assert run is not None
