@@ -1,7 +1,7 @@
 """Counts the mutants of etcd's raft that the portable suite, the search and the library's own tests kill. It needs Go.
 
     python -m benchmarks.etcd_mutants
-    python -m benchmarks.etcd_mutants --skip 100 --keep /tmp/mutants
+    python -m benchmarks.etcd_mutants --skip 100 --keep build/mutants
     python -m benchmarks.etcd_mutants 'raft.go:787:3-16 statement dropped' --search-all
 
 Rules make the mutants: a comparison flipped, its bound moved (< for <=), one added to or taken from an index or a term,

@@ -105,12 +105,16 @@ class HandlesInItsLoop(Server):
 
 
 class AsksBeforeItVotes(Server):
-    """A candidate stores its term at once, and its own vote when a message arrives."""
+    """A candidate stores its term at once, and its own vote in the background, or when a message arrives."""
 
     def tick(self):
         super().tick()
         if self.role == "candidate":
             self.file.write_text(json.dumps([self.term, None, self.log]))
+
+    def store(self):
+        is_pending = self.role == "candidate" and json.loads(self.file.read_text())[1] is None
+        return is_pending and self.save()
 
 
 class RepeatsItselfFreely(Server):
@@ -233,6 +237,14 @@ def _stand_unheard(one):
     return one.save()
 
 
+def _with_store(names):
+    program = AsksBeforeItVotes
+    events = {"tick": program.tick, "command": program.propose, "store": program.store}
+    return ObjectSystem(
+        names, lambda name, node: program(name, names, node.send), program.receive, events=events, unbounded=["store"]
+    )
+
+
 def _with_expire(names):
     events = {"tick": Sticks.tick, "command": Sticks.propose, "expire": _stand_unheard}
     return ObjectSystem(names, lambda name, node: Sticks(name, names, node.send), Sticks.receive, events=events)
@@ -245,7 +257,7 @@ expires_by_standing = RaftAdapter(_with_expire, server=server)
 asks_in_turn = adapt(AsksInTurn)
 waits_for_its_no_op = adapt(WaitsForItsNoOp)
 handles_in_its_loop = adapt(HandlesInItsLoop)
-asks_before_it_votes = adapt(AsksBeforeItVotes)
+asks_before_it_votes = RaftAdapter(_with_store, server=server)
 repeats_itself_freely = adapt(RepeatsItselfFreely)
 leads_after_restart = adapt(LeadsAfterRestart, habits=["leads_after_restart"])
 own_commit_quorum = adapt(CommitsWithHalf, habits=["own_commit_quorum"])

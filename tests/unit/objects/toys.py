@@ -138,7 +138,7 @@ class Listing(Toy):
     """Makes a list of a set of texts, whose order is another one in every process."""
 
     def go(self) -> None:
-        self.names = list({"ann", "bob", "cy", "dot", "eve"})
+        self.names = list({*"abcdefghij"})  # two processes have the same order of five names too often
 
 
 listing = system_of(Listing)
