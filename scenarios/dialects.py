@@ -21,7 +21,7 @@ DIALECTS: Final[Mapping[str, str]] = {
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 
 NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {
-    "raft": ("scenarios.adapted.vocabulary:ADAPTED_RAFT", "checker.raft.adapter.builtin:raft"),
+    "raft": ("scenarios.adapted.vocabulary:NAMED_RAFT", "checker.raft.adapter.builtin:raft"),
 }
 """The bare names that `system:` takes: the vocabulary of such a file, and the system that runs it without `--system`.
 """

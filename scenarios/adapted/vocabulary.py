@@ -300,3 +300,6 @@ ADAPTED_RAFT: Final = evolve(
         ("s1 takes commands",): "it would append a command to its log, even if it does not lead",
     },
 )
+
+NAMED_RAFT: Final = evolve(ADAPTED_RAFT, events=(*ADAPTED_RAFT.events, *(f"retry {back}" for back in range(1, 7))))
+"""The words of `system: raft`, with the events of the built-in Raft's adapter, which `lint` does not import."""

@@ -17,8 +17,10 @@ from checker.raft.habits import HABITS
 from checker.raft.mutants import MUTANTS, find_mutant
 from examples import small_raft
 from raftframe import Options
+from scenarios.adapted.dialect import AdaptedRaft
 from scenarios.adapted.portable import FOLDER, TOPICS
-from scenarios.adapted.vocabulary import CONDITIONS, RULE_NAMES
+from scenarios.adapted.vocabulary import CONDITIONS, NAMED_RAFT, RULE_NAMES
+from scenarios.dialects import NAMED_SYSTEMS, imported
 from scenarios.runner import run_file
 from tests.unit.adapter import unusual_rafts
 
@@ -89,6 +91,10 @@ def test_each_file_names_its_section_and_pins_no_habit():
 
 def test_the_language_knows_each_rule_of_figure_2():
     assert tuple(RULES) == RULE_NAMES
+
+
+def test_lint_knows_each_event_that_a_run_of_the_named_raft_knows():
+    assert NAMED_RAFT.events == AdaptedRaft.vocabulary_of(imported(NAMED_SYSTEMS["raft"][1])).events
 
 
 @pytest.mark.slow

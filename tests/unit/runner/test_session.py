@@ -10,7 +10,6 @@ import pytest
 from checker.errors import UsageError
 from scenarios.language.loader import load
 from scenarios.runner.execution import execute_instance
-from scenarios.runner.files import load_to_run
 from scenarios.runner.reporting import Sources
 from scenarios.runner.run import Run
 from scenarios.runner.verbs import HANDLERS
@@ -29,7 +28,7 @@ def after(*lines: str, servers: int = 3, state_map: str | None = None) -> Scenar
 
 def run_text(session: ScenarioSession) -> Run:
     """Run the scenario that *session* has written."""
-    loaded = load_to_run(session.path, text=session.text)
+    loaded = load(session.path, text=session.text)
     assert loaded.ok, "\n".join(map(str, loaded.errors))
     _, run = execute_instance(loaded.instances[0], Sources({session.path: session.text.splitlines()}), HANDLERS)
     assert run is not None
@@ -148,11 +147,20 @@ def test_every_event_that_is_offered_can_happen(seed: int) -> None:
     for _ in range(25):
         session.execute(choose.choice(session.events()).line)
 
-    (whole,) = load_to_run(session.path, text=session.text).instances
+    (whole,) = load(session.path, text=session.text).instances
     assert session._instance == whole, "though most lines were not read again"
     again = run_text(session).cluster
     assert again.servers == session.cluster.servers
     assert [one.message for one in again.messages.live] == [one.message for one in session.cluster.messages.live]
+
+
+def test_a_raft_without_ticks_is_offered_no_passing_time() -> None:
+    session = ScenarioSession.open(LIBRARY / "portable/elections/single_server.scenario")
+
+    lines = [event.line for event in session.events()]
+
+    assert "timeout s1" in lines
+    assert "pass_time s1" not in lines
 
 
 def test_the_effect_is_what_happens() -> None:
