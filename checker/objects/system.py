@@ -76,6 +76,7 @@ class ObjectSystem:
 
     `make` and the events may start threads. One runs at a time. Other threads and events can come where a blocking call
     returns and before a lock is taken; with *interleave* "lines" also before each line, and with "none" nowhere.
+    Without other threads, the functions of timers and pools run in one go. "locks" and "lines" give them threads.
 
     The event `time_jump` spends the budget `time_jumps`: it advances the clock of a node.
 
@@ -121,8 +122,8 @@ class ObjectSystem:
         self._timer_budget = timer_budget
         self._with_budget = {kind.name for kind in self._kinds if kind.budget} | ({TIMER} if timer_budget else set())
         self._with_budget |= {FAIL_CALL, *[DEADLINE] * bool(timer_budget)} - self._events.keys()
-        if interleave not in ("awaits", "all", "none", "lines"):
-            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all', 'none' or 'lines'")
+        if interleave not in ("awaits", "all", "none", "locks", "lines"):
+            raise UsageError(f"interleave={interleave!r} is unknown; write 'awaits', 'all', 'none', 'locks' or 'lines'")
         self._allows_time_jumps, self.takes_commands = False, on_command is not None
         self._program = UserProgram(
             make,

@@ -94,8 +94,7 @@ def compare(idiom, folder, monkeypatch):
     (folder / "search").mkdir()
     monkeypatch.chdir(folder / "search")
     events = {"add": Subject.add, "look": Subject.look}
-    in_turn = {"interleave": "none"} if "pool" in idiom.__name__ else {}  # as in the real runs; see test_races.py
-    system = ObjectSystem(["a", "b"], lambda _name, _node: Subject(idiom), events=events, **in_turn)
+    system = ObjectSystem(["a", "b"], lambda _name, _node: Subject(idiom), events=events)
     for budget, real in zip(BUDGETS, runs, strict=True):
         bounds = Bounds({name.replace("restart", "restarts"): most for name, most in budget.items()})
         possible, last = set(real.values()), real[max(real, key=lambda one: (len(real[one]), one))]

@@ -10,12 +10,10 @@ from __future__ import annotations
 import collections
 import contextvars
 import ctypes
-import dis
 import enum
 import functools
 import gc
 import io
-import itertools
 import logging
 import random
 import socket
@@ -29,11 +27,11 @@ from typing import Any, Final
 from attrs import define, evolve, frozen
 
 from checker.model.description import show
-from checker.model.real_types import codes_in
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.redirects import body_of, namespace_of
 from checker.objects.ground.values import ATOMS
+from checker.objects.memory.concurrency import UserCode
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import identity, is_python_class, is_value_class, slots_of
@@ -46,21 +44,6 @@ _DYNAMIC: Final = frozenset({"globals", "eval", "exec"})
 # Objects of these packages are tools, not data: they keep records and caches that decide nothing.
 _TOOLS: Final = LIBRARIES | {"checker", "_pytest", "hypothesis", "numba", "typing", "unittest", "mock", "asyncio"}
 _CONSTANT_PACKAGES: Final = ("pydantic_core", "numpy")
-_STARTERS: Final = frozenset({"Thread", "ThreadPoolExecutor"})
-_LOCK_NAMES: Final = frozenset({"Lock", "RLock", "Condition"})
-_THREAD_NAMES: Final = _STARTERS | _LOCK_NAMES | {"Timer"}
-# The names with which code makes blocking calls to other nodes, by the package that has them.
-_BLOCKING: Final = {
-    "grpc": {"insecure_channel", "server"},
-    "http": {"HTTPConnection"},
-    "requests": {"Session", "request", "get", "post", "put", "patch", "delete", "head"},
-    "socket": {"create_connection", "connect", "sendall", "sendto", "socketpair"},
-    "urllib": {"urlopen", "build_opener"},
-    "urllib3": {"PoolManager", "request"},
-    "xmlrpc": {"ServerProxy"},
-}
-_BLOCKING_NAMES: Final = frozenset().union(*_BLOCKING.values())
-_SHARED: Final = ("grpc", "socket")
 _FUNCTION_FIELDS: Final = ("__func__", "fget", "fset", "fdel")
 _LOCKS: Final = {
     type(threading.Lock()): Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
@@ -119,8 +102,7 @@ class PlaceFinder:
         self.foreign: set[str] = set()  # the packages at which the walk has stopped
         self.names: set[str] = set()  # that the code has
         self.has_finalizers = False
-        self._own_names: set[str] = set()  # of `threading`, that the user's own code reads or derives a class from
-        self._calls: set[str] = set()  # of `_BLOCKING` that the user's own code reads, also behind the name before
+        self.code = UserCode()
         self._visited: dict[int, Any] = {}
         self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
@@ -135,14 +117,6 @@ class PlaceFinder:
                 self._visited[identity(thing)] = thing
                 self._visit(thing, way)
 
-    def names_blocking_calls(self, *, beside_asyncio: bool) -> bool:
-        """Check whether the user's own code may call other nodes, and wait for them."""
-        found = {(package, name) for package in self.foreign & _BLOCKING.keys() for name in _BLOCKING[package]}
-        if beside_asyncio:  # it has most names of sockets and of gRPC too, so these count behind their module only
-            found = {(package, name if package not in _SHARED else f"{package}.{name}") for package, name in found}
-            found |= {("socket", "sendall")} if "socket" in self.foreign else set()
-        return any(name in self._calls for _, name in found)
-
     def watch(self, thing: Any, way: Way, holder: Holder) -> StatePlace:
         """Add a place with a holder."""
         self.places.append(StatePlace(len(self.places), way, thing, holder, holder.read(thing)))
@@ -156,18 +130,14 @@ class PlaceFinder:
             self._push_items(place)
         self.add(())
 
-    @property
-    def names_threads(self) -> bool:
-        """Check whether the user's own code can start threads. Without a lock, timers need none: they run in one go."""
-        has_locks = not _LOCK_NAMES.isdisjoint(self._own_names) or any(type(one.thing) in _LOCKS for one in self.places)
-        return not _STARTERS.isdisjoint(self._own_names) or ("Timer" in self._own_names and has_locks)
-
     def is_tracked(self, module: str, file: str | None) -> bool:
         """Check whether the global variables of a module belong to each node."""
         package = module.partition(".")[0]
         return package not in _TOOLS and (f"{module}.".startswith(self._packages) or is_user_file(file))
 
     def _push(self, thing: Any, way: Way) -> None:
+        if (way.is_shared or way.above) and issubclass(type(thing), types.FunctionType | type):  # or in a table
+            self.code.entries.add(thing.__name__)
         if type(thing) not in ATOMS and identity(thing) not in self._visited:
             self._queues[way.is_shared].append((thing, way))
 
@@ -264,7 +234,7 @@ class PlaceFinder:
         source = sys.modules.get(module)
         file = getattr(source, "__file__", None) if module != "__main__" and source is not None else "<string>"
         if issubclass(kind, threading.Thread) and is_user_file(file):
-            self._own_names.add("Thread")
+            self.code.thread_classes.add(kind.__name__)
         if not self.is_tracked(module, file) or getattr(kind, "IS_ENVIRONMENT", False):
             self.foreign.add("Timer" if kind is threading.Timer else module.partition(".")[0])
             return
@@ -318,11 +288,7 @@ class PlaceFinder:
             for value, way in self._waiting.pop(name, ()):
                 self._push(value, way)
         self.names |= names
-        if not _THREAD_NAMES.isdisjoint(names) and is_user_file(code.co_filename):
-            self._own_names |= _THREAD_NAMES.intersection(_names_read_by(code))
-        if not _BLOCKING_NAMES.isdisjoint(names) and is_user_file(code.co_filename):
-            for before, name in itertools.pairwise(("", *_names_read_by(code))):
-                self._calls |= {name, f"{before}.{name}"} if name in _BLOCKING_NAMES else set()
+        self.code.add(code, names)
 
     # --- data ---------------------------------------------------------------------------------------------------------
 
@@ -424,13 +390,6 @@ def _names_in(code: types.CodeType) -> Iterator[str]:
             yield from _names_in(constant)
         elif isinstance(constant, str) and constant.replace(".", "_").isidentifier():
             yield constant
-
-
-def _names_read_by(code: types.CodeType) -> Iterator[str]:
-    """Yield the variables and attributes that *code* reads. Those that it only replaces are left out."""
-    for step in (step for one in codes_in(code) for step in dis.get_instructions(one)):
-        if step.opname.startswith("LOAD_") and "CONST" not in step.opname:
-            yield step.argval
 
 
 def _read_iterator(iterator: Any) -> Items:

@@ -111,8 +111,9 @@ class NodeDriver:
         self._threads: Any = None  # the runtime with threads, once it is needed
         self.threaded: dict[ActorId, bool] = {}  # the nodes whose `make` needs it, and whether they need a loop too
         self.runtime = self._first_runtime(has_coroutines=any(map(inspect.iscoroutinefunction, functions)))
-        self._blocks_beside_asyncio = type(self.runtime) is AsyncioRuntime and finder.names_blocking_calls(
-            beside_asyncio=True
+        self._blocks_beside_asyncio = type(self.runtime) is AsyncioRuntime and (
+            program.interleave == "locks"
+            or finder.code.may_block(finder.foreign, only_called=True, beside_asyncio=True)
         )
         self.expects_calls = "grpc" in finder.foreign  # also once a node serves or makes calls from its start
         self.addresses = AddressBook(self._order)
@@ -123,9 +124,13 @@ class NodeDriver:
     # --- runtimes -----------------------------------------------------------------------------------------------------
 
     def _first_runtime(self, *, has_coroutines: bool) -> Runtime:
-        """Return the runtime that the names in the code suggest. A `make` that starts a thread replaces it."""
-        control, program = self.control, self.program
-        may_block = control.finder.names_threads or control.finder.names_blocking_calls(beside_asyncio=False)
+        """Return the runtime that the names in the code suggest. A `make` that starts a thread replaces it.
+
+        Timers and pools alone need no threads: their functions run in one go, with far fewer states.
+        """
+        control, program, finder = self.control, self.program, self.control.finder
+        runs_in_one_go = control.names_asyncio or "ThreadPoolExecutor" in finder.names
+        may_block = program.interleave == "locks" or finder.code.may_block(finder.foreign, only_called=runs_in_one_go)
         if program.interleave == "lines" or (may_block and not has_coroutines and not control.uses_asyncio):
             return self._thread_runtime()
         if has_coroutines or control.names_asyncio:

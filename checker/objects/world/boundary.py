@@ -34,6 +34,7 @@ from checker.objects.ground.redirects import (
 from checker.objects.memory.foreign import OF_NODE
 from checker.objects.memory.holders import BASIC, Holder, Items
 from checker.objects.world import clocks, file_locks, files, randomness, refusals, replacements, shown_step
+from checker.objects.world.guard import GUARD
 from checker.objects.world.refusals import close_module, refusal
 
 _HARMLESS_IN_OS: Final = (
@@ -43,8 +44,9 @@ _HARMLESS_IN_OS: Final = (
 )
 _SUBMIT_GAP: Final = (
     "each function that was submitted to a thread pool ran at once and in one go, so no other event came before its "
-    "end: to try that, await loop.run_in_executor, or let an event (events=) run it"
+    'end: ObjectSystem(..., interleave="locks") gives it a thread'
 )
+_SUBMIT_ADVICE: Final = '; the function of a pool ran at once: ObjectSystem(..., interleave="locks") gives it a thread'
 
 
 @cache
@@ -90,6 +92,7 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
     RUNNING.node.gaps.add(_SUBMIT_GAP)
     future: Future[Any] = Future()
     future.set_running_or_notify_cancel()
+    advice, GUARD.overdue_advice = GUARD.overdue_advice, _SUBMIT_ADVICE
     try:
         with RUNNING.node.in_thread():
             result = function(*given, **named)
@@ -97,6 +100,7 @@ def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **name
         future.set_exception(error)
     else:
         future.set_result(result)
+    GUARD.overdue_advice = advice
     return future
 
 

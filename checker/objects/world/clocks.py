@@ -147,6 +147,8 @@ def _wait(real: Function, condition: threading.Condition, timeout: float | None 
     """Wait for another thread. A node has none, so the time runs out."""
     if timeout is not None:
         RUNNING.node.advance(timeout)
+    elif RUNNING.node.is_in_thread:
+        RUNNING.node.need_threads()
     return real(condition, None if timeout is None else 0)
 
 

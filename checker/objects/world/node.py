@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import Context
-from typing import Any, TypeVar
+from typing import Any, Final, TypeVar
 
 from checker.model.system import Send
 from checker.objects.ground.choices import Choices
@@ -16,6 +16,8 @@ from checker.objects.memory.lifetimes import Finalizers
 from checker.objects.memory.messages import pack
 from checker.objects.world.callers import is_called_by_service
 from checker.objects.world.node_memory import NodeMemory
+
+_ENDLESS_SLEEPS: Final = 10_000
 
 T = TypeVar("T")
 
@@ -56,7 +58,7 @@ class Node:
     def reset(self) -> None:
         """Become a new machine, with an empty disk."""
         self.memory = NodeMemory()
-        self.now = START
+        self.now, self._sleeps = START, itertools.count()
         self.context: Context | None = None  # of a node that stays alive: a token is valid in only one context
 
     def begin_step(self) -> None:
@@ -113,6 +115,8 @@ class Node:
 
     def advance(self, seconds: float) -> None:
         """Advance this node's clocks."""
+        if self.is_in_thread and next(self._sleeps) == _ENDLESS_SLEEPS:  # the function of a pool is a loop
+            self.need_threads()
         self.now += max(0.0, float(seconds))
 
     def sleep_until(self, monotonic_time: float) -> None:

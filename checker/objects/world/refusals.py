@@ -23,14 +23,14 @@ from checker.objects.world.guard import refuse
 
 REPLACE: Final = "replace the call while the class is checked"
 _SEND: Final = (
-    'blocking sockets need a node with threads, so open one in make=, or write interleave="lines"; or let the object '
+    'blocking sockets need a node with threads, so open one in make=, or write interleave="locks"; or let the object '
     "send through node.send(target, message)"
 )
 NEEDS_THREADS: Final = f"makes a blocking call, and nobody would answer: {_SEND}"
 _NO_ANSWER: Final = "and nobody would answer during a search"
 THREAD: Final = (
     "starts a thread where none can run: use threading.Thread, and start the first one in make=, or write "
-    'interleave="lines"; in an asyncio service, await asyncio.to_thread'
+    'interleave="locks"; in an asyncio service, await asyncio.to_thread'
 )
 _NO_PROCESS: Final = f"{REPLACE}; a part of your service can be a node of its own, or a thread"
 _PROCESSES: Final = ("exec", "fork", "posix_spawn", "spawn", "startfile", "system")

@@ -12,7 +12,7 @@ from checker.objects.ground.redirects import RUNNING, original, redirect
 
 TIMER_GAP: Final = (
     "the function of a threading.Timer ran in one go, as soon as its time had come: "
-    'ObjectSystem(..., interleave="lines") gives it a thread'
+    'ObjectSystem(..., interleave="locks") gives it a thread'
 )
 
 

@@ -1,0 +1,100 @@
+"""Tells from the names in the user's code whether it may start threads, or wait for other nodes.
+
+A search has to know its kinds of events before the first step, so the runtime is chosen before the code runs.
+"""
+
+from __future__ import annotations
+
+import dis
+import itertools
+import types
+from collections.abc import Collection, Iterable, Iterator
+from typing import Final
+
+from checker.model.real_types import codes_in
+from checker.objects.ground.installation import is_user_file
+
+# The names with which code makes blocking calls to other nodes, by the package that has them.
+_BLOCKING: Final = {
+    "grpc": {"insecure_channel", "server"},
+    "http": {"HTTPConnection"},
+    "requests": {"Session", "request", "get", "post", "put", "patch", "delete", "head"},
+    "socket": {"create_connection", "connect", "sendall", "sendto", "socketpair"},
+    "urllib": {"urlopen", "build_opener"},
+    "urllib3": {"PoolManager", "request"},
+    "xmlrpc": {"ServerProxy"},
+}
+_SHARED: Final = ("grpc", "socket")
+_OF_INTEREST: Final = frozenset({"Thread"}).union(*_BLOCKING.values())
+
+
+class UserCode:
+    """The functions that the walk of `places.py` has met, which are all methods of each class."""
+
+    def __init__(self) -> None:
+        self.entries: set[str] = set()  # the names of the functions that the system itself calls
+        self.thread_classes: set[str] = set()
+        self._functions: list[tuple[types.CodeType, set[str]]] = []
+
+    def add(self, code: types.CodeType, names: set[str]) -> None:
+        """Add a function with the *names* that it has."""
+        self._functions.append((code, names))
+
+    def may_block(self, packages: Collection[str], *, only_called: bool, beside_asyncio: bool = False) -> bool:
+        """Check whether the user's own code names a thread, or a blocking call of one of *packages*.
+
+        With *only_called*, a method that no event leads to does not count, such as a `serve` for production.
+        """
+        functions = self._called() if only_called else self._functions
+        read = {
+            text
+            for code, names in functions
+            if not _OF_INTEREST.isdisjoint(names) and is_user_file(code.co_filename)
+            for before, name in itertools.pairwise(("", *_names_read_by(code)))
+            for text in (name, f"{before}.{name}")
+        }
+        calls = {(package, name) for package in _BLOCKING if package in packages for name in _BLOCKING[package]}
+        if beside_asyncio:  # it has most names of sockets and of gRPC too, so these count behind their module only
+            wanted = {name if package not in _SHARED else f"{package}.{name}" for package, name in calls}
+            return not read.isdisjoint(wanted | ({"sendall"} if "socket" in packages else set()))
+        named = {name for _, names in functions for name in names} if only_called else self.thread_classes
+        has_thread_class = not self.thread_classes.isdisjoint({*named, *self.entries})
+        return has_thread_class or not read.isdisjoint({"Thread", *(name for _, name in calls)})
+
+    def _called(self) -> list[tuple[types.CodeType, set[str]]]:
+        """Return the functions whose names the entries lead to. `getattr(self, f"on_{kind}")` leads to each `on_`."""
+        found, rest = [], self._functions
+        wanted, starts = {*self.entries}, {"__", "<"}
+        while new := [one for one in rest if one[0].co_name in wanted or one[0].co_name.startswith((*starts,))]:
+            found += new
+            rest = [one for one in rest if one not in new]
+            for code, names in new:
+                wanted |= names
+                if _computes_a_name(code):
+                    starts |= {text for text in _texts_in(code) if text.endswith("_")} or {""}
+        return found
+
+
+def _computes_a_name(code: types.CodeType) -> bool:
+    """Check whether *code* calls `getattr` with a name that is no constant."""
+    for one in codes_in(code):
+        steps = [step for step in dis.get_instructions(one) if step.opname != "PUSH_NULL"]
+        for place in (place for place, step in enumerate(steps) if step.argval == "getattr"):
+            arguments = itertools.dropwhile(lambda step: step.opname == "LOAD_ATTR", steps[place + 2 :])
+            name, following, *_ = (*arguments, steps[-1], steps[-1])
+            if name.opname != "LOAD_CONST" or not following.opname.endswith(("CALL", "LOAD_CONST", "LOAD_SMALL_INT")):
+                return True
+    return False
+
+
+def _texts_in(code: types.CodeType) -> Iterable[str]:
+    """Return the constant texts of *code*, each up to its first placeholder."""
+    texts = (text for one in codes_in(code) for text in one.co_consts if type(text) is str)
+    return (text.partition("%")[0].partition("{")[0] for text in texts)
+
+
+def _names_read_by(code: types.CodeType) -> Iterator[str]:
+    """Yield the variables and attributes that *code* reads. Those that it only replaces are left out."""
+    for step in (step for one in codes_in(code) for step in dis.get_instructions(one)):
+        if step.opname.startswith("LOAD_") and "CONST" not in step.opname:
+            yield step.argval
