@@ -82,19 +82,18 @@ class ScenarioItem(pytest.Item):
     def _run(self) -> InstanceResult:
         from scenarios.runner.files import run_instance
 
-        return run_instance(
-            self.instance,
-            seed=self.config.getoption("--scenario-seed"),
-            state_map=self.config.getoption("--scenario-state-map")
-            if (self.instance.header.state_map or self.instance.header.system) is None
-            else None,
-            text=self.loaded.text,
-        )
+        seed = self.config.getoption("--scenario-seed")
+        return run_instance(self.instance, seed=seed, state_map=self._state_map, text=self.loaded.text)
+
+    @property
+    def _state_map(self) -> str | None:
+        header = self.instance.header
+        return self.config.getoption("--scenario-state-map") if (header.state_map or header.system) is None else None
 
     def _run_for_debugging(self, *, stops: bool) -> InstanceResult:
         """Run the instance as `raftframe replay` does, on the real terminal. If it *stops*, that includes `--pdb`."""
         from checker.model.debugging import DEBUGGING
-        from checker.traces.recorder import stop_before_blamed_step
+        from scenarios.runner.files import debug_instance
 
         capture: Any = self.config.pluginmanager.getplugin("capturemanager")
         if capture is not None:
@@ -106,7 +105,7 @@ class ScenarioItem(pytest.Item):
                     for line in step.printed:
                         print(f"{step.actor}, step {number}: {line}")
                 if stops and not result.ok and result.trace is not None:
-                    stop_before_blamed_step(result.trace)
+                    debug_instance(self.instance, result.trace, state_map=self._state_map)
                 return result
         finally:
             if capture is not None:

@@ -67,7 +67,7 @@ def command(
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
         _replay_trace(source, state_map, system, settings, as_json, debugs)
     from checker.views import print_text
-    from scenarios.runner.files import run_instance
+    from scenarios.runner.files import debug_instance, run_instance
     from scenarios.runner.results import RunInterrupt
 
     instance = one_instance(source, state_map, system, settings)
@@ -84,7 +84,7 @@ def command(
             click.echo(text)
         click.echo(f"{result.verdict}: {result.id}{f' ({result.reason})' if result.reason else ''}")
     if debugs and result.trace is not None and not is_interrupted:
-        _debug(result.trace, to_line)
+        _say_why_not_stopped(debug_instance(instance, result.trace, state_map=state_map, line=to_line))
     raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
@@ -148,7 +148,7 @@ def _replay_trace(
             if endless is not None and endless.is_violation():
                 again = evolve(endless.trace(), about=trace.about)
                 verdict, reason = "fail", again.title
-    _end_with(source, again, verdict, reason, as_json=as_json, debugs=debugs)
+        _end_with(source, again, verdict, reason, as_json=as_json, debugs=debugs)  # the debugger needs the modules
 
 
 def _recovery_after(run: Execution, trace: Trace, subject: Subject, source: str) -> tuple[str, str]:
@@ -172,6 +172,7 @@ def _recovery_after(run: Execution, trace: Trace, subject: Subject, source: str)
 
 def _end_with(source: str, trace: Trace, verdict: str, reason: str, *, as_json: bool, debugs: bool) -> None:
     from checker.traces.json_format import to_json
+    from checker.traces.recorder import stop_before_blamed_step
     from checker.views import print_text
 
     if as_json:
@@ -182,14 +183,12 @@ def _end_with(source: str, trace: Trace, verdict: str, reason: str, *, as_json: 
         print_text(trace)
         click.echo(f"{verdict}: {source}{f' ({reason})' if reason else ''}")
     if debugs:
-        _debug(trace, None)
+        _say_why_not_stopped(stop_before_blamed_step(trace))
     raise click.exceptions.Exit(EXIT_CODES[verdict])
 
 
-def _debug(trace: Trace, line: int | None) -> None:
-    from checker.traces.recorder import stop_before_blamed_step
-
-    if why_not := stop_before_blamed_step(trace, line):
+def _say_why_not_stopped(why_not: str) -> None:
+    if why_not:
         click.echo(f"--pdb has not stopped: {why_not}")
 
 

@@ -79,7 +79,7 @@ class Conditions:
             case terms.Or(parts=parts):
                 return self._either(condition, parts)
             case terms.Not(part=part):
-                return FailedCondition(condition, "it holds") if self.holds(part) else None
+                return FailedCondition(condition, "the condition behind `not` holds") if self.holds(part) else None
         label = self._atom(condition)
         return None if label is None else FailedCondition(condition, label)
 

@@ -9,7 +9,10 @@ from typing import Any
 
 from attrs import evolve
 
+from checker.programs import programs_of
 from checker.traces.files import write_file
+from checker.traces.recorder import stop_before_blamed_step
+from checker.traces.trace import Trace
 from scenarios.language.diagnostics import render_all
 from scenarios.language.files import read_text
 from scenarios.language.layout import split_lines
@@ -18,10 +21,11 @@ from scenarios.language.loader import load
 from scenarios.language.vocabulary import MODES
 from scenarios.runner.dialect import Overrides, Progress
 from scenarios.runner.execution import execute_instance
+from scenarios.runner.importing import importing_from
 from scenarios.runner.reporting import Sources
 from scenarios.runner.results import Failure, FileResult, InstanceResult, RunInterrupt, Verdict, report_name
 from scenarios.runner.run import Recording
-from scenarios.runner.setting_up import vocabulary_by_import
+from scenarios.runner.setting_up import code_folders, vocabulary_by_import
 from scenarios.runner.verbs import HANDLERS
 
 Select = Callable[[Instance], bool]
@@ -132,6 +136,12 @@ def run_instance(
     sources = Sources({} if text is None else {instance.path: split_lines(text)})
     result, _ = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map), to_line=to_line)
     return result
+
+
+def debug_instance(instance: Instance, trace: Trace, *, state_map: str | None = None, line: int | None = None) -> str:
+    """Do `stop_before_blamed_step` for a *trace* of *instance*. The step needs the modules that its run had."""
+    with importing_from(code_folders(instance, state_map)), programs_of(instance.path):
+        return stop_before_blamed_step(trace, line)
 
 
 def check_scenario(text: str, *, beside: str | Path) -> None:

@@ -10,14 +10,28 @@ from contextlib import contextmanager, nullcontext
 from types import FrameType, TracebackType
 from typing import Any
 
+from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, outside, real_thread
 from checker.objects.world.guard import GUARD
 
 
 def _is_shown(frame: FrameType) -> bool:
-    name = str(frame.f_globals.get("__name__"))
-    return is_service_module(name) and name.partition(".")[0] not in ("raftframe", "scenarios", "raftframe_entry")
+    """Check whether *frame* runs the service. A generated method has no source, and a hook of imports is foreign."""
+    name, code = str(frame.f_globals.get("__name__")), frame.f_code
+    if not is_service_module(name) or name.partition(".")[0] in ("raftframe", "scenarios", "raftframe_entry"):
+        return False
+    if code.co_filename.startswith("<") and code.co_name.startswith("__"):
+        return False
+    return is_user_file(code.co_filename) or not _is_within_an_import(frame)
+
+
+def _is_within_an_import(frame: FrameType | None) -> bool:
+    while frame is not None and frame is not GUARD.caller:
+        if frame.f_code.co_filename.startswith("<frozen importlib"):
+            return True
+        frame = frame.f_back
+    return False
 
 
 class StepDebugger(pdb.Pdb):

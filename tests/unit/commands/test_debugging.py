@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import itertools
 import json
+import re
 import subprocess
 import sys
 import time
@@ -17,6 +18,7 @@ from checker.objects.world.guard import GUARD
 NODES = """
 import asyncio
 import logging
+from dataclasses import dataclass
 from pathlib import Path
 
 from checker import ObjectSystem
@@ -50,6 +52,16 @@ class Counter:
     def share(self, parts):
         return 6 // parts
 
+    def load(self):
+        import colorsys
+
+        self.count = Amount(1).value
+
+
+@dataclass
+class Amount:
+    value: int
+
 
 def small(nodes):
     limit = 1 + 1
@@ -57,7 +69,7 @@ def small(nodes):
         assert node.count < limit or node.count >= 10
 
 
-events = {name: getattr(Counter, name) for name in ("add", "wait", "stop", "fail")}
+events = {name: getattr(Counter, name) for name in ("add", "wait", "stop", "fail", "load")}
 system = ObjectSystem(["ann", "bob"], lambda name, node: Counter(), events=events)
 """
 NUMBERS = itertools.count()
@@ -156,6 +168,54 @@ def test_pdb_stops_before_the_failing_step_or_at_a_line(lines, flags, replay):
     assert "('before', 1)" in replay(lines, "--pdb", *flags, typed=["p 'before', self.count", "continue"])[1]
 
 
+def test_pdb_steps_over_hooks_of_imports_and_generated_methods(replay, monkeypatch):
+    monkeypatch.delitem(sys.modules, "colorsys", raising=False)
+
+    output = replay("add ann\nload ann", "--pdb", "--to", "5", typed=[*["step"] * 5, "continue"])[1]
+
+    assert set(re.findall(r"^> .*?(\w+)\(\)", output.replace("(Pdb) ", "\n"), re.MULTILINE)) == {"load"}
+
+
+OWN_MESSAGES = """
+from dataclasses import dataclass
+
+from checker import ObjectSystem
+
+
+@dataclass
+class Gift:
+    value: int
+
+
+class Child:
+    def __init__(self, node):
+        self.node, self.total = node, 0
+
+    def give(self):
+        self.node.send("bob", Gift(7))
+
+    def take(self, sender, gift):
+        self.total += gift.value
+
+
+def empty(nodes):
+    return nodes["bob"].total == 0
+
+
+system = ObjectSystem(["ann", "bob"], lambda _, node: Child(node), on_message=Child.take, events={"give": Child.give})
+"""
+
+
+@pytest.mark.parametrize("source", ["gift.scenario", "gift.json"])
+def test_pdb_stops_at_a_message_of_a_class_of_the_user(source, call, monkeypatch):
+    Path("gifts.py").write_text(OWN_MESSAGES)
+    named = ["--system", "gifts.py:system", "--invariant", "gifts.py:empty"]
+    call("check", *named, "--bound", "give=1", "--write", "gift.scenario", "--trace", "gift.json")
+    monkeypatch.setattr("sys.stdin", io.StringIO("p gift.value * 111\ncontinue"))
+
+    assert "777" in call("replay", source, "--pdb")[1]
+
+
 def test_pdb_says_why_it_has_not_stopped(replay):
     assert "--pdb has not stopped: no step has failed" in replay("add ann", "--pdb")[1]
 
@@ -165,8 +225,8 @@ def test_an_exception_has_the_traceback_of_the_user_alone(replay):
 
     assert details[:-1] == [
         "traceback, with the most recent call last:",
-        "  nodes.py:32 in fail: return self.share(self.count - 1)",
-        "  nodes.py:35 in share: return 6 // parts",
+        "  nodes.py:33 in fail: return self.share(self.count - 1)",
+        "  nodes.py:36 in share: return 6 // parts",
     ]
     assert details[-1].startswith("  ZeroDivisionError: ")
 
