@@ -8,8 +8,9 @@
 
 Time passes in rounds. In each, leaders send heartbeats and every message arrives. A server that has heard from its
 leader keeps still, as a real one does: a forced election would hide a leader that is stuck. Of the others, one times
-out, each in its turn. Nothing disturbs its election, which is the best case that random timeouts ever bring about. So a
-cluster that does not recover in this way does not recover by luck either.
+out, each in its turn. A turn lasts until the server has stood in a term that is new to all, or gets no further. Nothing
+disturbs that election, which is the best case that random timeouts ever bring about. So a cluster that does not recover
+in this way does not recover by luck either.
 """
 
 from __future__ import annotations
@@ -151,19 +152,19 @@ class Calm:
     def _achieve(self, lacking: Callable[[int], Lack | None]) -> None:
         """Take rounds until a leader lacks nothing. Raise _IsStuck if they achieve nothing."""
         run, count = self._run, len(self._servers)
-        rounds, progress = [len(run.moves)], self._progress()
+        rounds, progress, turns = [len(run.moves)], self._progress(), 0
         while self._lack(lacking) is not None:
             is_quiet = self._beat()
             if (lack := self._lack(lacking)) is None:
                 return
             if is_quiet and len(rounds) > 1:
                 is_quiet = self._give_up_calls()
-            if is_quiet:
-                self._fire_timers(idle_rounds=len(rounds) - 1)
+            keeps_turn = is_quiet and self._fire_timers(idle_rounds=len(rounds) - 1)
             rounds = [*rounds, len(run.moves)] if progress == (progress := self._progress()) else [len(run.moves)]
             self._is_idle = len(rounds) > 1
+            turns = turns + (not keeps_turn) if self._is_idle else 0
             is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
-            if len(rounds) > self._turns * count + 2 or is_busy:
+            if turns > self._turns * count + 1 or is_busy:
                 raise _IsStuck(lack, rounds)
             if len(run.moves) > self._last_move:
                 raise Inconclusive
@@ -218,9 +219,11 @@ class Calm:
                     break
         return not run.sent or self._settle()
 
-    def _fire_timers(self, idle_rounds: int) -> None:
-        """Let one server time out. After turns in vain, each does so twice in a row: a server that ignores the one
-        before it does not learn its term, and would always ask for votes that are given already.
+    def _fire_timers(self, idle_rounds: int) -> bool:
+        """Let one server time out. Return True if it keeps its turn, because its term was behind and has risen.
+
+        A server need not learn the term of a candidate that it ignores or refuses. If all stood equally often, the one
+        with the best log could stay behind for ever, and only ask for votes that are given already.
         """
         run, guide, leaders = self._run, self._guide, self._leaders()
         for removed in [one for one in self._servers if self._view(one).role == LEADER and one not in leaders]:
@@ -231,12 +234,15 @@ class Calm:
             guide.let_time_pass(run, leader, idle_rounds)
         for server in silent:
             guide.forget_leader(run, server)
-        keeps_turn = idle_rounds >= len(self._servers) and idle_rounds % 2 == 0
-        for server in sorted(silent, key=lambda one: (one - self._turn) % len(run.states)):
-            if run.happen(server, "timeout"):
-                self._turn = server if keeps_turn else server + 1
-                break
+        terms = {server: self._view(server).term for server in self._servers}
+        in_turn = sorted(silent, key=lambda one: (one - self._turn) % len(run.states))
+        candidate = next((server for server in in_turn if run.happen(server, "timeout")), None)
         self._settle()
+        if candidate is None:
+            return False
+        keeps_turn = terms[candidate] < min(max(terms.values()), self._view(candidate).term)
+        self._turn = candidate if keeps_turn else candidate + 1
+        return keeps_turn
 
     # Demands
 

@@ -184,6 +184,30 @@ def test_the_run_of_a_stuck_cluster_ends_with_one_turn_of_its_loop():
     assert len(found.schedule) <= 20
 
 
+class IgnoresOlderLogs(Server):
+    """It does not learn the term of a candidate that it would refuse."""
+
+    def receive(self, sender, message):
+        if message["type"] != "request_vote" or self.is_up_to_date(message["index"], message["log_term"]):
+            super().receive(sender, message)
+
+
+@pytest.mark.parametrize("lead", [2, 60])
+def test_the_only_server_that_can_win_stands_until_its_term_has_caught_up(lead):
+    variant = open_variant(adapted(IgnoresOlderLogs, trial=False))
+    run = new_run(variant, 0)
+    for event in "timeout", "command":
+        run.happen(0, event)
+        while parcel := next((one for one in run.flight if one.target != 2), None):
+            run.deliver(parcel)
+    for _ in range(1 + lead):
+        run.happen(2, "timeout")
+
+    stuck = variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=0, seed=0))
+
+    assert (stuck, run.states[1].role) == (None, "leader")
+
+
 def stuck_built_in(options, rules):
     system = open_cluster(StandardStateMap(RecordingApp(), options, mixin=rules), operations={"x": "x", "read": "read"})
     report = check(system, properties=promised_properties(system), strategy=Unbounded(runs=100))
