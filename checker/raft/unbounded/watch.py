@@ -92,7 +92,7 @@ class RaftWatch:
         is_cut = now.log is not then.log and (kept < then.log.last_index or now.log.base_index < then.log.base_index)
         if now.log is not then.log and not self._matches(now.log, kept if not is_cut else now.log.base_index):
             yield "log_matching"
-        if has_led and is_cut:
+        if has_led and is_cut and not is_crash(event):
             yield "leader_append_only"
         if is_cut:
             self._compared[actor] = 0
