@@ -180,8 +180,9 @@ func TestServerWithItsOwnRemovalOpenNeitherStandsNorVotes(t *testing.T) {
 	})
 }
 
-// heartbeat lets s2 send a heartbeat on the fast path.
+// heartbeat lets s2 send a heartbeat on the fast path, when the main loop of s1 has come to wait.
 func (p pair) heartbeat(term uint64) {
+	synctest.Wait()
 	p.own.onHeartbeat(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: fromS2, Term: term}, RespChan: make(chan raft.RPCResponse, 1)})
 }
 
