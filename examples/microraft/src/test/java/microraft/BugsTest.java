@@ -68,6 +68,25 @@ class BugsTest {
     }
 
     @Test
+    void aServerThatLeavesLeadsByItsOwnVote() {
+        var cluster = new Cluster("a", "b");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "b");
+
+        // b stores the removal of a, which does not hear of that and restarts. Both take b for the only voter.
+        cluster.lose((to, message) -> to.equals("a"));
+        var removal = cluster.node("a").changeMembership(new Cluster.Name("a"), MembershipChangeMode.REMOVE_MEMBER, 0);
+        assertFalse(cluster.runUntil(removal::isDone));
+        cluster.start("a");
+        assertTrue(cluster.runUntil(() -> cluster.leads("b")));
+        cluster.connect("a", "b");
+
+        assertTrue(cluster.runUntil(() -> cluster.leads("a")), "b refuses, but one vote is a majority of one");
+        assertTrue(cluster.leads("b"));
+        assertEquals(cluster.term("b"), cluster.term("a"));
+    }
+
+    @Test
     void twoOfThreeServersElectNobody() {
         var cluster = new Cluster("a", "b", "c");
         // c wins a pre-vote, is cut off, and stands again and again.
