@@ -31,6 +31,7 @@ from attrs import frozen
 
 from checker.model.description import Description
 from checker.model.identity import is_same
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.step_differences import describe_result
 from checker.model.step_runner import NOT_USER_CODE, describe_error
 from checker.model.system import ActorId, Disconnected, Event, State, Step, Steps, System, as_result, as_steps
@@ -268,7 +269,9 @@ def _answer(packed: bytes, main: dict[str, str] | None) -> list[Difference] | st
         return f"its code cannot be imported in another process: {describe_error(error)}"
     found = []
     for place, (actor, state, event, expected) in enumerate(steps):
-        there = _run_step(system, actor, state, event)
+        outcomes = () if isinstance(expected, str) else as_steps(expected)
+        with PREEMPTION.only_if(any(holds_thread(step.choice) for step in outcomes)):  # as the step was taken
+            there = _run_step(system, actor, state, event)
         if not _is_same(there, expected):
             found.append(Difference(place, there, describe_result(system, there)))
             if len(found) == MAX_DIFFERENCES:

@@ -296,6 +296,10 @@ class ObjectSystem:
             return None
         return LiveObjects(self.actors, self.runner.driver, self.read_names)
 
+    def idle_kinds(self, state: Any) -> tuple[str, ...]:
+        """Return the events of waiting code that are impossible in *state*, such as `timer` if it has none."""
+        return record_of(state).histories[0].idle_kinds
+
     def describe_message(self, message: Message) -> str:
         """Return a message as one line, its type first."""
         return describe_packet(message) or describe_as_message(unpack(message))

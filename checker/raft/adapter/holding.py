@@ -15,7 +15,7 @@ from checker.model.system import Event, Local, State, Step, Steps
 from checker.objects.runtimes.base import LOOP_TURN
 from checker.objects.system import ObjectSystem
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.timers import MOST_TICKS, joined
+from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.view import LEADER, ServerView
 
@@ -54,17 +54,30 @@ class HoldingStepper(Stepper):
 
     def step(self, name: str, server: AdaptedServer, event: Event) -> Steps:
         """Return the outcomes of *event* at the server *name*."""
-        is_command = isinstance(event, Local) and event.kind == "command"
-        if not isinstance(event, Local) or not (is_command or event.kind in _PLAIN) or not PREEMPTION.is_on:
+        if not isinstance(event, Local) or event.kind not in _PLAIN or not PREEMPTION.is_on:
             return super().step(name, server, event)
+        is_due = server.is_up and event.kind == ("heartbeat" if server.role == LEADER else "timeout")
         wants_hold = getattr(self.system, "wants_hold", None)  # a live node has to go back for it, so it rarely does
-        is_wanted = server.is_up and (wants_hold is None or wants_hold(server.state))
+        is_wanted = is_due and (wants_hold is None or wants_hold(server.state))
         held = self._held(name, server, event) if is_wanted else ()
         steps = tuple(self.checked(server, event, step) for step in held)
         if steps and wants_hold is not None:
             return steps
         with PREEMPTION.only_if(False):
             return (*super().step(name, server, event), *steps)
+
+    def _timeout(self, name: str, server: AdaptedServer) -> Steps:
+        """Give up early if a thread is held: it may be the one that would stand, and the other timers never end."""
+        system: Any = self.system
+        if LOOP_TURN in system.idle_kinds(server.state):
+            return super()._timeout(name, server)
+        return self._until(name, server.state, self.events["timeout"], self.campaigns)
+
+    def _until_appended(self, name: str, server: AdaptedServer, step: Step) -> Steps:
+        if holds_thread(step.choice):
+            return (step,)
+        with PREEMPTION.only_if(False):
+            return super()._until_appended(name, server, step)
 
     def adapted(self, server: AdaptedServer, event: Event, step: Step, view: ServerView, state: State) -> Step:
         """Return the adapter's step. Nobody is told of a command whose entry is unknown, since its thread is held."""
@@ -74,13 +87,8 @@ class HoldingStepper(Stepper):
     def _held(self, name: str, server: AdaptedServer, event: Local) -> list[Step]:
         """Return the steps of the user's system that begin *event*, and hold a thread."""
         leads, state = server.role == LEADER, server.state
-        if event.kind == "command" and leads:
-            steps = self._own(name, state, Local(self.events["command"], event.number))
-            return [step for step in steps if holds_thread(step.choice)]
-        if event.kind != ("heartbeat" if leads else "timeout"):
-            return []
         kind = self.events[event.kind]
-        found = self._sequences(name, state, kind, self._beats if leads else self.campaigns, 0 if leads else MOST_TICKS)
+        found = self._sequences(name, state, kind, self._beats if leads else self.campaigns)
         return [
             joined(idle, step)
             for idle in {id(idle): idle for idle, _ in found}.values()

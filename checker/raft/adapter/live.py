@@ -10,7 +10,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, TypeAlias, cast
 
 from checker.errors import NondeterminismError, UsageError
 from checker.model.live import Answer, Chooser, LiveNodes, Request, StaleState
@@ -22,6 +22,7 @@ from checker.raft.view import ServerView
 
 ReadChange: TypeAlias = Callable[[Any, Any, ServerView], ServerView]  # of a state, the one before, and that one's view
 _HOLDING_RATE: Final = 1 / 8
+_REPEATS_FOR_HOLDS: Final = 1  # event, on average for each timeout or heartbeat, however long the run is
 
 
 class _LiveServer:
@@ -39,10 +40,11 @@ class _LiveServer:
 class Moment:
     """Stands for the state of a live node after `_event`. While the node is in it, it has the node's attributes."""
 
-    __slots__ = ("_choice", "_earlier", "_event", "_server", "_view")
+    __slots__ = ("_choice", "_depth", "_earlier", "_event", "_server", "_view")
 
     def __init__(self, server: _LiveServer, view: ServerView, earlier: Moment | None, event: Any, choice: str) -> None:
         self._server, self._view, self._earlier, self._event, self._choice = server, view, earlier, event, choice
+        self._depth: int = 1 if earlier is None else earlier._depth + 1
 
     def _state(self) -> Any:
         if self._server.now is not self:
@@ -70,8 +72,16 @@ class _MomentSystem:
 
     def wants_hold(self, moment: Moment) -> bool:
         """Draw whether the step from *moment* looks for a thread to hold, which costs the way back to a state."""
-        chooser = moment._server.chooser
-        return not isinstance(chooser, str) and chooser.random() < _HOLDING_RATE
+        chooser, rate = moment._server.chooser, min(_HOLDING_RATE, _REPEATS_FOR_HOLDS / moment._depth)
+        return not isinstance(chooser, str) and chooser.random() < rate
+
+    def idle_kinds(self, moment: Moment) -> Sequence[str]:
+        """Return kinds of events that are impossible in *moment*. Only the nodes of objects tell that."""
+        server, nodes = moment._server, cast(Any, self._nodes)
+        if server.now is not moment:
+            self.return_to(moment)
+        kinds: Sequence[str] = nodes.idle_kinds(server.slot, server.actor)
+        return kinds
 
     def take(self, server: _LiveServer, event: Event) -> Step | None:
         """Let *server* take *event*, and return its own step."""

@@ -9,6 +9,7 @@ from typing import Any, Final, NoReturn, Protocol
 
 from checker.errors import CannotCheckError, NondeterminismError
 from checker.model.live import LiveNodes, StaleState
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import (
@@ -121,7 +122,11 @@ class SteppedActors:
         return list(self._space.initial().states)
 
     def step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
-        """Return one outcome of `System.step`."""
+        """Return one outcome of `System.step`. Those that hold a thread are computed only if one may be taken."""
+        with PREEMPTION.only_if(bool(dice) if choice is None else holds_thread(choice)):
+            return self._step(actor, state, event, dice, choice)
+
+    def _step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
         name = self._names[actor]
         sort = event.kind if type(event) is Local else type(event.message if type(event) is Deliver else event).__name__
         count = self._steps[sort] = self._steps[sort] + 1

@@ -12,6 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import accumulate
 from typing import Final, TypeAlias, TypeVar
 
+from checker.model.preemption import holds_thread
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
 from checker.search.phases.hints import Hints
@@ -28,6 +29,7 @@ MOST_OLD: Final = 12  # old messages in one phase; more would be mostly ignored,
 TRIES: Final = 12  # of events, until one is possible
 BACKLOG: Final = 8  # background events of one kind in a row; it ends work that never ceases
 COSTLY_RATE: Final = 1 / 32  # of the attempts at a costly event; each takes as long as fifty moves
+OVERTAKING_RATE: Final = 0.5  # of the steps that hold a thread
 MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to its end
 
 
@@ -191,10 +193,23 @@ class Style:
             return
         if self.random.random() < self.crash_rate and run.happen(actor, "crash"):
             run.happen(actor, "restart")
+        if run.moves and holds_thread(run.moves[-1].choice) and self.random.random() < OVERTAKING_RATE:
+            self._overtake(actor)
         names = [name for name in guide.background if (actor, name) not in self.slow]
         for _ in range(BACKLOG):
             tried = (name for name in names if guide.is_worth_trying(name, run.states[actor], self.random))
             if not [name for name in tried if run.happen(actor, name)]:
+                return
+
+    def _overtake(self, actor: int) -> None:
+        """Let a message or a local event come to *actor*, whose thread is held. Without one, the hold shows no race."""
+        run, random = self.run, self.random
+        waiting = [one for one in run.flight if one.target == actor and (one.source, actor) not in self.closed]
+        if waiting and random.random() < 0.5 and run.deliver_in_turn(random.choice(waiting[-MOST_OLD:])):
+            return
+        for _ in range(TRIES if self.names else 0):
+            kind = self.draw_kind()
+            if kind is not None and kind.name not in self.guide.costly and run.happen(actor, kind.name):
                 return
 
     # Messages
