@@ -20,7 +20,7 @@ from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.run import CUT, LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun, TimeIsUp
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
-from checker.traces.minimise import minimise
+from checker.traces.minimise import minimise, remove_large_chunks
 
 MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
 WARNING_SHARE: Final = 0.2  # of these moves for a warning, since the search has to go on
@@ -154,6 +154,8 @@ class Shrinker:
 
     def _minimise(self) -> None:
         if self.repeats():
+            if len(self._best) > SHORT:  # each later attempt takes as long as the run that is left
+                remove_large_chunks(self._best, self._attempt, self._is_over)
             self._remove_moves()
             self._use_plainer_variant()
             self._use_plainer_moves()
