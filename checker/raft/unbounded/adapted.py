@@ -50,6 +50,8 @@ class AdapterGuide(RaftGuide):
         raft, stepper = self._raft, self._raft.stepper
         servers = {name: stepper.initial(name) for name in stepper.names}
         first, last, event = stepper.names[0], stepper.reader.founders[-1], Local(str(self._forgetting))
+        if first == last:  # a lone founder has no follower to try it on
+            return True
         try:
             stepper.spread(servers, first, stepper.step(first, servers[first], Local("timeout")))
             stepper.spread(servers, first, stepper.step(first, servers[first], Local("heartbeat")))
