@@ -73,7 +73,7 @@ EVENTS: Final[Mapping[str, RaftEvent]] = {
 class RaftFeature:
     """A feature that a Raft may have.
 
-    option: the option of the built-in Raft that turns it on.
+    option: the option of the built-in Raft that turns it on; empty if that Raft lacks the feature.
     marks: the marks that show the built-in Raft using it.
     budgets: the least bounds that lead to such a mark; None if no bounds do. *also* is what else it takes.
     is_portable: a `RaftAdapter` can declare it.
@@ -111,6 +111,7 @@ FEATURES: Final[Mapping[str, RaftFeature]] = {
         "lease_reads", (Mark.READ_IN_LEASE,), {"timeouts": 1, "heartbeats": 1, "commands": 1}, _READ
     ),
     "sessions": RaftFeature("sessions", (Mark.REPEATED_ANSWER, Mark.PASSED_OVER_REPETITION), None, is_portable=True),
+    "forwarding": RaftFeature("", (), _ONE_COMMAND, is_portable=True, timers=("command",), refines="sessions"),
     "progress": RaftFeature("progress", (Mark.HELD_BACK_ENTRIES, Mark.BEGAN_PROBING), {"timeouts": 1, "commands": 2}),
     "reports": RaftFeature("progress", (Mark.BEGAN_PROBING,), {"timeouts": 1}, is_portable=True, refines="progress"),
     "pipelining": RaftFeature("pipelining", (Mark.ACCEPTED_COMMAND,), _ONE_COMMAND),
@@ -140,15 +141,15 @@ PORTABLE_FEATURES: Final = tuple(name for name, feature in FEATURES.items() if f
 
 def features_with(options: Options) -> frozenset[str]:
     """Return the features that the built-in Raft has with *options*."""
-    return frozenset(name for name, feature in FEATURES.items() if getattr(options, feature.option))
+    return frozenset(name for name, row in FEATURES.items() if row.option and getattr(options, row.option))
 
 
 def option_features(options: Options) -> Iterator[Feature]:
     """Yield each option of the built-in Raft, for a report."""
     for row in FEATURES.values():
         name = f"option {row.option}"
-        if row.option == row.refines:
-            continue  # the option has a row of its own
+        if row.option in ("", row.refines):
+            continue  # it has no option, or the option has a row of its own
         if getattr(options, row.option):
             yield Feature(name, frozenset(row.marks), row.also, is_expected=True, budgets=row.budgets)
         elif row.refines is None:

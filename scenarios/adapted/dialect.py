@@ -95,6 +95,8 @@ class AdaptedRaft(RaftDialect):
         wanted: dict[str, int] = {SLOW_DISK: True} if "slow_disks" in needs else {}
         if "check_quorum" in needs or "forgetting" in needs:
             wanted["check_quorum"] = True
+        if "forwarding" in needs:
+            wanted["forwarding"] = True
         if "newcomers" in needs and "no_return" in system.habits:
             wanted[OUTSIDERS] = max(1, len(system.actors) - 3)
         for name, value in wanted.items():
@@ -143,8 +145,9 @@ class AdaptedRaft(RaftDialect):
             return "its servers all begin as voters"
         if "slow_disks" in needs and not self.system.shows(writes_in_background):
             return "requires slow_disks, and this system writes nothing in the background"
-        if "check_quorum" in needs and self.system.chosen_settings.get("check_quorum") is False:
-            return "requires check_quorum, which a setting has turned off"
+        for feature in "check_quorum", "forwarding":
+            if feature in needs and self.system.chosen_settings.get(feature) is False:
+                return f"requires {feature}, which a setting has turned off"
         if "confirmed_reads" in needs and self.system.behaviour.has_lease:
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
         if "sent_snapshots" in needs and not self.system.shows(sends_snapshots):

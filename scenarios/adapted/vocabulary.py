@@ -34,6 +34,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "joint": "several voters change at once, through a joint configuration",
     "reports": "the transport tells a leader of an unreachable peer, or of a failed snapshot",
     "sessions": "a command that a client sends again takes effect once",
+    "forwarding": "a follower passes commands and reads on to its leader, and answers their clients",
     "failing_calls": "the event `fail_call` ends an open call with an error",
     "outsiders": "the setting `outsiders` lets the last servers begin outside the cluster",
 }

@@ -137,8 +137,10 @@ class Stepper:
                 return () if leads else self._timeout(name, server)
             case "heartbeat":
                 return self._heartbeat(name, state) if leads else ()
-            case "command":
-                return self._command(name, server, event.number) if leads else ()
+            case "command" if leads:
+                return self._command(name, server, event.number)
+            case "command" if "forwarding" not in self.features:
+                return ()
             case "expire":
                 return self._expire(name, server)
             case "timer" if self.timer is not None:
@@ -236,7 +238,15 @@ class Stepper:
         )
         elections = tuple(joined(idle, last) for _, idle, last in found)
         most = min(self._most_idle_timeouts, self._patience)
-        return elections or self._until(name, server.state, kind, self._asks_for_votes, most)
+        elections = elections or self._until(name, server.state, kind, self._asks_for_votes, most)
+        return elections or self._stands_when_stored(name, server.state)
+
+    def _stands_when_stored(self, name: str, state: State) -> Steps:
+        """Return a timeout together with the background work, such as a write, after which the server stands."""
+        has_work = any(kind != "timer" for kind in self.free_kinds)
+        steps = self._own(name, state, Local(self.events["timeout"])) if has_work else ()
+        worked = (self._work_until(name, step, lambda later: self.campaigns(state, later)) for step in steps[:1])
+        return tuple(step for step in worked if step is not None)
 
     def _asks_for_votes(self, _state: State, step: Step) -> bool:
         return any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
@@ -437,8 +447,8 @@ class Stepper:
     def _confirmed(self, waiting: Waiting, view: ServerView) -> tuple[Iterable[int], Waiting]:
         """Return the numbers of the *waiting* commands that have succeeded at a server, and those that wait on."""
         if "retry" in self.events:  # a repeated command may have no entry of its own
-            executed = view.executed or ()
-            left = tuple(one for one in waiting if one[0] not in executed and view.role == LEADER)
+            executed, waits = view.executed or (), view.role == LEADER or "forwarding" in self.features
+            left = tuple(one for one in waiting if waits and one[0] not in executed)
             return dict.fromkeys(number for number, _, _ in waiting if number in executed), left
         done = view.commit if view.applied is None else view.applied
         applied = [number for number, index, term in waiting if index <= done and view.log.has(index, term)]

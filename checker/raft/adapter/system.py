@@ -87,9 +87,9 @@ class RaftAdapter:
 
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
-    check_quorum, snapshots, reads, transfer, membership, learners, joint, reports and sessions. *network* is the worst
-    one that the implementation is made for. *first_index* is the index of the first entry of a log. *habits* are
-    departures from the paper that are on purpose; `checker.raft.habits` lists them.
+    check_quorum, snapshots, reads, transfer, membership, learners, joint, reports, sessions and forwarding. *network*
+    is the worst one that the implementation is made for. *first_index* is the index of the first entry of a log.
+    *habits* are departures from the paper that are on purpose; `checker.raft.habits` lists them.
 
     Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used. With
     *trial* False, that test refuses nothing.

@@ -121,8 +121,45 @@ class RemembersWhatItHasLost(RemembersAsTheLeader):
     executed = Sessions.executed
 
 
-def with_sessions(program):
-    return adapt(program, fields=lambda one: {**server(one), "executed": one.executed()}, features=["sessions"])
+class Forwarder(Sessions):
+    """A follower passes a command on to the server that has sent it entries last."""
+
+    leader = None
+
+    def on_append(self, sender, **message):
+        self.leader = sender
+        super().on_append(sender, **message)
+
+    def propose(self, command):
+        if self.role == "follower" and self.leader is not None:
+            self.tell(self.leader, "forward", command=command)
+        super().propose(command)
+
+    def on_forward(self, _sender, command):
+        super().propose(command)
+
+
+class ForwardsToItsFirstLeader(Forwarder):
+    def on_append(self, sender, **message):
+        first = self.leader or sender
+        super().on_append(sender, **message)
+        self.leader = first
+
+
+class ExecutesAForwardedCommandInAnyRole(Forwarder):
+    def receive(self, sender, message):
+        if message["type"] == "forward" and self.role != "leader":
+            self.log.append([self.term, message["command"]])
+            self.commit = len(self.log)
+        super().receive(sender, message)
+
+
+def with_sessions(program, features=("sessions",)):
+    return adapt(program, fields=lambda one: {**server(one), "executed": one.executed()}, features=features)
+
+
+def with_forwarding(program):
+    return with_sessions(program, ("sessions", "forwarding"))
 
 
 class Leases(Server):

@@ -3,7 +3,7 @@
 import json
 
 from checker import ObjectSystem, RaftAdapter
-from examples.small_raft import Server, cluster, server
+from examples.small_raft import ELECTION_TICKS, Server, cluster, server
 
 
 class RepeatsItsVote(Server):
@@ -115,6 +115,21 @@ class AsksBeforeItVotes(Server):
     def store(self):
         is_pending = self.role == "candidate" and json.loads(self.file.read_text())[1] is None
         return is_pending and self.save()
+
+
+class StoresBeforeItStands(Server):
+    """A timeout only begins to store the next term. The server stands when that write ends."""
+
+    is_storing = False
+
+    def time_out(self):
+        self.is_storing = self.role != "leader"
+
+    def store(self):
+        if not self.is_storing or self.role == "leader":
+            return False
+        self.is_storing, self.ticks = False, ELECTION_TICKS
+        return self.tick()
 
 
 class RepeatsItselfFreely(Server):
@@ -237,9 +252,8 @@ def _stand_unheard(one):
     return one.save()
 
 
-def _with_store(names):
-    program = AsksBeforeItVotes
-    events = {"tick": program.tick, "command": program.propose, "store": program.store}
+def _with_store(names, program=AsksBeforeItVotes, **timers):
+    events = {**(timers or {"tick": program.tick}), "command": program.propose, "store": program.store}
     return ObjectSystem(
         names, lambda name, node: program(name, names, node.send), program.receive, events=events, unbounded=["store"]
     )
@@ -258,6 +272,12 @@ asks_in_turn = adapt(AsksInTurn)
 waits_for_its_no_op = adapt(WaitsForItsNoOp)
 handles_in_its_loop = adapt(HandlesInItsLoop)
 asks_before_it_votes = RaftAdapter(_with_store, server=server)
+stores_before_it_stands = RaftAdapter(
+    lambda names: _with_store(
+        names, StoresBeforeItStands, timeout=StoresBeforeItStands.time_out, heartbeat=StoresBeforeItStands.tick
+    ),
+    server=server,
+)
 repeats_itself_freely = adapt(RepeatsItselfFreely)
 leads_after_restart = adapt(LeadsAfterRestart, habits=["leads_after_restart"])
 own_commit_quorum = adapt(CommitsWithHalf, habits=["own_commit_quorum"])
