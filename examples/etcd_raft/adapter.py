@@ -6,7 +6,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", "sessions")
+FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", "sessions", "forwarding")
 
 
 def build() -> Path:
@@ -23,4 +23,5 @@ def adapt(*flags: str) -> RaftAdapter:
 raft = adapt("-prevote")
 without_prevote = adapt()
 sending_early = adapt("-send-early")
+with_leases = adapt("-prevote", "-lease-reads")
 unaided = adapt("-prevote", "-unaided")

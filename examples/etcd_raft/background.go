@@ -18,7 +18,7 @@ func (s *Server) write() bool {
 	if job.Snapshot != nil {
 		snapshot = *job.Snapshot
 	}
-	s.store(snapshot, job.Entries, raftpb.HardState{Term: job.Term, Vote: job.Vote, Commit: job.Commit})
+	s.store(snapshot, job.Entries, raftpb.HardState{Term: job.Term, Vote: job.Vote, Commit: job.Commit}, true)
 	s.route(job.Responses)
 	return true
 }

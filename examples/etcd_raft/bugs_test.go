@@ -9,22 +9,21 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-func newNode(isAsync bool) (*raft.RawNode, *raft.MemoryStorage) {
+func newNode(config raft.Config) (*raft.RawNode, *raft.MemoryStorage) {
 	store := raft.NewMemoryStorage()
 	members := raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 	must(store.ApplySnapshot(raftpb.Snapshot{Metadata: raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: members}}))
 	must(store.SetHardState(raftpb.HardState{Term: 1, Commit: 1}))
-	node, err := raft.NewRawNode(&raft.Config{
-		ID: 1, Storage: store, ElectionTick: 10, HeartbeatTick: 1, MaxSizePerMsg: 4096, MaxInflightMsgs: 8,
-		AsyncStorageWrites: isAsync,
-	})
+	config.ID, config.Storage, config.ElectionTick, config.HeartbeatTick = 1, store, 10, 1
+	config.MaxSizePerMsg, config.MaxInflightMsgs = 4096, 8
+	node, err := raft.NewRawNode(&config)
 	must(err)
 	return node, store
 }
 
 // After the first read, servers 2 and 3 may have elected another leader, which commits.
 func TestCopiesOfOldMessagesConfirmANewRead(t *testing.T) {
-	node, store := newNode(false)
+	node, store := newNode(raft.Config{})
 	var confirmed []raft.ReadState
 	work := func() {
 		for node.HasReady() {
@@ -58,9 +57,36 @@ func TestCopiesOfOldMessagesConfirmANewRead(t *testing.T) {
 	}
 }
 
+// Server 2 is told to stand at once, and voters heed no lease for it. So it may lead, and commit, before the read.
+func TestALeaseOutlastsATransfer(t *testing.T) {
+	node, store := newNode(raft.Config{CheckQuorum: true, ReadOnlyOption: raft.ReadOnlyLeaseBased})
+	work := func() (last raft.Ready) {
+		for node.HasReady() {
+			last = node.Ready()
+			must(store.Append(last.Entries))
+			node.Advance(last)
+		}
+		return last
+	}
+	must(node.Campaign())
+	for _, kind := range []raftpb.MessageType{raftpb.MsgVoteResp, raftpb.MsgAppResp} {
+		work()
+		must(node.Step(raftpb.Message{Type: kind, From: 2, To: 1, Term: 2, Index: 2}))
+	}
+	work()
+	node.TransferLeader(2)
+	sent := work().Messages
+
+	node.ReadIndex([]byte("read"))
+
+	if reads := work().ReadStates; len(sent) != 1 || sent[0].Type != raftpb.MsgTimeoutNow || len(reads) != 1 {
+		t.Errorf("the leader has sent %v, and then confirmed %v", sent, reads)
+	}
+}
+
 // Server 3 is removed at index 2, and is a voter again in the snapshot at index 3.
 func TestAWaitingChangeUndoesALaterSnapshot(t *testing.T) {
-	node, store := newNode(true)
+	node, store := newNode(raft.Config{AsyncStorageWrites: true})
 	var waiting []raftpb.Entry // for the thread that applies
 	receive := func(message raftpb.Message) {
 		message.From, message.To, message.Term = 2, 1, 1

@@ -72,7 +72,10 @@ func (s *Server) Details() any {
 	if s.MaxUncommittedEntriesSize > 0 {
 		inner += fmt.Sprint(" ", private(s.node, "raft", "uncommittedSize"))
 	}
-	if status.RaftState == raft.StateFollower {
+	if s.isSnapshotReady {
+		inner += " snapshot"
+	}
+	if status.RaftState == raft.StateFollower || s.hasLease {
 		inner += fmt.Sprint(" ", min(*s.elapsed(), electionTicks))
 	}
 	if s.SlowDisk {

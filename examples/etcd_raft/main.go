@@ -3,6 +3,7 @@ package main
 
 import (
 	"flag"
+	"math"
 	"raftframe"
 )
 
@@ -20,8 +21,12 @@ type Settings struct {
 	// AwaitsSnapshots is false if a snapshot counts as delivered when it is sent. Otherwise the follower's response
 	// ends it, and one without a response has failed at the next heartbeat.
 	AwaitsSnapshots bool `json:"awaits_snapshots"`
+	SlowSnapshots   bool `json:"slow_snapshots"` // a snapshot is unavailable when the library first asks for it
+	Forwarding      bool `json:"forwarding"`     // the opposite of DisableProposalForwarding
+	KeepsLearners   bool `json:"keeps_learners"` // a voter that a joint change leaves out becomes a learner
 
 	sendsEarly bool // sends messages while the entries of the same batch are being written
+	hasLease   bool // ReadOnlyLeaseBased
 	isUnaided  bool // does without leaveJoint, tellTerm and applyAll
 }
 
@@ -29,6 +34,7 @@ func main() {
 	servers := flag.Uint64("servers", 3, "the number of servers, unless the PipeSystem names its nodes")
 	preVote := flag.Bool("prevote", false, "ask for pre-votes, unless a run draws otherwise")
 	sendsEarly := flag.Bool("send-early", false, "send messages while entries are being written")
+	hasLease := flag.Bool("lease-reads", false, "let a leader answer reads without asking its followers")
 	isUnaided := flag.Bool("unaided", false, "do not work around the bugs of the library")
 	flag.Parse()
 
@@ -40,14 +46,17 @@ func main() {
 			"check_quorum":                 {false, true},
 			"slow_disk":                    {false, true},
 			"max_size_per_msg":             {4096, 1},
-			"max_inflight_msgs":            {256, 2, 1},
+			"max_inflight_msgs":            {256, 2, 1, math.MaxInt},
 			"max_inflight_bytes":           {0, 2}, // 0 is no limit
 			"max_uncommitted_entries_size": {0, 16, 1},
 			"max_committed_size_per_ready": {4096, 1},
 			"awaits_snapshots":             {false, true},
+			"slow_snapshots":               {false, true},
+			"forwarding":                   {false, true},
+			"keeps_learners":               {false, true},
 		},
 		New: func(start raftframe.Start) raftframe.Node {
-			settings := Settings{sendsEarly: *sendsEarly, isUnaided: *isUnaided}
+			settings := Settings{sendsEarly: *sendsEarly, hasLease: *hasLease, isUnaided: *isUnaided}
 			start.DecodeSettings(&settings)
 			if settings.MaxInflightBytes > 0 { // the library demands that a message fits
 				settings.MaxSizePerMsg = min(settings.MaxSizePerMsg, settings.MaxInflightBytes)
@@ -57,6 +66,9 @@ func main() {
 	}
 	if *preVote {
 		program.Settings["prevote"] = []any{true, false}
+	}
+	if *hasLease {
+		program.Settings["check_quorum"] = []any{true} // the library demands it
 	}
 	for id := range *servers {
 		program.Nodes = append(program.Nodes, name(id+1))

@@ -27,12 +27,16 @@ func (s *Server) changeMember(verb string, peer uint64) bool {
 // changeVoters proposes a joint configuration that the library leaves by itself. Each bit of mask is a new voter.
 func (s *Server) changeVoters(mask int) bool {
 	change := raftpb.ConfChangeV2{Transition: raftpb.ConfChangeTransitionJointImplicit}
+	leaving := raftpb.ConfChangeRemoveNode
+	if s.KeepsLearners {
+		leaving = raftpb.ConfChangeAddLearnerNode
+	}
 	for id := uint64(1); id <= s.size; id++ {
 		isWanted, isVoter := mask>>(id-1)&1 == 1, slices.Contains(s.members.Voters, id)
 		if isWanted && !isVoter {
 			change.Changes = append(change.Changes, raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddNode, NodeID: id})
 		} else if isVoter && !isWanted {
-			change.Changes = append(change.Changes, raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeID: id})
+			change.Changes = append(change.Changes, raftpb.ConfChangeSingle{Type: leaving, NodeID: id})
 		}
 	}
 	if mask == 0 || mask>>s.size != 0 || len(change.Changes) == 0 {

@@ -33,6 +33,8 @@ type Server struct {
 	waiting []int // the commands that clients have given to this server
 	reads   []raft.ReadState
 
+	isSnapshotReady bool // with SlowSnapshots, the library has asked once
+
 	step    *raftframe.Step // of the current event
 	changed Changed
 }
@@ -96,9 +98,9 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 		for _, peer := range s.awaitedSnapshots() {
 			s.node.ReportSnapshot(peer, raft.SnapshotFailure)
 		}
-		s.node.Tick()
+		s.beat()
 	case "command":
-		if !isLeader || s.node.Propose(number) != nil {
+		if s.node.Propose(number) != nil {
 			return false
 		}
 		s.waiting = append(s.waiting, event.Number)
@@ -165,12 +167,17 @@ func (s *Server) start() {
 	s.restore(s.disk.snapshot)
 	s.cache.SetHardState(s.disk.state)
 	s.cache.Append(s.disk.entries)
+	s.isSnapshotReady = false
+	reading := raft.ReadOnlySafe
+	if s.hasLease {
+		reading = raft.ReadOnlyLeaseBased
+	}
 	node, err := raft.NewRawNode(&raft.Config{
 		ID: s.id, Storage: storage{s.cache, s}, Applied: s.applied, PreVote: s.PreVote, StepDownOnRemoval: true,
 		CheckQuorum: s.CheckQuorum, AsyncStorageWrites: s.SlowDisk, ElectionTick: electionTicks,
 		HeartbeatTick: 1, MaxSizePerMsg: s.MaxSizePerMsg, MaxInflightMsgs: s.MaxInflightMsgs, MaxInflightBytes: s.MaxInflightBytes,
 		MaxUncommittedEntriesSize: s.MaxUncommittedEntriesSize, MaxCommittedSizePerReady: s.MaxCommittedSizePerReady,
-		Logger: silent,
+		DisableProposalForwarding: !s.Forwarding, ReadOnlyOption: reading, Logger: silent,
 	})
 	must(err)
 	s.node = node
@@ -193,7 +200,7 @@ func (s *Server) work(ready raft.Ready) {
 	if s.SlowDisk {
 		s.route(ready.Messages)
 	} else {
-		s.store(ready.Snapshot, ready.Entries, ready.HardState)
+		s.store(ready.Snapshot, ready.Entries, ready.HardState, ready.MustSync)
 		s.route(ready.Messages)
 		for _, entry := range ready.CommittedEntries {
 			s.apply(entry)
@@ -208,18 +215,22 @@ func (s *Server) work(ready raft.Ready) {
 }
 
 // store writes one batch. "Messages may be sent while entries from the same batch are being persisted", says the README.
-func (s *Server) store(snapshot raftpb.Snapshot, entries []raftpb.Entry, state raftpb.HardState) {
+// Without mustSync, only the commit index is sure to reach the disk.
+func (s *Server) store(snapshot raftpb.Snapshot, entries []raftpb.Entry, state raftpb.HardState, mustSync bool) {
 	s.finishWriting() // of the batch before
 	if !raft.IsEmptySnap(snapshot) {
 		s.disk.snapshot, s.disk.entries = snapshot, nil
 		s.restore(snapshot)
 	}
 	s.writing = entries
-	if !s.sendsEarly || !raft.IsEmptyHardState(state) { // entries go first, and HardState before any message
+	if mustSync && (!s.sendsEarly || !raft.IsEmptyHardState(state)) { // entries go first, and HardState before any message
 		s.finishWriting()
 	}
 	if !raft.IsEmptyHardState(state) {
-		s.disk.state = state
+		s.disk.state.Commit = state.Commit
+		if mustSync {
+			s.disk.state = state
+		}
 		s.cache.SetHardState(state)
 	}
 	s.cache.Append(entries)
@@ -312,6 +323,11 @@ func (s storage) InitialState() (raftpb.HardState, raftpb.ConfState, error) {
 // Snapshot returns a snapshot for a follower. The library ignores one that does not list its receiver, and the leader
 // would send it for ever. So a member that was added after the stored snapshot gets a new one.
 func (s storage) Snapshot() (raftpb.Snapshot, error) {
+	if s.server.SlowSnapshots {
+		if s.server.isSnapshotReady = !s.server.isSnapshotReady; s.server.isSnapshotReady {
+			return raftpb.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
+		}
+	}
 	stored, err := s.MemoryStorage.Snapshot()
 	listed := everybody(stored.Metadata.ConfState)
 	isMissing := func(id uint64) bool { return !slices.Contains(listed, id) }

@@ -9,8 +9,17 @@ const electionTicks = 1000
 func (s *Server) wait(ticks int) {
 	timeout := privateAs[int](s.node, "raft", "randomizedElectionTimeout")
 	*timeout = min(*timeout, electionTicks)
-	*s.elapsed() += ticks - 1
+	*s.elapsed() = min(*s.elapsed()+ticks, electionTicks) - 1
 	s.node.Tick()
+}
+
+// beat fires the heartbeat timer. A lease must run out, so with one, each heartbeat takes a part of the election timeout.
+func (s *Server) beat() {
+	if s.hasLease {
+		s.wait(electionTicks / 8)
+	} else {
+		s.node.Tick()
+	}
 }
 
 // stand fires the election timer. It returns false if the server does not stand, as a learner does not.
@@ -33,6 +42,11 @@ func (s *Server) expire(event string, status raft.BasicStatus) bool {
 		*s.elapsed() = electionTicks
 	case event == "expire_transfer" && transfers && s.CheckQuorum: // the timer would check the quorum too
 		s.node.TransferLeader(s.id)
+	case event == "expire_quorum" && isLeader && s.hasLease: // the first check still counts earlier responses
+		s.wait(electionTicks)
+		if s.node.BasicStatus().RaftState == raft.StateLeader {
+			s.wait(electionTicks)
+		}
 	case event == "expire_transfer" && transfers, event == "expire_quorum" && isLeader && s.CheckQuorum:
 		s.wait(electionTicks)
 	default:

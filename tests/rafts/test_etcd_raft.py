@@ -258,6 +258,29 @@ def test_the_library_alone_applies_a_waiting_change_on_top_of_a_snapshot(name, v
 
 
 @pytest.mark.parametrize(
+    ("name", "verdict"), [("reads/candidate_within_a_lease", "pass"), ("reads/read_after_a_transfer", "fail")]
+)
+def test_a_lease_of_the_library_is_safe_until_a_transfer(name, verdict):
+    (result,) = run_file(FOLDER / f"{name}.scenario", system="examples.etcd_raft.adapter:with_leases").instances
+
+    assert result.verdict == verdict
+
+
+def test_a_follower_passes_a_command_on_only_with_the_setting_forwarding():
+    steps = [Cluster(forwarding=value).give(Local("command", 5), "s2") for value in (False, True)]
+
+    assert (steps[0], [send.message["type"] for send in steps[1].sends]) == (None, ["Prop"])
+
+
+def test_a_joint_change_can_keep_a_voter_as_a_learner():
+    servers = Cluster(keeps_learners=True)
+
+    servers.run("change_voters", 0b011)
+
+    assert (servers.states["s1"]["members"], servers.states["s1"]["learners"]) == (["s1", "s2"], ["s3"])
+
+
+@pytest.mark.parametrize(
     "name", ["partitions/cut_off_leader_misses_its_quorum", "elections/forgetting_the_leader_keeps_the_vote"]
 )
 def test_a_file_that_needs_leases_turns_the_setting_check_quorum_on(name):
