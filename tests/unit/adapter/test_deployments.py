@@ -56,6 +56,12 @@ KILLED = {
     "sessions/sessions_survive_a_restart": built_in(SESSIONS, "leader_alone_remembers"),
     "sessions/snapshot_has_the_sessions": built_in(SESSIONS, "snapshots_without_sessions"),
     "sessions/sessions_survive_a_restart_from_a_snapshot": built_in(SESSIONS, "snapshots_without_sessions"),
+    "sessions/follower_passes_commands_on": small(
+        rafts.with_forwarding, rafts.Forwarder, rafts.ForwardsToItsFirstLeader
+    ),
+    "sessions/passed_command_meets_a_later_term": small(
+        rafts.with_forwarding, rafts.Forwarder, rafts.ExecutesAForwardedCommandInAnyRole
+    ),
     "joining/outsider_restarts": built_in(MEMBERS, RestartsAsItsOwnCluster),
     "joining/newcomer_restarts": built_in(MEMBERS, "forgets_the_configuration_on_restart"),
     "joining/newcomer_gets_a_snapshot": built_in(MEMBERS, IgnoresASnapshotThatOmitsIt),
@@ -154,6 +160,23 @@ def test_a_setting_outsiders_that_cannot_work_is_refused(values, way_out):
 
     with pytest.raises(AdapterError, match=way_out):
         raft.validate()
+
+
+@pytest.mark.parametrize(("wrap", "is_given"), [(rafts.with_sessions, False), (rafts.with_forwarding, True)])
+def test_a_follower_gets_commands_only_with_the_feature_forwarding(wrap, is_given):
+    stepper = wrap(rafts.Forwarder).stepper
+    servers = {name: stepper.initial(name) for name in stepper.names}
+    for kind in "timeout", "heartbeat":
+        stepper.spread(servers, "s1", stepper.step("s1", servers["s1"], Local(kind)))
+
+    steps = stepper.step("s2", servers["s2"], Local("command", 0))
+
+    assert [send.target for step in steps for send in step.sends] == ["s1"] * is_given
+
+
+def test_forwarding_needs_sessions():
+    with pytest.raises(AdapterError, match="write 'sessions' too"):
+        rafts.with_sessions(rafts.Forwarder, ["forwarding"])
 
 
 def test_sessions_need_the_field_executed():

@@ -179,6 +179,7 @@ def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
         ("waits_for_its_no_op", "commit/new_leader_assumes_nothing"),
         ("handles_in_its_loop", "elections/candidate_concedes"),
         ("asks_before_it_votes", "persistence/candidate_restarts"),
+        ("stores_before_it_stands", "elections/candidate_stands_again"),
     ],
 )
 def test_a_file_does_not_rely_on_what_the_paper_leaves_open(run, name, file):
@@ -334,7 +335,7 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
 
     assert done.returncode == 0, done.stderr
     assert re.search(r"^clients +8 +0 +0$", done.stdout, re.M)
-    assert re.search(r"^reads +0 +0 +16  requires reads, which this system lacks \(16\)$", done.stdout, re.M)
+    assert re.search(r"^reads +0 +0 +23  requires reads, which this system lacks \(23\)$", done.stdout, re.M)
 
 
 @pytest.mark.slow
