@@ -8,7 +8,8 @@ Rules make the mutants: a comparison flipped, its bound moved (< for <=), one ad
 one condition of several dropped, a statement dropped. A check kills a mutant if it fails with it, and passes without.
 The suite and the search run examples/etcd_raft, with the library's own stale read mended.
 
-`labels.txt` can declare a mutant harmless. One without a label counts as harmful.
+`labels.txt` can declare a mutant harmless. One without a label counts as harmful. The search takes only the harmful
+ones that the suite has left.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ def summary(rows: Sequence[MutantRow], labels: Mapping[str, str]) -> Iterator[st
     """Yield the lines with the counts. A mutant without a label counts as harmful."""
     for method, title in ("suite", "the suite"), ("search", "the search"), ("tests", "the library's tests"):
         tried = [row.kills[method] for row in rows if method in row.kills]
-        which = " that the suite has left" if len(tried) < len(rows) else ""
+        which = " harmful ones that the suite has left" if len(tried) < len(rows) else ""
         yield f"killed by {title}: {sum(map(bool, tried))} of {len(tried)}{which}"
     left = Counter(labels.get(row.mutant.name, "without a label") for row in rows if row.survives)
     killed = len(rows) - left.total()
@@ -78,19 +79,22 @@ def _chosen(mutants: Sequence[Mutation], given: argparse.Namespace) -> list[Muta
 
 
 def _measure(folder: Path, given: argparse.Namespace) -> None:
-    mutants, system = prepare(folder), f"{folder}/example/adapter.py:raft"
+    mutants, module = prepare(folder), f"{folder}/example/adapter.py"
     chosen, labels = _chosen(mutants, given), read_labels((HERE / "labels.txt").read_text())
-    runner = CheckRunner(
-        folder / f"{build_program(folder / 'example').name}.jsonl", given.workers
-    )  # named by its contents
-    suite, search, tests = suite_checks(system), search_checks(system, given.runs), library_checks(folder)
-    print(f"{len(chosen)} of {len(mutants)} mutants, {len(suite)} files, a search of {given.runs} runs", flush=True)
+    program = build_program(folder / "example")  # its name changes with its contents
+    runner = CheckRunner(folder / f"{program.name}.jsonl", given.workers)
+    suite, search, tests = suite_checks(module), search_checks(f"{module}:raft", given.runs), library_checks(folder)
+    print(
+        f"{len(chosen)} of {len(mutants)} mutants, {len(suite)} runs of files, a search of {given.runs} runs",
+        flush=True,
+    )
     for result in runner.baseline([*suite, *search, *tests]):
         if result.failure:
             print(f"left out, because it fails without a mutant: {result.check} ({result.failure})")
     numbers = [one.number for one in chosen]
     kills = {"suite": runner.kills(numbers, suite)}
-    kills["search"] = runner.kills([one for one in numbers if given.search_all or not kills["suite"][one]], search)
+    left = [one.number for one in chosen if not kills["suite"][one.number] and labels.get(one.name) != "harmless"]
+    kills["search"] = runner.kills(numbers if given.search_all else left, search)
     kills["tests"] = runner.kills(numbers, tests)
     rows = [MutantRow(one, {name: of[one.number] for name, of in kills.items() if one.number in of}) for one in chosen]
     for row in rows:
@@ -106,7 +110,7 @@ def main() -> None:
     parser.add_argument("--skip", type=int, default=0, help="leave out so many mutants of that order")
     parser.add_argument("--count", type=int, default=100, help="number of mutants (default: 100)")
     parser.add_argument("--runs", type=int, default=150, help="sampled runs of each search (default: 150)")
-    parser.add_argument("--search-all", action="store_true", help="also search the mutants that the suite kills")
+    parser.add_argument("--search-all", action="store_true", help="also search harmless and killed mutants")
     parser.add_argument("--workers", type=int, default=1, help="number of processes (default: 1)")
     parser.add_argument("--keep", type=Path, metavar="FOLDER", help="keep results here, and go on from those it has")
     given = parser.parse_args()

@@ -53,19 +53,23 @@ class CheckResult:
     reached: Sequence[int]
 
 
-def suite_checks(system: str) -> list[KillCheck]:
-    """Return a check for each file of the portable suite."""
+def suite_checks(module: str) -> list[KillCheck]:
+    """Return a check for each file of the suite on `raft` of *module*, and for those about leases on `with_leases`."""
 
-    def run(file: Path) -> str:
-        result = run_file(file, system=system)
+    def run(file: Path, adapter: str) -> str:
+        result = run_file(file, system=f"{module}:{adapter}")
         if result.errors:
             raise UsageError(result.errors[0].message)
         return next((one.cause.check for one in result.instances if one.verdict == "fail" and one.cause), "")
 
+    def checked(file: Path, adapter: str) -> KillCheck:
+        version = hashlib.sha256(file.read_bytes()).hexdigest()[:6]
+        return KillCheck(f"{file.parent.name}/{file.stem} on {adapter}@{version}", partial(run, file, adapter))
+
     files = [file for file in sorted(FOLDER.rglob("*.scenario")) if file.parent.name != "lib"]
+    about_leases = [file for file in files if re.search(rb"(?m)^requires:.*\b(reads|check_quorum)", file.read_bytes())]
     run_file(files[0])  # on the built-in Raft, so that each forked process finds the modules and the grammar loaded
-    names = (f"{file.parent.name}/{file.stem}@{hashlib.sha256(file.read_bytes()).hexdigest()[:6]}" for file in files)
-    return [KillCheck(name, partial(run, file)) for name, file in zip(names, files, strict=True)]
+    return [*(checked(file, "raft") for file in files), *(checked(file, "with_leases") for file in about_leases)]
 
 
 def search_checks(system: str, runs: int) -> list[KillCheck]:

@@ -94,7 +94,7 @@ def test_a_survivor_without_a_label_counts_as_harmful():
 
     assert lines == [
         "killed by the suite: 1 of 4",
-        "killed by the search: 1 of 3 that the suite has left",
+        "killed by the search: 1 of 3 harmful ones that the suite has left",
         "killed by the library's tests: 2 of 4",
         "killed by the suite or the search: 2 of 4",
         "survivors (model-labelled): 1 harmless, 1 without a label",
