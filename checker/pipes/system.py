@@ -110,7 +110,7 @@ class PipeSystem:
         self.actors = named or announced.nodes
         if self.actors != announced.nodes and announced.version == 1:
             raise UsageError("a program of version 1 has the nodes that it announces; leave nodes= out")
-        self.takes_commands = announced.takes_commands
+        self.takes_commands, self.is_partial = announced.takes_commands, announced.is_partial
         self._name = f"{os.getpid()}.{next(_NUMBERS)}"
         _SYSTEMS[self._name] = self
         self._original: PipeSystem | None = None  # the system with the default settings, if this is another one

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeAlias, cast
 
 from checker.errors import NondeterminismError, UsageError
 from checker.model.live import Answer, Chooser, LiveNodes, Request, StaleState
-from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.model.system import ActorId, Deliver, Event, Local, State, Step
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
@@ -40,11 +40,13 @@ class _LiveServer:
 class Moment:
     """Stands for the state of a live node after `_event`. While the node is in it, it has the node's attributes."""
 
-    __slots__ = ("_choice", "_depth", "_earlier", "_event", "_server", "_view")
+    __slots__ = ("_choice", "_depth", "_earlier", "_event", "_printed", "_server", "_steps", "_view")
 
     def __init__(self, server: _LiveServer, view: ServerView, earlier: Moment | None, event: Any, choice: str) -> None:
         self._server, self._view, self._earlier, self._event, self._choice = server, view, earlier, event, choice
         self._depth: int = 1 if earlier is None else earlier._depth + 1
+        self._printed = server.state if type(server.state) is dict else None  # by a program; no later step changes it
+        self._steps: dict[Event, Step | None] = {}
 
     def _state(self) -> Any:
         if self._server.now is not self:
@@ -61,14 +63,25 @@ class Moment:
 class _MomentSystem:
     """The user's live *nodes* with the method `step` of a system, whose states are moments."""
 
-    def __init__(self, nodes: LiveNodes, read: ReadChange) -> None:
-        self._nodes, self._read = nodes, read
+    def __init__(self, nodes: LiveNodes, read: ReadChange, *, is_partial: bool) -> None:
+        self._nodes, self._read, self._is_partial = nodes, read, is_partial
+
+    def visible(self, moment: Moment) -> object:
+        """Return what *moment* shows, as `timers.py` asks. Other programs than `partial` ones have unseen `details`."""
+        return moment._printed if self._is_partial and moment._printed is not None else moment
 
     def step(self, _actor: ActorId, moment: Moment, event: Event) -> Step | None:
-        if moment._server.now is not moment:
+        """Return the step from *moment*. A program draws no choices, so a second look ahead need not ask it."""
+        server, is_kept = moment._server, moment._printed is not None and type(event) is Local
+        if is_kept and event in moment._steps:
+            return moment._steps[event]
+        if server.now is not moment:
             self.return_to(moment)
-        step = self.take(moment._server, event)
-        return step and Step(moment._server.now, step.sends, step.marks, step.outputs, step.choice, step.disconnects)
+        own = self.take(server, event)
+        step = own and Step(server.now, own.sends, own.marks, own.outputs, own.choice, own.disconnects)
+        if is_kept:
+            moment._steps[event] = step
+        return step
 
     def wants_hold(self, moment: Moment) -> bool:
         """Draw whether the step from *moment* looks for a thread to hold, which costs the way back to a state."""
@@ -135,7 +148,8 @@ class LiveRaft:
         self.width = nodes.width
         self._nodes, self._reader = nodes, stepper.reader
         self._actors = {name: actor for actor, name in stepper.reader.names.items()}
-        self._system = _MomentSystem(nodes, read or (lambda state, *_: self._reader.read_server(state)))
+        read = read or (lambda state, *_: self._reader.read_server(state))
+        self._system = _MomentSystem(nodes, read, is_partial=getattr(stepper.system, "is_partial", False))
         for name, member in vars(Stepper).items():
             if isinstance(member, cached_property):  # it is measured on a new server, which moments do not offer
                 getattr(stepper, name)

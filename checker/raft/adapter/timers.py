@@ -55,12 +55,13 @@ def _sequences(
     system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int, most_idle: int
 ) -> list[tuple[int, Step, Step]]:
     waiting, seen, last_change = [Step(state)], {state}, 0
+    visible = getattr(system, "visible", _visible)  # live nodes have states of another kind
     for length in range(1, most + 1):
         pairs = [(idle, step) for idle in waiting for step in as_steps(system.step(actor, idle.state, Local(kind)))]
         found = [(length, idle, step) for idle, step in pairs if happens(idle.state, step)]
         if found or not pairs:
             return found[:MAX_OUTCOMES]
-        if any(_visible(step.state) != _visible(idle.state) for idle, step in pairs):
+        if any(visible(step.state) != visible(idle.state) for idle, step in pairs):
             last_change = length
         elif length - last_change >= most_idle:
             break

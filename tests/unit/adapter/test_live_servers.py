@@ -1,0 +1,56 @@
+"""The live servers of an adapted Raft ask their program no more often than they must."""
+
+import sys
+
+import pytest
+
+from checker import PipeSystem, RaftAdapter
+from checker.model.system import Local
+from checker.raft.adapter.timers import TIMEOUTS_OF_SILENCE
+
+# Only s1 stands at its first timeout. s2 stands at its ninth, which it counts in `details`. s3 never does.
+PROGRAM = """
+import json, sys
+nodes, events = {}, [{"name": "timeout"}, {"name": "heartbeat"}, {"name": "command", "numbered": True}]
+def answer(request):
+    if request.get("drop"):
+        return {}
+    event = request["event"]
+    node = nodes.setdefault(request["id"], {"left": {"s1": 1, "s2": 9}.get(event.get("node"), -1)})
+    if event["name"] == "timeout":
+        node["left"] -= node["left"] > 0
+        with open(sys.argv[1], "a") as timeouts:
+            timeouts.write("x")
+    role = "follower" if node["left"] else "candidate"
+    return {"state": {"role": role, "term": int(not node["left"]), "commit": 0, "log": []}, "details": node}
+print(json.dumps({"version": 2, "nodes": ["s1"], "events": events, "partial": sys.argv[2] == "True"}), flush=True)
+for line in sys.stdin:
+    print(json.dumps([answer(request) for request in json.loads(line)]), flush=True)
+"""
+
+
+@pytest.fixture
+def timeouts(tmp_path):
+    return tmp_path / "timeouts"
+
+
+def live_servers(timeouts, is_partial):
+    command = [sys.executable, "-c", PROGRAM, timeouts, str(is_partial)]
+    servers = RaftAdapter(lambda names: PipeSystem(command, nodes=names), events={"restart": None}, trial=False).live()
+    servers.begin(0)
+    timeouts.write_text("")
+    return servers
+
+
+def test_a_server_that_never_stands_gets_only_a_few_timeouts_however_often_it_is_tried(timeouts):
+    servers = live_servers(timeouts, is_partial=True)
+
+    answers = servers.take([(0, "s3", Local("timeout"), "")] * 3)
+
+    assert (answers, len(timeouts.read_text())) == ([None] * 3, TIMEOUTS_OF_SILENCE)
+
+
+def test_a_server_that_counts_its_timeouts_in_details_stands(timeouts):
+    (step,) = live_servers(timeouts, is_partial=False).take([(0, "s2", Local("timeout"), "")])
+
+    assert step.state.role == "candidate"
