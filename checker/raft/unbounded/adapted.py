@@ -108,9 +108,9 @@ class AdapterGuide(RaftGuide):
         found: list[Any] = [one for one in outputs if type(one) is Confirmation]
         return any((one.kind, one.number) == (demand, number) for one in found) or None
 
-    def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
-        """Check whether the others are a majority. A view does not show the members that a log has yet to bring."""
-        return "membership" not in self._features and super().can_do_without(states, gone)
+    def knows_voters(self, run: SampledRun) -> bool:
+        """Check whether nobody has asked for a change. A view does not show the members that a log has yet to bring."""
+        return "membership" not in self._features or (run.rules.start is None and not run.used.get("changes"))
 
     def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
         """Let *leader* give up a transfer, once in each standstill. `expire` may also make it miss its quorum."""

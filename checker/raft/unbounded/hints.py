@@ -119,6 +119,10 @@ class RaftHints(Guide, ABC):
         kinds: list[EventKind | None] = [self._kinds.get(name) for name in (*timers, *self.demands, *self.background)]
         return {kind.budget for kind in kinds if kind is not None and kind.budget}
 
+    def knows_voters(self, run: SampledRun) -> bool:
+        """Check whether `can_do_without` sees every configuration that the servers of *run* may come to use."""
+        return True
+
     def can_do_without(self, states: Sequence[State], gone: Collection[int]) -> bool:
         """Check whether the servers but those at the places *gone* are a majority, whatever the cluster does next."""
         others = [name for place, name in enumerate(self.reader.names) if place not in gone]

@@ -93,12 +93,15 @@ class Calm:
     def _find_gone(self) -> list[int]:
         run, guide, gone = self._run, self._guide, self._ending.gone
         if "restart" in run.rules.kinds and run.may_spend("restarts"):
-            is_needless = gone is not None and gone < len(run.states) and guide.can_do_without(run.states, [gone])
+            is_needless = gone is not None and gone < len(run.states) and self._can_do_without([gone])
             return [gone] if gone is not None and is_needless else []
         down = [server for server, state in enumerate(run.states) if not guide.view(state).is_up]
-        if down and not guide.can_do_without(run.states, down):
+        if down and not self._can_do_without(down):
             raise Inconclusive
         return down
+
+    def _can_do_without(self, gone: Sequence[int]) -> bool:
+        return self._guide.knows_voters(self._run) and self._guide.can_do_without(self._run.states, gone)
 
     def problem(self) -> Stuck | None:
         """Return how the cluster is stuck, or None if it recovers. Raise Inconclusive if it never comes to rest."""

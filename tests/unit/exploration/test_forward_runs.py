@@ -208,6 +208,20 @@ def test_the_only_server_that_can_win_stands_until_its_term_has_caught_up(lead):
     assert (stuck, run.states[1].role) == (None, "leader")
 
 
+@pytest.mark.parametrize(("events", "is_gone"), [([], True), (["remove s2"], False)])
+def test_a_raft_with_membership_must_do_without_a_server_until_a_change_is_asked_for(events, is_gone):
+    variant = open_variant(adapt(Options(membership=True)))
+    run = new_run(variant, 0)
+    for event in "timeout", "heartbeat", *events:
+        assert run.happen(0, event)
+        while run.flight:
+            run.deliver(next(iter(run.flight)))
+
+    stuck = variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=2, seed=0))
+
+    assert (stuck, run.states[2].is_up) == (None, not is_gone)
+
+
 def stuck_built_in(options, rules):
     system = open_cluster(StandardStateMap(RecordingApp(), options, mixin=rules), operations={"x": "x", "read": "read"})
     report = check(system, properties=promised_properties(system), strategy=Unbounded(runs=100))
