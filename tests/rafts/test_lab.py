@@ -7,6 +7,7 @@ import pytest
 
 from checker import AdapterError, UsageError, lab_adapter
 from checker.raft.lab import build_solution
+from scenarios.commands import lab
 from scenarios.runner import run_file
 from tests.rafts.tools import BIN, run
 from tests.unit.pipes.walks import compare_runs
@@ -46,6 +47,21 @@ crash s3
 restart s3
 expect s3 has applied x
 eventually s3 has applied y
+"""
+WRAPPING = """
+func (rf *Raft) CondInstallSnapshot(_, _ int, _ []byte) bool { return true }
+func unwrap(stored []byte) (data []byte) { labgob.NewDecoder(bytes.NewReader(stored)).Decode(&data); return data }
+func wrap(data []byte) []byte {
+	var buffer bytes.Buffer
+	if data != nil { labgob.NewEncoder(&buffer).Encode(data) }
+	return buffer.Bytes()
+}
+"""
+WITH_PLACEHOLDER = """
+func (rf *Raft) shown() []Entry {
+	if rf.diskState.LastIncludedIndex > 0 { return rf.diskState.Log }
+	return append([]Entry{{}}, rf.diskState.Log...)
+}
 """
 under_test = None
 
@@ -157,6 +173,24 @@ def test_a_bug_of_snapshots_or_of_applying_is_found(right, wrong, reason, soluti
     assert reason in failures(solution((right, wrong), trial=False))
 
 
+def test_a_raft_of_2021_may_store_the_snapshot_inside_its_own_struct(solution, failures):
+    pairs = (
+        ("Save(buffer.Bytes(), rf.snapshot)", "Save(buffer.Bytes(), wrap(rf.snapshot))"),
+        ("persister.ReadSnapshot()", "unwrap(persister.ReadSnapshot())"),
+    )
+
+    assert failures(solution(*pairs, more=WRAPPING)) == ""
+
+
+def test_a_log_may_lose_its_placeholder_with_the_first_snapshot(solution, failures):
+    pairs = (
+        ("Command interface{}\n", "Command interface{}\n\tIndex int\n"),
+        ("command})", "command, rf.diskState.LastIncludedIndex + len(rf.diskState.Log) + 1})"),
+    )
+
+    assert failures(solution(*pairs, more=WITH_PLACEHOLDER, lines="log = rf.shown()")) == ""
+
+
 def test_lines_name_unusual_fields(solution, failures):
     pairs = ("commitIndex", "safe"), ("Leader\n", "Boss\n"), ("== Leader", "== Boss"), ("Success", "Fine")
     lines = "# mine\ncommit = rf.safe\nleader = rf.state == Boss\ncandidate = false\nsuccess = reply.Fine\n"
@@ -220,15 +254,19 @@ def test_live_servers_answer_like_those_that_repeat_their_histories(order, solut
     assert seen.keys() >= {"timeout", "heartbeat", "command", "restart", "message"}
 
 
-def test_the_command_finds_two_leaders_and_writes_nothing_into_the_solution(tmp_path):
+def test_the_command_finds_two_leaders_and_writes_nothing_into_the_solution(tmp_path, monkeypatch, capsys):
+    file, call = "portable/elections/one_vote_for_two_candidates", lab._call  # the whole suite would take minutes
+    monkeypatch.setattr(lab, "_call", lambda other, words: call(other, [{"portable": file}.get(x, x) for x in words]))
     noise = 'package raft\nimport ("fmt"; "os")\nfunc init() { fmt.Println("hi"); os.WriteFile("log", nil, 0o644) }\n'
     write(tmp_path, {"raft1/raft.go": COPIER, "raft1/noise.go": noise})
     before = contents(tmp_path / "raft1")
+    monkeypatch.chdir(tmp_path / "raft1")
 
-    printed = run(tmp_path / "raft1", BIN / "raftframe", "lab", ".", code=1)
+    assert lab.command.main(["."], standalone_mode=False) == 1
 
+    printed = capsys.readouterr().out
     assert "  commit = rf.commitIndex\n" in printed
-    assert "FAIL      portable/elections/one_vote_for_two_candidates" in printed
+    assert f"FAIL      {file}" in printed
     assert contents(tmp_path / "raft1") == before
-    again = ("portable/elections/one_vote_for_two_candidates", "--system", "reports/lab_solution.py:raft")
+    again = (file, "--system", "reports/lab_solution.py:raft")
     assert "vote" in run(tmp_path, BIN / "raftframe", "replay", *again, code=1)

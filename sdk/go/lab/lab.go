@@ -50,10 +50,10 @@ type View struct {
 	Vote, FirstIndex, Applied *int
 }
 
-// Entry is an entry of a log.
+// Entry is an entry of a log. Index is 0 unless a field has a usual name for it.
 type Entry struct {
-	Term    int
-	Command any
+	Term, Index int
+	Command     any
 }
 
 // Number returns a pointer to the value.
@@ -253,8 +253,8 @@ func (s *server) entriesBehind(snapshot int, view View) [][2]any {
 	covered := 0
 	if view.FirstIndex != nil {
 		covered = snapshot + 1 - (*view.FirstIndex + s.shift)
-	} else if s.hasPlaceholder {
-		covered = 1
+	} else if s.hasPlaceholder && (snapshot == 0 || len(view.Log) == 0 || view.Log[0].Index != snapshot+1) {
+		covered = 1 // some solutions drop the placeholder with their first snapshot
 	}
 	if covered < 0 {
 		panic("the log lacks entries between the snapshot and its first one; or first_index is wrong")

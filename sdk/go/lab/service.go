@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"raftframe/goroutines"
@@ -35,7 +36,7 @@ func newService(server *server, applied reflect.Value) *service {
 	s := &service{server: server, commands: []string{}, waiting: map[int]int{}}
 	s.hasRaft, s.compact = make(chan struct{}), make(chan struct{}, 1)
 	if disk, ok := server.persister.Interface().(interface{ ReadSnapshot() []byte }); ok && len(disk.ReadSnapshot()) > 0 {
-		s.restore(decodeSnapshot(disk.ReadSnapshot(), "the persister"))
+		s.restore(decodeSnapshot(s.unwrapped(disk.ReadSnapshot()), "the persister"))
 	}
 	go s.run(applied)
 	return s
@@ -116,6 +117,17 @@ func (s *service) install(term, index int, snapshot []byte) {
 }
 
 func (s *service) restore(commands []string) { s.commands, s.base = commands, len(commands) }
+
+// unwrapped returns the service's part of a stored snapshot. The tests of 2021 never read one, so a Raft of those years
+// may store it inside a struct of its own. gob leaves its bytes as they are.
+func (s *service) unwrapped(stored []byte) []byte {
+	var inner json.RawMessage
+	_, mayWrap := s.server.solution.Raft.(conditional)
+	if at := bytes.Index(stored, []byte(`["`)); mayWrap && at > 0 && json.NewDecoder(bytes.NewReader(stored[at:])).Decode(&inner) == nil {
+		return inner
+	}
+	return stored
+}
 
 func decodeSnapshot(snapshot []byte, place string) (commands []string) {
 	if json.Unmarshal(snapshot, &commands) != nil {

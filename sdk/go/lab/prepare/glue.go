@@ -85,6 +85,7 @@ func (r *reading) view(c *code) (log string, entry variable) {
 		}
 		c.set("e_.Term = int(%s)", first(r.need("entry_term", entry, "")))
 		c.set("e_.Command = %s", first(r.need("entry_command", entry, "")))
+		c.set("e_.Index = int(%s)", usualField(entry, number, `(log)?(index|idx)`))
 		c.WriteString("v_.Log = append(v_.Log, e_)\n}\n")
 		c.set("if len(v_.Log) > 0 {\nv_.FirstIndex = raftframe_lab.Number(int(%s))\n}", first(r.find("first_index", r.rf, "")))
 	}
