@@ -16,6 +16,7 @@ import click
 
 from checker.errors import UsageError
 from checker.programs import Stopping
+from scenarios.commands.signals import outside_of_nodes
 from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
@@ -192,7 +193,8 @@ def ended_by_ctrl_c() -> Iterator[Callable[[], bool]]:
             raise KeyboardInterrupt
         pressed.append(1)
         Stopping.is_wanted = True
-        os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
+        with outside_of_nodes():
+            os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
 
     if threading.current_thread() is not threading.main_thread():  # Python handles signals only there
         yield lambda: False

@@ -7,12 +7,20 @@ import os
 import signal
 import sys
 import threading
+import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from types import FrameType
 from typing import Final
 
 ECHO_S: Final = 1.0  # `timeout` signals the command, and then its whole group
+
+
+def outside_of_nodes() -> AbstractContextManager[object]:
+    """Give a signal handler the real machine. It may run in the step of a node, where its calls would be refused."""
+    redirects = sys.modules.get("checker.objects.ground.redirects")  # it is slow to import, and every node needs it
+    context: AbstractContextManager[object] = getattr(redirects, "outside", nullcontext)()
+    return context
 
 
 @contextmanager
@@ -27,12 +35,13 @@ def sigterm_as_ctrl_c() -> Iterator[None]:
     owner, times_s = os.getpid(), []
 
     def terminate(_signal: int, frame: FrameType | None) -> None:
-        times_s.append(os.times().elapsed)  # inside a step, the clocks of `time` are those of a node
-        if os.getpid() != owner or times_s[-1] - times_s[0] > ECHO_S:
-            _end_by_sigterm()
-        elif len(times_s) == 1:
-            press = signal.getsignal(signal.SIGINT)
-            (press if callable(press) else signal.default_int_handler)(signal.SIGINT, frame)
+        with outside_of_nodes():
+            times_s.append(time.monotonic())
+            if os.getpid() != owner or times_s[-1] - times_s[0] > ECHO_S:
+                _end_by_sigterm()
+            elif len(times_s) == 1:
+                press = signal.getsignal(signal.SIGINT)
+                (press if callable(press) else signal.default_int_handler)(signal.SIGINT, frame)
 
     is_interrupted = False
     signal.signal(signal.SIGTERM, terminate)

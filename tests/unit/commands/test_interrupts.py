@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import json
 import pkgutil
+import signal
 
 import pytest
 
+from checker import ObjectSystem
+from scenarios.commands.common import ended_by_ctrl_c
+from scenarios.commands.signals import sigterm_as_ctrl_c
 from tests.unit.validation.test_etcd import trace
 
 PASSING = "scenario: one\nservers:   3\n\nelect s1\nexpect s1 is leader\n"
@@ -77,3 +81,16 @@ def test_linearize_keeps_a_verdict_that_it_has(name, said, press, call, tmp_path
 
     assert code == 130
     assert output.startswith(said)
+
+
+def test_sigterm_in_the_step_of_a_node_is_no_finding(capfd):
+    system = ObjectSystem(["it"], lambda _name, _node: [], events={"go": list.clear})
+    with sigterm_as_ctrl_c(), ended_by_ctrl_c() as is_pressed:
+        handler = signal.getsignal(signal.SIGTERM)
+        try:
+            system.read(system.initial("it"), lambda _: handler(signal.SIGTERM, None))
+        finally:
+            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+    assert is_pressed()
+    assert capfd.readouterr().err
