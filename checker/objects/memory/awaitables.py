@@ -137,7 +137,10 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
     ),
     "werkzeug.routing.rules.Rule": _read_settings("rule", "endpoint", can_change=False),
     "werkzeug.wsgi.LimitedStream": lambda _file: Contents(()),
-    "google.protobuf.message.Message": lambda one: Contents((one.SerializePartialToString(deterministic=True),)),
+    # The `__dict__` of a message is that of its class.
+    "google.protobuf.message.Message": lambda one: Contents(
+        (one.SerializePartialToString(deterministic=True),), has_attributes=False
+    ),
     "ssl.SSLContext": _read_settings(can_change=False),
     "yarl.URL": lambda url: Contents((str(url),), can_change=False, has_attributes=False),
 }

@@ -13,9 +13,10 @@ import grpc
 import pytest
 
 from checker import Bounds, ObjectSystem, check
-from checker.model.system import Deliver
+from checker.model.system import Deliver, Local
 from tests.differential.network.runs import Run
 from tests.differential.network.stubs import messages, services
+from tests.unit.runner.support import passes
 
 Order = messages.Order
 
@@ -83,6 +84,35 @@ def endings(system, calls=1, network="unordered", **bounds):
 
 def test_a_call_without_faults_gets_its_response():
     assert endings(system_of(pay)) == {((20,), (5,))}
+
+
+orders = ObjectSystem(
+    ["shop", "bank"],
+    lambda name, _: Shop(None) if name == "shop" else Bank(),
+    events={"order": lambda shop, number: shop.seen.append(pay(shop.stub, 5 * (number + 1)))},
+)
+
+
+def test_a_scenario_selects_calls_and_responses_by_their_fields():
+    lines = """order shop
+order shop
+deliver Pay amount=10
+expect bank.paid == [10]
+deliver Pay amount=5
+drop PayResponse amount=10
+settle
+expect shop.seen == [20]"""
+
+    passes(lines, header=f"system: {__name__}:orders\n")
+
+
+def test_a_node_that_keeps_a_message_comes_back_to_the_same_state():
+    events = {"turn": lambda kept: setattr(kept[0], "amount", 1 - kept[0].amount)}
+    system = ObjectSystem(["it"], lambda *_: [Order()], events=events)
+
+    first, second, third = (system.state_after("it", [Local("turn")] * count) for count in (0, 1, 2))
+
+    assert first is third is not second
 
 
 def test_a_deadline_passes_before_or_after_the_handler_has_run():

@@ -48,6 +48,13 @@ async def _until(condition: Callable[[], Any], owner: CallEnd | AioChannel | Aio
         await future
 
 
+async def _until_calls_end(owner: AioChannel | AioServer, grace: float | None) -> None:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(grace):
+            while grace and owner.open:
+                await _until(owner.open[0].is_over, owner.open[0])
+
+
 def _notify(owner: AioChannel | AioServer) -> None:
     watchers, owner.watchers = owner.watchers, []
     for watcher in watchers:
@@ -154,9 +161,7 @@ class AioCall(aio.Call):  # type: ignore[misc]  # grpc has no types
 
     def cancel(self) -> bool:
         """Cancel the call. Return False if it was over."""
-        was_open = not self.done()
-        self._end.abort(CANCELLED)
-        return was_open
+        return self._end.cancel()
 
     def cancelled(self) -> bool:
         """Check whether this side has cancelled the call."""
@@ -336,10 +341,7 @@ class AioChannel(ChannelBase, aio.Channel):  # type: ignore[misc]  # grpc has no
     async def close(self, grace: float | None = None) -> None:
         """Cancel the calls that are open after *grace* seconds."""
         self.is_closed = True
-        with suppress(TimeoutError):
-            async with asyncio.timeout(grace):
-                while grace and self.open:
-                    await _until(self.open[0].is_over, self.open[0])
+        await _until_calls_end(self, grace)
         self.close_calls()
         _notify(self)
 
@@ -468,10 +470,7 @@ class AioServer(ServerBase, aio.Server):  # type: ignore[misc]  # grpc has no ty
     async def stop(self, grace: float | None) -> None:
         """Accept no more calls, and end the open ones after *grace* seconds."""
         self.close_ports()
-        with suppress(TimeoutError):
-            async with asyncio.timeout(grace):
-                while grace and self.open:
-                    await _until(self.open[0].is_over, self.open[0])
+        await _until_calls_end(self, grace)
         self.abort_calls()
         _notify(self)
 

@@ -27,7 +27,7 @@ from checker.objects.runtimes.rpc.common import (
     entries_of,
     send,
 )
-from checker.objects.world.network.calls import CANCELLED, IncomingCall, OutgoingCall
+from checker.objects.world.network.calls import CANCELLED, CallEnd, IncomingCall, OutgoingCall
 from checker.objects.world.network.packets import CallStatus
 
 _NOT_SERIALIZED: Final = CallStatus("INTERNAL", "Exception serializing request!")
@@ -38,6 +38,12 @@ _Rendezvous: Any = _channel._MultiThreadedRendezvous  # some programs catch gRPC
 
 def _in_thread(function: Callable[..., Any], *given: Any) -> None:
     threading.Thread(target=function, args=given, name="grpc", daemon=True).start()
+
+
+def _call_at_end(call: CallEnd, callback: Callable[[], Any]) -> bool:
+    if not call.is_over():
+        call.on_end.append(partial(_in_thread, callback))
+    return not call.is_over()
 
 
 def _error_of(status: CallStatus, call: OutgoingCall) -> Exception:
@@ -147,9 +153,7 @@ class BlockingCall(_Rendezvous):  # type: ignore[misc]  # grpc has no types
 
     def cancel(self) -> bool:
         """Cancel the call. Return False if it was over."""
-        was_open = not self._end.is_over()
-        self._end.abort(CANCELLED)
-        return was_open
+        return self._end.cancel()
 
     def cancelled(self) -> bool:
         """Check whether `cancel` has ended the call."""
@@ -157,9 +161,7 @@ class BlockingCall(_Rendezvous):  # type: ignore[misc]  # grpc has no types
 
     def add_callback(self, callback: Callable[[], Any]) -> bool:
         """Call *callback* in a thread when the call is over. Return False if it is over already."""
-        if not self._end.is_over():
-            self._end.on_end.append(partial(_in_thread, callback))
-        return not self._end.is_over()
+        return _call_at_end(self._end, callback)
 
     def add_done_callback(self, fn: Callable[[Any], Any]) -> None:
         """Call fn(this call) when it is over."""
@@ -322,9 +324,7 @@ class BlockingContext(ContextBase, grpc.ServicerContext):  # type: ignore[misc] 
 
     def add_callback(self, callback: Callable[[], Any]) -> bool:
         """Call *callback* in a thread when the call is over. Return False if it is over already."""
-        if not self.call.is_over():
-            self.call.on_end.append(partial(_in_thread, callback))
-        return not self.call.is_over()
+        return _call_at_end(self.call, callback)
 
     def send_initial_metadata(self, initial_metadata: Any) -> None:
         """Send metadata. Raise ValueError after the first response."""

@@ -225,6 +225,12 @@ class OutgoingCall(CallEnd):
             self.post(status=CallStatus("CANCELLED"))
         self.end(status)
 
+    def cancel(self) -> bool:
+        """End the call at the wish of its caller. Return False if it was over."""
+        was_open = not self.is_over()
+        self.abort(CANCELLED)
+        return was_open
+
     def withdraw(self, status: CallStatus) -> None:
         """End a call that was made just now, so that its server never hears of it."""
         if self.sent:
