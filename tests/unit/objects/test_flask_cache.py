@@ -4,6 +4,7 @@ import inspect
 
 import pytest
 
+from checker import Bounds, check
 from checker.model.system import Deliver
 from examples import flask_cache
 from tests.differential.network.runs import Run
@@ -27,3 +28,14 @@ def test_a_write_passes_while_the_reader_is_held_behind_its_request(cache, reaso
 
         assert run.read("store", lambda store: store.confirmed["tea"]) == 2
         assert flask_cache.no_stale_copy(run.states) == reason
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("system", "verdict"), [(flask_cache.caches, "fail"), (flask_cache.mended_caches, "pass")])
+def test_a_complete_search_finds_the_race_and_passes_the_mended_cache(system, verdict):
+    bounds = Bounds({"read": 1, "write": 1})
+
+    report = check(system, properties=[flask_cache.no_stale_copy], network="tcp", bounds=bounds)
+
+    assert report.verdict == verdict, str(report)
+    assert [violation.property for violation in report.violations] == ["no_stale_copy"] * (verdict == "fail")

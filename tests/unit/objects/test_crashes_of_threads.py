@@ -1,0 +1,92 @@
+"""A restart or a power failure ends the threads of a node wherever they are held."""
+
+from __future__ import annotations
+
+import os
+import threading
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, Full, Local, ObjectSystem, check
+from checker.model.system import as_steps
+
+LOCK = threading.Lock()
+
+
+class Ledger:
+    """Books a transfer in two files, on a thread. The second half needs a lock that outlives the object."""
+
+    def __init__(self, syncs):
+        self.syncs, self.is_done = syncs, False
+        self.found = {name for name in ("debit", "credit") if Path(name).exists() and Path(name).read_text()}
+
+    def transfer(self):
+        threading.Thread(target=self.book).start()
+
+    def book(self):
+        try:
+            self.write("debit")
+            with LOCK:
+                threading.Event().is_set()  # a point within the lock
+                self.write("credit")
+            self.is_done = True
+        finally:
+            Path("cleaned").touch()
+
+    def write(self, name):
+        with Path(name).open("w") as file:
+            file.write("1")
+            file.flush()
+            if self.syncs:
+                os.fsync(file.fileno())
+                os.fsync(os.open(".", os.O_RDONLY))
+
+
+def ledgers(syncs=False):
+    return ObjectSystem(["it"], lambda _name, _node: Ledger(syncs), events={"transfer": Ledger.transfer})
+
+
+def after(system, states, kind):
+    return [step.state for state in states for step in as_steps(system.step("it", state, Local(kind)))]
+
+
+@pytest.mark.parametrize(
+    ("crash", "syncs", "expected"),
+    [
+        ("restart", False, [set(), {"debit"}, {"debit", "credit"}]),
+        ("power_failure", True, [set(), {"debit"}, {"debit", "credit"}]),
+        pytest.param(
+            "power_failure", False, [set(), {"debit"}, {"credit"}, {"debit", "credit"}], marks=pytest.mark.slow
+        ),
+    ],
+)
+def test_a_new_process_finds_what_a_held_thread_had_written(crash, syncs, expected):
+    system = ledgers(syncs)
+
+    restarted = after(system, after(system, [system.initial("it")], "transfer"), crash)
+
+    assert {frozenset(state.found) for state in restarted} == {*map(frozenset, expected)}
+
+
+@pytest.mark.parametrize("crash", ["restart", "power_failure"])
+def test_a_crash_frees_the_locks_of_a_thread_and_runs_none_of_its_code(crash):
+    system = ledgers(syncs=True)
+    states = after(system, [system.initial("it")], "transfer")
+    within_lock = [state for state in states if system.read(state, lambda _: LOCK.locked())]
+
+    restarted = after(system, within_lock, crash)
+
+    assert restarted and not after(system, restarted, "loop_turn")
+    assert not any(system.read(one, lambda _: LOCK.locked() or Path("cleaned").exists()) for one in restarted)
+    assert after(system, restarted[:1], "transfer")[0].is_done
+
+
+@pytest.mark.slow
+def test_a_search_finds_the_half_transfer_and_names_the_line():
+    bounds = Bounds({"transfer": 1, "restarts": 1})
+
+    report = check(ledgers(), properties=[lambda n: len(n["it"].found) != 1], bounds=bounds, strategy=Full())
+
+    held, crash = report.violations[0].trace.schedule
+    assert "Ledger.book is held at test_crashes_of_threads.py:" in held and crash == "restart it"
