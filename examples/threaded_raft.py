@@ -1,35 +1,29 @@
 """A Raft on threads, and its adapter: a timer for elections, a loop that sleeps, a condition and a queue.
 
-`careless` counts a vote without a second look at its term. That goes wrong only if a thread is held before the lock.
+The rules for logs are those of `small_raft.py`. `careless` counts a vote without a second look at its term. That
+goes wrong only if a thread is held before the lock.
 """
 
 from __future__ import annotations
 
-import json
 import queue
 import threading
 import time
 from collections.abc import Callable, Iterable
-from pathlib import Path
 from typing import Any
 
 from checker import ObjectSystem, RaftAdapter
+from examples import small_raft
 
 ELECTION_S, HEARTBEAT_S = 1.0, 0.2
 
 
-class Server:
+class Server(small_raft.Server):
     """One lock guards the state. A thread reads the inbox, and the answer to each vote gets a thread of its own."""
 
     def __init__(self, name: str, names: Iterable[str], send: Callable[[str, Any], None]) -> None:
-        self.name, self.peers, self.send = name, [peer for peer in names if peer != name], send
-        self.file = Path(f"{name}.json")
-        self.term, self.vote, self.log = json.loads(self.file.read_text()) if self.file.exists() else (0, None, [])
-        self.role, self.commit, self.applied = "follower", 0, 0
-        self.votes: set[str] = set()
-        self.next: dict[str, int] = {}
-        self.match: dict[str, int] = {}
-        self.lock = threading.RLock()
+        super().__init__(name, names, send)
+        self.applied, self.lock = 0, threading.RLock()
         self.has_committed = threading.Condition(self.lock)
         self.inbox: queue.Queue[tuple[str, dict[str, Any]]] = queue.Queue()
         self.timer = self.start_timer()
@@ -71,10 +65,7 @@ class Server:
 
     def propose(self, command: object) -> None:
         with self.lock:
-            if self.role == "leader":
-                self.log.append([self.term, command])
-                self.save()
-                self.replicate()
+            super().propose(command)
 
     def receive(self, sender: str, message: dict[str, Any]) -> None:
         self.inbox.put((sender, message))
@@ -98,7 +89,7 @@ class Server:
                 self.tell(sender, "append_reply", index=0, grant=False)
 
     def on_request_vote(self, sender: str, index: int, log_term: int) -> None:
-        if self.vote in (None, sender) and (log_term, index) >= (self.term_at(len(self.log)), len(self.log)):
+        if self.vote in (None, sender) and self.is_up_to_date(index, log_term):
             self.vote = sender
             self.save()
             self.reset_timer()
@@ -114,62 +105,24 @@ class Server:
                 self.count(sender)
 
     def count(self, voter: str) -> None:
-        if self.role == "candidate":
-            self.votes.add(voter)
-            if self.is_majority(len(self.votes)):
-                self.timer.cancel()
-                self.role, self.next = "leader", dict.fromkeys(self.peers, len(self.log) + 1)
-                self.match = dict.fromkeys(self.peers, 0)
-                self.replicate()
+        super().on_vote_reply(voter, grant=True)
+        if self.role == "leader":
+            self.timer.cancel()
 
     def on_append(self, sender: str, index: int, log_term: int, entries: list[Any], commit: int) -> None:
-        self.role = "follower"
         self.reset_timer()
-        if index > len(self.log) or self.term_at(index) != log_term:
-            self.tell(sender, "append_reply", index=min(index - 1, len(self.log)), grant=False)
-            return
-        for place, entry in enumerate(entries, index):
-            if self.log[place : place + 1] != [entry]:
-                self.log[place:] = [entry]
-                self.save()
-        self.set_commit(min(commit, index + len(entries)))
-        self.tell(sender, "append_reply", index=index + len(entries), grant=True)
-
-    def on_append_reply(self, sender: str, index: int, grant: bool) -> None:
-        if self.role == "leader":
-            self.match[sender] = max(self.match[sender], index if grant else 0)
-            self.next[sender] = max(self.match[sender], index) + 1
-            self.advance_commit()
-
-    def replicate(self) -> None:
-        for peer in self.peers:
-            index = self.next[peer] - 1
-            fields = {"index": index, "log_term": self.term_at(index), "commit": self.commit}
-            self.tell(peer, "append", entries=self.log[index:], **fields)
-        self.advance_commit()
+        super().on_append(sender, index, log_term, entries, commit)
+        if entries:
+            self.save()
+        self.wake_applier()
 
     def advance_commit(self) -> None:
-        for index in range(self.commit + 1, len(self.log) + 1):
-            holders = 1 + sum(match >= index for match in self.match.values())
-            if self.is_majority(holders) and self.term_at(index) == self.term:
-                self.set_commit(index)
+        super().advance_commit()
+        self.wake_applier()
 
-    def set_commit(self, index: int) -> None:
-        if index > self.commit:
-            self.commit = index
+    def wake_applier(self) -> None:
+        if self.commit > self.applied:
             self.has_committed.notify()
-
-    def is_majority(self, count: int) -> bool:
-        return 2 * count > len(self.peers) + 1
-
-    def term_at(self, index: int) -> int:
-        return int(self.log[index - 1][0]) if index else 0
-
-    def tell(self, peer: str, kind: str, **fields: Any) -> None:
-        self.send(peer, {"type": kind, "term": self.term, **fields})
-
-    def save(self) -> None:
-        self.file.write_text(json.dumps([self.term, self.vote, self.log]))
 
 
 class CarelessServer(Server):
@@ -190,7 +143,7 @@ def cluster(names: Iterable[str], program: type[Server] = Server) -> ObjectSyste
 
 
 def server(s: Server) -> dict[str, Any]:
-    return {"role": s.role, "term": s.term, "vote": s.vote, "commit": s.commit, "applied": s.applied, "log": s.log}
+    return small_raft.server(s) | {"applied": s.applied}
 
 
 raft = RaftAdapter(cluster, server=server)
