@@ -38,6 +38,7 @@ from checker.objects.runtimes.base import TIMER
 from checker.objects.steps.driver import POWER_FAILURE, RESTART, START, UserProgram
 from checker.objects.steps.live import LiveObjects
 from checker.objects.steps.live_state import LiveState, read_live
+from checker.objects.steps.opening import find_opening
 from checker.objects.steps.repeating import repeat
 from checker.objects.steps.runner import History, ObjectRunner
 from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record, Result, record_of
@@ -140,6 +141,7 @@ class ObjectSystem:
             interleave=interleave,
             free_kinds=frozenset({*self._events, TIMER} - self._with_budget),
         )
+        self.opening: Mapping[ActorId, list[Event]] = {}  # the events that each node has taken in its initial state
         self._forget()
         self.callers = _modules_below(sys._getframe(1))  # one of them gives this object its name
 
@@ -169,6 +171,11 @@ class ObjectSystem:
         self._program = evolve(self._program, shown=shown, free_kinds=self._program.free_kinds - {TIMER})
         if self._started_runner is not None and self._started_runner.driver.has_threads:
             self._forget()
+
+    def begin_connected(self, is_greeting: Callable[[Message], bool]) -> None:
+        """Begin each run when the nodes have opened their connections, if all that they send meanwhile is_greeting."""
+        with suppress(Exception):  # a run will show it
+            self.opening = self.opening or find_opening(self, is_greeting)
 
     @property
     def has_threads(self) -> bool:
@@ -201,9 +208,8 @@ class ObjectSystem:
             )
 
     def initial(self, actor: ActorId) -> NodeState:
-        """Return the state in which *actor* begins: `make` has returned, and nothing has happened yet."""
-        self._make_all()
-        return self._made(actor)
+        """Return the state in which *actor* begins: `make` has returned, and only the `opening` has happened."""
+        return self.state_after(actor, self.opening.get(actor, ()))
 
     def _make_all(self) -> None:
         """Make the objects of all nodes, once. If one of them starts a thread, the others may need that runtime too."""
@@ -294,7 +300,7 @@ class ObjectSystem:
             return None
         if any(not way.is_ignored for way, _ in self.runner.control.finder.caches):
             return None
-        return LiveObjects(self.actors, self.runner.driver, self.read_names)
+        return LiveObjects(self.actors, self.runner.driver, self.read_names, self.opening)
 
     def idle_kinds(self, state: Any) -> tuple[str, ...]:
         """Return the events of waiting code that are impossible in *state*, such as `timer` if it has none."""
@@ -314,6 +320,7 @@ class ObjectSystem:
             for state in states.values():
                 record_of(state).outcomes.clear()
                 record_of(state).options.clear()
+                record_of(state).repeated.clear()
             self._states[actor] = {key: state for key, state in states.items() if state is self._initial.get(actor)}
 
     def not_explored(self) -> str | None:
@@ -369,7 +376,8 @@ class ObjectSystem:
 
     def state_after(self, actor: ActorId, events: Iterable[NodeEvent]) -> NodeState:
         """Return the state of *actor* after *events*, from its beginning."""
-        state = self.initial(actor)
+        self._make_all()
+        state = self._made(actor)
         for event in events:
             record = record_of(state)
             outcome = record.outcomes[event] if event in record.outcomes else self._take_step(record, event)
@@ -402,6 +410,8 @@ class ObjectSystem:
         if isinstance(known, RaisedError):
             if known.kind is BlockingCallError:  # once is enough to wait for
                 return BlockingCallError(known.text)
+        elif record.repeated.get(event) is last:
+            return known
         elif last is record.histories[0]:
             if self._repeated == MAX_REPEATED:  # the step is repeated when another history of the state is found
                 return known
@@ -410,6 +420,8 @@ class ObjectSystem:
         has_same_options = self.runner.taken == (record.options.get(event, ()) if record.options else ())
         if not has_same_options or not self._is_same(known, _without_frames(outcome)):
             raise NondeterminismError(explain_difference(self.runner, record.histories, event, known, outcome))
+        if not last.snapshot.can_put_back:  # each repetition is a replay, and the suite asks for a step many times
+            record.repeated[event] = last
         return outcome if isinstance(known, RaisedError) else known
 
     def _compare_histories(self, reached: Record, record: Record, event: NodeEvent) -> None:

@@ -47,8 +47,14 @@ class LiveObjects:
 
     width = 1
 
-    def __init__(self, actors: Iterable[ActorId], driver: NodeDriver, read_names: set[str]) -> None:
-        self._actors, self._driver, self._read_names = tuple(actors), driver, read_names
+    def __init__(
+        self,
+        actors: Iterable[ActorId],
+        driver: NodeDriver,
+        read_names: set[str],
+        opening: Mapping[ActorId, list[Event]],
+    ) -> None:
+        self._actors, self._driver, self._read_names, self._opening = tuple(actors), driver, read_names, opening
         self._sample = EffectSample(driver.program.events)
         self._runs: dict[int, dict[ActorId, LiveNode]] = {}
         weakref.finalize(self, _abandon, self._runs)
@@ -60,6 +66,8 @@ class LiveObjects:
         for actor in self._actors:
             nodes[actor] = LiveNode(self._driver, actor, self._sample, self._read_names)
             nodes[actor].begin()
+            for event in self._opening.get(actor, ()):
+                nodes[actor].take(event, "")
         return {actor: node.state for actor, node in nodes.items()}
 
     def take(self, requests: Sequence[Request]) -> list[Answer]:

@@ -56,6 +56,7 @@ class Record:
         "number",
         "options",
         "outcomes",
+        "repeated",
         "system",
         "viewer",
     )
@@ -66,6 +67,7 @@ class Record:
         self.outcomes: dict[NodeEvent, Outcome] = {}
         self.options: dict[NodeEvent, Taken] = {}
         self.conflicts: dict[NodeEvent, str] = {}
+        self.repeated: dict[NodeEvent, History] = {}  # from which each event has given its outcome again
         self.fingerprint = b""
         self.description: Any = None  # for traces
         self.alike: set[Record] = set()  # states that differ in the order of dicts only

@@ -17,11 +17,11 @@ from checker.objects.system import ObjectSystem
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import joined
 from checker.raft.adapter.views import AdaptedServer, Reader
-from checker.raft.view import LEADER, ServerView
+from checker.raft.view import LEADER, OTHER, ServerView
 
 HOLDING_GAP: Final = (
-    "no thread of a server was held while it started, in a timer that did nothing, or in the midst of changing the "
-    "fields that the adapter reads: a search of the ObjectSystem itself tries that"
+    "no thread of a server was held while it started and connected, in a timer that did nothing, or in the midst of "
+    "changing the fields that the adapter reads: a search of the ObjectSystem itself tries that"
 )
 _FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "snapshot", "members", "data")
 _PLAIN: Final = ("crash", "restart", "start", "expire", "timer", "timeout", "heartbeat")
@@ -42,6 +42,7 @@ class HoldingStepper(Stepper):
     def __init__(self, system: ObjectSystem, reader: Reader, *given: Any, **named: Any) -> None:
         super().__init__(system, reader, *given, **named)
         system.runner.question = reader._read_server
+        system.begin_connected(lambda message: reader.message(message).type == OTHER)
 
     def spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
         """Deliver all that follows from the first of *steps*, and hold no thread."""
