@@ -58,9 +58,10 @@ def outer_cause(runner: ObjectRunner) -> str:
     anew = sorted(name for (_, name), count in names.items() if count > 1)
     if anew:
         return f"the class {anew[0]} is made anew in each run: define it at the top level of its module"
+    of_threads = '; if only a held thread has one in a variable, write interleave="none"' * runner.driver.has_threads
     return (
         "something outside of the modules under control, such as a global variable of a library (name the library in "
-        "control=), or an address, as in id() and hash() of an object"
+        f"control=), or an address, as in id() and hash() of an object{of_threads}"
     )
 
 

@@ -134,7 +134,7 @@ def _serve(requests: int, answers: int, answer: Callable[[Any], Any]) -> NoRetur
             if callable(signal.getsignal(number)) and threading.current_thread() is threading.main_thread():
                 signal.signal(number, signal.SIG_IGN if number == signal.SIGINT else signal.SIG_DFL)
         nothing = os.open(os.devnull, os.O_RDWR)
-        for name in os.listdir("/dev/fd"):  # noqa: PTH208
+        for name in os.listdir("/dev/fd"):  # noqa: PTH208  # the names are numbers
             if int(name) not in (requests, answers, nothing):
                 os.dup2(nothing, int(name))
         source, target = os.fdopen(requests, "rb"), os.fdopen(answers, "wb")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 import types
 from collections.abc import Iterable, Iterator
@@ -49,7 +50,7 @@ def _texts_of(package: str) -> dict[str, str]:
     for module in names[:MAX_MODULES]:
         for name, value in _variables_of(sys.modules[module], module):
             with suppress(Exception):  # the text of a foreign object
-                found[name] = repr(contents([value], most=MAX_OBJECTS))
+                found[name] = repr(value if type(value) is itertools.count else contents([value], most=MAX_OBJECTS))
     return found
 
 

@@ -128,8 +128,8 @@ def _parse(base: str, name: str) -> tuple[str, tuple[str, ...], tuple[str, ...],
     """Return the absolute path, the folders on the way, those that `..` leaves, and whether a part is too long."""
     if "\0" in name:
         raise ValueError("embedded null byte")
-    parts = os.path.join(base, name).replace(os.altsep or os.sep, os.sep).split(os.sep)  # noqa: PTH118, PTH206
-    ways = [os.path.normpath(os.sep.join(parts[:count]) + os.sep) for count in range(1, len(parts) + 1)]  # noqa: PTH118
+    parts = os.path.join(base, name).replace(os.altsep or os.sep, os.sep).split(os.sep)  # noqa: PTH118, PTH206  # a Path drops `.`
+    ways = [os.path.normpath(os.sep.join(parts[:count]) + os.sep) for count in range(1, len(parts) + 1)]  # noqa: PTH118  # as above
     left = tuple(way for way, following in zip(ways, parts[1:], strict=False) if following == os.pardir)
     return ways[-1], tuple(ways[:-1]), left, any(len(os.fsencode(part)) > _LONGEST_NAME for part in parts)
 
@@ -185,7 +185,7 @@ def shown_path(path: str) -> str:
 def is_real_folder(path: str) -> bool:
     """Check whether the real disk has a folder at *path*."""
     with outside():
-        return os.path.isdir(path)  # noqa: PTH112
+        return os.path.isdir(path)  # noqa: PTH112  # never raises
 
 
 def children(folder: str, among: Iterable[str] | None = None) -> list[str]:
@@ -328,7 +328,7 @@ def read_files(files: Iterable[Any] | Mapping[Any, str | bytes]) -> dict[str, by
         for name, data in files.items():
             if not isinstance(data, str | bytes):
                 raise UsageError(f"files gives {name!r} the contents {data!r}; write a text or bytes")
-            found[os.path.abspath(name)] = data.encode() if isinstance(data, str) else data  # noqa: PTH100
+            found[os.path.abspath(name)] = data.encode() if isinstance(data, str) else data  # noqa: PTH100  # follows no link
         return found
     if isinstance(files, str | bytes | os.PathLike):
         raise UsageError(f"files is {files!r}; write a list, as in files=[{files!r}]")

@@ -12,7 +12,7 @@ import struct
 import sys
 from typing import Any, Final
 
-from checker.objects.ground.redirects import original, redirect
+from checker.objects.ground.redirects import RUNNING, original, redirect
 from checker.objects.world import disk, file_calls
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import REPLACE
@@ -36,6 +36,11 @@ def _number_of(fd: Any) -> int:
     if number < 0:
         raise ValueError(f"file descriptor cannot be a negative integer ({number})")
     return number
+
+
+def _is_socket(number: int) -> bool:
+    sockets = RUNNING.node.memory.sockets
+    return sockets is not None and number in vars(sockets).get("files", ())
 
 
 def flock(fd: Any, operation: int, /) -> None:
@@ -76,6 +81,10 @@ def control(fd: Any, command: int, argument: Any = 0, /) -> Any:
     number = _number_of(fd)
     if number in file_calls.STANDARD_STREAMS and command in (fcntl.F_GETFL, fcntl.F_GETFD):
         return original(fcntl.fcntl)(number, command)
+    if _is_socket(number):
+        if command not in (fcntl.F_GETFD, fcntl.F_SETFD):
+            refuse(f"calls fcntl.fcntl with the command {command} on a socket: use its methods, such as setblocking")
+        return fcntl.FD_CLOEXEC if command == fcntl.F_GETFD else 0
     target, changeable = disk.opened(number), os.O_APPEND | os.O_NONBLOCK
     if command == fcntl.F_GETFL:
         return target.flags & ~(os.O_CREAT | os.O_EXCL | os.O_TRUNC | os.O_CLOEXEC)

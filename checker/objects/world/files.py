@@ -352,4 +352,4 @@ def install_dbm(module: Any) -> None:
     """Let `dbm.gnu` or `dbm.ndbm`, whose C code opens real files, use the format of `dbm.dumb`."""
     import dbm.dumb
 
-    redirect(module.open, lambda file, flag="r", mode=0o666: dbm.dumb.open(file, flag[0], mode))  # noqa: SIM115
+    redirect(module.open, lambda file, flag="r", mode=0o666: dbm.dumb.open(file, flag[0], mode))  # noqa: SIM115  # the caller closes it

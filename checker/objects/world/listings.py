@@ -108,8 +108,8 @@ def listdir(path: Any = None) -> list[Any]:
     folder = disk.resolve(path)
     if folder not in disk.names() and is_installed(folder):
         with outside():
-            return sorted(os.listdir(folder if isinstance(path, int) else path))  # noqa: PTH208
-    found = _in_chosen_order([os.path.basename(child) for child in paths_in(folder, path)])  # noqa: PTH119
+            return sorted(os.listdir(folder if isinstance(path, int) else path))  # noqa: PTH208  # it takes bytes too
+    found = _in_chosen_order([os.path.basename(child) for child in paths_in(folder, path)])  # noqa: PTH119  # a Path is slower
     return list(map(os.fsencode, found)) if not isinstance(path, int) and type(os.fspath(path)) is bytes else found
 
 

@@ -235,3 +235,15 @@ def test_a_node_opens_no_real_socket():
 
     assert len(os.listdir("/proc/self/fd")) == before  # noqa: PTH208
     nodes.close()
+
+
+def test_a_socket_can_be_closed_on_exec_as_a_file_can():
+    fcntl = pytest.importorskip("fcntl")
+
+    def make(_name, _node):
+        number = (pair := socket.socketpair())[0].fileno()
+        return [fcntl.fcntl(number, fcntl.F_SETFD, fcntl.FD_CLOEXEC), fcntl.fcntl(pair[0], fcntl.F_GETFD)]
+
+    system = ObjectSystem(["it"], make)
+
+    assert system.read(system.initial("it"), list) == [0, fcntl.FD_CLOEXEC]

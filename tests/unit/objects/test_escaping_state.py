@@ -115,7 +115,9 @@ def fresh_process(monkeypatch):
 def payments(tmp_path, monkeypatch):
     """Return an installed library with a global variable."""
     (tmp_path / "site-packages").mkdir()
-    (tmp_path / "site-packages" / "payments.py").write_text("PAID = set()\n")
+    (tmp_path / "site-packages" / "payments.py").write_text(
+        "import itertools\nPAID, NUMBERS = set(), itertools.count()\n"
+    )
     monkeypatch.syspath_prepend(tmp_path / "site-packages")
     yield importlib.import_module("payments")
     del sys.modules["payments"]
@@ -145,6 +147,12 @@ def test_a_fresh_process_finds_state_in_a_library(payments, fresh_process):
 
 def test_a_changed_library_is_named_without_a_fresh_process(payments):
     assert "steps have changed payments.PAID" in check_shop(payments).not_explored
+
+
+def test_a_counter_of_a_library_is_named(payments):
+    system = ObjectSystem(["shop"], lambda *_: Shop(), events={"pay": lambda _shop: next(payments.NUMBERS) and None})
+
+    assert "steps have changed payments.NUMBERS" in check(system, bounds=Bounds({"pay": 1})).not_explored
 
 
 def test_a_library_in_control_belongs_to_each_node(payments, fresh_process):

@@ -111,6 +111,16 @@ def test_a_timer_is_named_by_the_place_that_sleeps():
     assert plain_step(careful_banks, "bank", "timer").choice == "sleep in Bank.tidy"
 
 
+def test_an_address_in_the_name_of_a_thread_gives_way_to_its_number():
+    def start_named(threads):
+        threads.append(threading.Thread(name=f"worker-{140_000_000_000_016}-0x7f390080a320"))
+        threads[0].start()
+
+    system = ObjectSystem(["it"], lambda _name, _node: [], events={"go": start_named})
+
+    assert system.read(plain_step(system, "it", "go").state, lambda threads: threads[0].name) == "worker-1-1"
+
+
 def test_live_nodes_with_threads_answer_as_steps_do():
     compare(banks(True), length=15)
 

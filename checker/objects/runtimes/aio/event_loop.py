@@ -498,11 +498,11 @@ for _name in dir(asyncio.AbstractEventLoop):
 def without_logs() -> Iterator[None]:
     """Discard what tasks and threads log when they are closed: no real process would say it."""
     real = logging.Logger.callHandlers
-    logging.Logger.callHandlers = _discard  # type: ignore[method-assign]
+    logging.Logger.callHandlers = _discard  # type: ignore[method-assign]  # for all loggers
     try:
         yield
     finally:
-        logging.Logger.callHandlers = real  # type: ignore[method-assign]
+        logging.Logger.callHandlers = real  # type: ignore[method-assign]  # as above
 
 
 def _discard(self: logging.Logger, record: logging.LogRecord) -> None:

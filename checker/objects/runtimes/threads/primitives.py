@@ -36,6 +36,7 @@ locks.OWN_MODULES.add(__name__)
 
 FIRST_IDENT: Final = 1_000  # of the main thread
 _NUMBERED_NAME: Final = re.compile(r"^Thread-0\b")
+_ADDRESS: Final = re.compile(r"\b(0x[0-9a-f]{9,}|\d{14,15})\b")  # in a name, it would differ in each run
 _ABSENT: Final = object()
 _MAKE_THREAD: Final = threading.Thread.__init__
 _MAKE_FUTURE: Final[Function] = Future.__init__
@@ -190,7 +191,7 @@ def _start(scheduler: Scheduler, thread: Any) -> None:
     if getattr(thread, "_context", None) is not None:  # from Python 3.14 on
         started.stack.gr_context = thread._context
     thread._ident = thread._native_id = FIRST_IDENT + started.number
-    thread._name = _NUMBERED_NAME.sub(f"Thread-{started.number}", thread._name)
+    thread._name = _NUMBERED_NAME.sub(f"Thread-{started.number}", _ADDRESS.sub(str(started.number), thread._name))
     thread._started._flag = thread._is_stopped = True  # outside of a step, it is a thread that has ended
     locks.point_behind_call(scheduler)
 

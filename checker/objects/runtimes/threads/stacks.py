@@ -164,7 +164,7 @@ def _keeps_nothing(function: Any, inner: types.FrameType) -> bool:
         return True
     if type(function) is types.BuiltinFunctionType:
         return original(function) is not function or type(function.__self__) is contextvars.Context
-    makers = (function.__init__, function.__new__) if isinstance(function, type) else ()  # type: ignore[misc]
+    makers = (function.__init__, function.__new__) if isinstance(function, type) else ()  # type: ignore[misc]  # of a class
     return any(_runs(one, inner) for one in (type(function).__call__, *makers))
 
 
