@@ -13,11 +13,21 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
-from checker.model.system import ActorId, Event, Local, State, Step
+from checker.model.system import ActorId, Deliver, Event, Local, State, Step
 from checker.raft import properties as builtin
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
-from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_with
+from checker.raft.view import (
+    APPEND,
+    CANDIDATE,
+    FOLLOWER,
+    LEADER,
+    REQUEST_VOTE,
+    SNAPSHOT,
+    VOTE,
+    ServerView,
+    configuration_with,
+)
 from raftframe import Configuration, Entry, Log
 from raftframe.old_pickles import fills_missing_fields
 
@@ -35,6 +45,8 @@ def is_crash(event: Event) -> bool:
 
 # Votes (§5.2)
 
+_FOLLOWS: Final = " follows"
+
 
 def last_kept_candidacy(reader: Reader, before: AdaptedServer, after: AdaptedServer) -> int:
     """Return the last term in which the requests for votes of a server still bind it after a crash.
@@ -51,12 +63,23 @@ def votes_for_itself(name: ActorId, view: ServerView) -> bool:
     return view.vote == name or not view.members or name in (*view.members, *view.outgoing)
 
 
+def follows_winner(reader: Reader, before: ServerView, event: Event, after: ServerView) -> bool:
+    """Check whether a server replaces its vote by the leader that it hears. A grant to that one elects nobody."""
+    if before.vote in (None, after.vote) or before.term != after.term or not isinstance(event, Deliver):
+        return False
+    message = reader.live_message(event.message)
+    return after.vote == event.source and message.type in (APPEND, SNAPSHOT) and message.term in (None, after.term)
+
+
 def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     """Return the vote that *step* reveals in a message, or after a crash `last_kept_candidacy` with no candidate.
 
-    A vote that nobody has heard of may be forgotten.
+    A vote that nobody has heard of may be forgotten. If the server `follows_winner`, its name gets `_FOLLOWS`.
     """
-    term = server_of(step.state).view.term
+    view = server_of(step.state).view
+    term = view.term
+    if follows_winner(reader, server_of(before).view, event, view):
+        return f"{actor}{_FOLLOWS}", term, view.vote
     if is_crash(event):
         kept = last_kept_candidacy(reader, server_of(before), server_of(step.state))
         if kept < server_of(before).view.term:
@@ -74,6 +97,8 @@ def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) ->
     voter, term, candidate = told
     if candidate is None:
         return MonitorMove(tuple(vote for vote in votes if not (vote[0] == vote[2] == voter and vote[1] > term)))
+    if (f"{voter}{_FOLLOWS}", term, candidate) in votes:
+        return MonitorMove(votes)
     return builtin.one_vote_per_term.advance(votes, told)
 
 

@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from checker.model.properties import Monitor
 from checker.model.system import Event, Local, Step
-from checker.raft.adapter.properties import is_crash, last_kept_candidacy, votes_for_itself
+from checker.raft.adapter.properties import follows_winner, is_crash, last_kept_candidacy, votes_for_itself
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.properties import may_hold
 from checker.raft.view import LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_of, has_majority
@@ -42,6 +42,7 @@ class RaftWatch:
         self._servers: list[AdaptedServer] = list(servers)
         self._leaders: dict[int, int] = {}  # by term
         self._votes: dict[tuple[int, int], object] = {}  # by voter and term
+        self._winners: dict[int, tuple[int, object]] = {}  # the last that each server follows, behind its term
         self._entries: dict[tuple[int, int], tuple[Entry, int]] = {}  # by index and term, with the term before
         self._commits: dict[int, tuple[Entry, int, tuple[Configuration, ...]]] = {}  # by index, with term and voters
         self._compared = [0] * len(servers)  # the index up to which each log is known to equal the commits
@@ -72,7 +73,8 @@ class RaftWatch:
                 own = votes_for_itself(self._names[actor], view) and self._names[actor]
                 chosen = own if message.type == REQUEST_VOTE else message.grant and send.target
                 term = view.term if message.term is None else message.term
-                if chosen and self._votes.setdefault((actor, term), chosen) != chosen:
+                is_vote = chosen and self._winners.get(actor) != (term, chosen)
+                if is_vote and self._votes.setdefault((actor, term), chosen) != chosen:
                     return True
         return False
 
@@ -86,6 +88,8 @@ class RaftWatch:
             kept_term = last_kept_candidacy(self._reader, before, after)
             own = {(actor, term) for term in range(kept_term + 1, then.term + 1)}
             self._votes = {key: one for key, one in self._votes.items() if key not in own or one != self._names[actor]}
+        if now.vote != then.vote and follows_winner(self._reader, then, event, now):
+            self._winners[actor] = now.term, now.vote
         if leads and not has_led and self._leaders.setdefault(now.term, actor) != actor:
             yield "election_safety"
         kept = now.log.last_index if now.log is then.log else then.log.common_prefix(now.log)

@@ -3,6 +3,7 @@
 import itertools
 import sys
 import time
+from contextlib import nullcontext
 
 import pytest
 
@@ -22,6 +23,8 @@ from checker import (
 from checker.raft.adapter.builtin import adapt
 from checker.raft.unbounded.recovery import FaultEnding
 from checker.search.facts import Shortfall
+from checker.search.phases.run import Found
+from checker.search.phases.variants import Mode
 from examples import small_raft
 from examples.small_raft import Server, server
 from raftframe import Options, StandardStateMap
@@ -152,6 +155,35 @@ def test_a_broken_rule_of_figure_2_is_a_warning_with_a_short_run():
     assert report.verdict == "pass"
     assert len(departure.schedule) <= 8
     assert any("granted its vote to a candidate with an older log" in text for text in report.warnings)
+
+
+class RecordsItsLeader(Server):
+    def on_append(self, sender, **fields):
+        self.vote = sender
+        super().on_append(sender, **fields)
+
+
+class ForgetsItsVoteForItsLeader(Server):
+    def on_append(self, sender, **fields):
+        self.vote = None
+        super().on_append(sender, **fields)
+
+
+@pytest.mark.parametrize("mode", [Mode.FAST, Mode.STEPPED])
+@pytest.mark.parametrize("program", [RecordsItsLeader, ForgetsItsVoteForItsLeader])
+def test_a_server_that_records_its_leader_as_its_vote_may_grant_it_that_vote(program, mode):
+    raft = adapted(program)
+    run = new_run(open_variant(raft, raft.properties), 0, mode)
+    run.happen(1, "timeout")
+    run.happen(2, "timeout")
+    late_request = run.sent[-1]
+    for ends in (2, 0), (0, 2), (2, 1):  # a request, its vote, and a heartbeat
+        run.deliver([one for one in run.flight if (one.source, one.target) == ends][-1])
+
+    with nullcontext() if program is RecordsItsLeader else pytest.raises(Found, match="one_vote_per_term"):
+        run.deliver(late_request)
+
+    assert run.states[1].view.vote == "s3"
 
 
 class ForgetsToCount(Server):
