@@ -5,7 +5,8 @@ use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex};
 
 use openraft::{storage::*, *};
-use raftframe::tasks::Disk;
+
+use crate::Disk;
 
 declare_raft_types!(pub Types: D = u64, R = (), Node = EmptyNode, SnapshotData = Vec<u64>);
 pub type Machine = (SnapshotMeta<u64, EmptyNode>, Vec<u64>);
