@@ -111,13 +111,15 @@ def _go(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
     return work / "program"
 
 
-def _rust(folder: Path, _work: Path, flags: tuple[str, ...]) -> Path:
-    printed = run_tool(folder, "cargo", "build", "--quiet", "--message-format=json-render-diagnostics", *flags)
-    messages = [json.loads(line) for line in printed.splitlines() if line.startswith("{")]
-    programs = [message["executable"] for message in messages if message.get("executable")]
-    if len(programs) != 1:
-        raise UsageError(f'{folder} has {len(programs)} binaries; name one with build_program(..., "--bin=NAME")')
-    return Path(programs[0])
+def _rust(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
+    """Return a copy of the binary. In a shared target folder, the next build may replace it by one of the same name."""
+    with work_folder("cargo", os.environ.get("CARGO_TARGET_DIR") or folder):
+        printed = run_tool(folder, "cargo", "build", "--quiet", "--message-format=json-render-diagnostics", *flags)
+        messages = [json.loads(line) for line in printed.splitlines() if line.startswith("{")]
+        programs = [message["executable"] for message in messages if message.get("executable")]
+        if len(programs) != 1:
+            raise UsageError(f'{folder} has {len(programs)} binaries; name one with build_program(..., "--bin=NAME")')
+        return Path(shutil.copyfile(programs[0], work / "program"))
 
 
 def _java(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
