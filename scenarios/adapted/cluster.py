@@ -9,7 +9,7 @@ A link that is healed has lost its messages, and on the network `tcp` its connec
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
 
@@ -88,8 +88,12 @@ class AdaptedCluster(RaftCluster):
     def own_fields(self) -> dict[str, Any]:
         return {}
 
+    @cached_property
+    def _is_slow(self) -> bool:
+        return isinstance(self.system, SupportsStepCost)
+
     def outcomes(self, name: str, event: Event) -> Outcomes:
-        if not isinstance(self.system, SupportsStepCost):
+        if not self._is_slow:
             return super().outcomes(name, event)
         known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
         if key not in known:
