@@ -78,7 +78,8 @@ def find_ticker(stepper: Stepper) -> Ticker | None:
     stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("heartbeat")))
     for ticker in _tickers(stepper, name, servers[name]):
         ticks = next((ticks for ticks, _, _ in ticker.until_election(name, servers[name])), 0)
-        if ticks >= LEAST_TICKS_TO_STAND:
+        is_only_a_tick = ticker.kind not in stepper.events.values()  # so a follower that stands at once has a bug
+        if ticks >= (1 if is_only_a_tick else LEAST_TICKS_TO_STAND):
             return ticker
     return None
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 from attrs import evolve
 
-from checker import RaftAdapter
+from checker import ObjectSystem, RaftAdapter
 from checker.raft.adapter.builtin import adapt
 from checker.raft.mutants import find_mutant
 from examples import small_raft
@@ -142,6 +144,25 @@ def test_a_follower_that_never_restarts_its_timer_fails_with_any_kind_of_timer(r
 
     assert (correct.verdict, wrong.verdict) == ("pass", "fail")
     assert "the election timer of s2 has run out" in repr(wrong.failures[0].diagnostic)
+
+
+def test_a_follower_that_stands_with_its_first_tick_fails_if_the_timeout_has_an_event_of_its_own(result_of):
+    def time_out(server):
+        server.ticks = small_raft.ELECTION_TICKS
+        server.tick()
+
+    def cluster(tick, names):
+        events = {"tick": tick, "timeout": time_out, "heartbeat": time_out, "command": small_raft.Server.propose}
+        return ObjectSystem(
+            names,
+            lambda name, node: small_raft.Server(name, names, node.send),
+            small_raft.Server.receive,
+            events=events,
+        )
+
+    rafts = (RaftAdapter(partial(cluster, one), server=small_raft.server) for one in (small_raft.Server.tick, time_out))
+
+    assert [result_of(raft, "elections/heartbeat_restarts_the_timer").verdict for raft in rafts] == ["pass", "fail"]
 
 
 def test_the_file_about_the_timer_is_skipped_if_one_event_is_a_whole_timeout(result_of):
