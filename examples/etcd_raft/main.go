@@ -49,7 +49,7 @@ func main() {
 			"max_inflight_msgs":            {256, 2, 1, math.MaxInt},
 			"max_inflight_bytes":           {0, 2}, // 0 is no limit
 			"max_uncommitted_entries_size": {0, 16, 1},
-			"max_committed_size_per_ready": {4096, 1},
+			"max_committed_size_per_ready": {4096, 9}, // the entry of a command fills 9 bytes exactly
 			"awaits_snapshots":             {false, true},
 			"slow_snapshots":               {false, true},
 			"forwarding":                   {false, true},

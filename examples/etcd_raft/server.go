@@ -331,7 +331,7 @@ func (s storage) Snapshot() (raftpb.Snapshot, error) {
 	stored, err := s.MemoryStorage.Snapshot()
 	listed := everybody(stored.Metadata.ConfState)
 	isMissing := func(id uint64) bool { return !slices.Contains(listed, id) }
-	if err != nil || !slices.ContainsFunc(everybody(s.server.members), isMissing) {
+	if err != nil || raft.IsEmptySnap(stored) || !slices.ContainsFunc(everybody(s.server.members), isMissing) {
 		return stored, err
 	}
 	term, err := s.Term(s.server.applied)

@@ -96,7 +96,7 @@ def test_a_server_that_sends_early_stores_entries_before_their_commit_index():
 
 @pytest.mark.parametrize(("size", "most"), [(4096, 3), (1, 1)])
 def test_a_tiny_message_has_one_entry(size, most):
-    servers = Cluster(max_size_per_msg=size, max_committed_size_per_ready=size)
+    servers = Cluster(max_size_per_msg=size, max_committed_size_per_ready=max(size, 9))
     servers.cut = {"s3"}
     for number in range(3):
         servers.run("command", number)
