@@ -10,6 +10,7 @@ from checker.model.preemption import PREEMPTION
 from checker.model.system import ActorId, Deliver, Event, Local, Message, System, as_steps
 from checker.objects.steps.driver import START
 from checker.objects.world.network.packets import Segment
+from checker.objects.world.output import OUTPUT
 
 _MOST_EVENTS: Final = 1_000
 
@@ -22,7 +23,7 @@ def find_opening(system: System, is_greeting: Callable[[Message], bool]) -> dict
     states = {actor: system.initial(actor) for actor in system.actors}
     waiting: deque[tuple[ActorId, Event]] = deque((actor, Local(START)) for actor in states)
     taken: dict[ActorId, list[Event]] = {actor: [] for actor in states}
-    with PREEMPTION.only_if(False):
+    with PREEMPTION.only_if(False), OUTPUT.discarded():
         for count in range(_MOST_EVENTS):
             if not waiting:
                 return taken if count > len(states) else {}

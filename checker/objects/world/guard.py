@@ -222,7 +222,7 @@ class StepGuard:
         if self._thread != real_thread():
             if count and self._has_timer:
                 self._has_timer = False
-                signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+                original(signal.setitimer)(signal.ITIMER_VIRTUAL, 0)  # the world of a node outlasts its watch
         elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= self.limit_s):
             if _place_of(frame) or self.interruption is not None:
                 raise StepInterrupted(self._text_of(frame))

@@ -13,7 +13,7 @@ from collections.abc import Callable, Hashable
 from typing import Any, Final, TypeAlias
 
 from checker.objects.ground.values import ATOMS
-from checker.objects.runtimes.threads.stacks import frames_from, read_stack
+from checker.objects.runtimes.threads.stacks import frames_from, offset_of, read_stack
 
 MAX_POLLS: Final = 100  # without a wait between them; then the thread is watched
 MOST_POLLS: Final = 5_000  # of a watched thread that keeps changing something; then the step goes on without it
@@ -68,7 +68,7 @@ class PollWatch:
         return PollVerdict.GOES_ON
 
     def _place_of(self, frame: types.FrameType) -> list[int]:
-        return [one.f_lasti for one in frames_from(frame)][2:]  # without those of the scheduler, which differ
+        return [offset_of(one) for one in frames_from(frame)][2:]  # without those of the scheduler, which differ
 
     def _look(self, scheduler: Any, wanted: list[Any] | None) -> tuple[list[Any], Hashable]:
         """Return the simple values on the stack, and the whole state if these are the *wanted* ones."""

@@ -84,6 +84,12 @@ def frames_from(frame: types.FrameType | None) -> Iterator[types.FrameType]:
         frame = frame.f_back
 
 
+def offset_of(frame: types.FrameType) -> int:
+    """Return the instruction at which *frame* stands. `f_lasti` itself changes when Python specializes the code."""
+    position = _layout_of(frame.f_code)[1].get(frame.f_lasti)
+    return frame.f_lasti if position is None else position.offset
+
+
 def read_stack(innermost: types.FrameType | None) -> tuple[list[Any], bool]:
     """Return the position, the variables and the values of each frame, and whether they say all.
 
