@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import logging
 import multiprocessing
 import queue
 import subprocess
@@ -363,6 +364,27 @@ def counts(log):
 
 def test_a_long_loop_over_a_lock_is_not_taken_for_polling():
     assert plain_step(workers(counts), "it", "go").state.log == ["done"]
+
+
+def looks_at_the_clock():
+    return time.monotonic()
+
+
+def logs_and_polls(_log):
+    logging.getLogger(__name__).debug("it takes a lock, unless the level is in the cache")
+    while True:
+        time.monotonic()
+        looks_at_the_clock()
+
+
+def test_the_place_at_which_a_thread_dozes_does_not_depend_on_the_cache_of_a_logger():
+    logging.disable(logging.root.manager.disable)  # it empties the caches
+
+    with closing(workers(logs_and_polls).live()) as live:
+        live.begin(0), live.begin(1)
+        cold, warm = ([live.take([(run, "it", Local(kind), "")]) for kind in ("go", "timer")][1][0] for run in (0, 1))
+
+    assert cold.choice == warm.choice
 
 
 def spins(log):

@@ -240,8 +240,7 @@ def _call_handler(scheduler: Scheduler, act: Action) -> Any:
 def _poll(node: Node) -> None:
     scheduler = node.memory.runtime
     if type(scheduler) is Scheduler:
-        scheduler.step.clock_reads += 1
-        scheduler.poll()
+        scheduler.poll(reads_clock=True)
 
 
 def _sleep(node: Node, seconds: float) -> None:

@@ -64,6 +64,14 @@ def caller() -> tuple[bool, bool]:
     return frame is not None and sort == SERVICE, is_indirect
 
 
+def _is_logging() -> bool:
+    """Check whether `logging` has made the running call."""
+    frame: types.FrameType | None = sys._getframe(2)
+    while frame is not None and _SORTS[frame.f_globals.get("__name__")] == OWN:
+        frame = frame.f_back
+    return frame is not None and frame.f_globals.get("__name__") == "logging"
+
+
 class Claim(NamedTuple):
     """A lock is taken `depth` times by the thread `owner`. Unless it `is_kept`, another thread may release it."""
 
@@ -392,10 +400,14 @@ class Scheduler:
             self.poll()
             self.suspend()
 
-    def poll(self) -> None:
-        """Count a look at something that another thread may change. A thread that only looks dozes."""
+    def poll(self, *, reads_clock: bool = False) -> None:
+        """Count a look at something that another thread may change. A thread that only looks dozes.
+
+        The locks and times of `logging` depend on its caches and levels. They would move the place of the doze.
+        """
         thread = self.current
-        if thread is not None:
+        if thread is not None and not _is_logging():
+            self.step.clock_reads += reads_clock
             thread.polls += 1
             if thread.polls > MAX_POLLS and self.is_threaded and self.step.is_open:
                 self._watch(thread)
