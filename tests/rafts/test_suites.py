@@ -2,18 +2,25 @@
 
 `X/known_failures.json` belongs to `X/adapter.py:raft`, `X/known_failures.NAME.json` to `X/adapter.py:NAME`, and
 `X_known_failures.json` to `X_adapter.py:raft`.
+
+`runs.json` has, for each file of the suite, the Rafts that do not skip it. None of them may begin to. A new file is
+held from the next recording on.
 """
 
 import json
 import os
 from collections import Counter
+from pathlib import Path
 
 import pytest
 
+from checker.pipes.build import work_folder
 from checker.raft.habits import HABITS
 from scenarios.adapted.portable import short_name
 from tests.rafts.tools import BIN, run
 from tests.tidy.repository import ROOT, shown
+
+RUNS = Path(__file__).with_name("runs.json")
 
 
 def _adapters():
@@ -44,6 +51,14 @@ def test_the_suite_fails_as_recorded(name, system, record):
     results = [instance for file in json.loads(report)["results"] for instance in file["instances"]]
     failed = {short_name(one["id"]): {each["check"] for each in one["failures"]} for one in results if one["failures"]}
     print(f"{name}: {dict(Counter(one['verdict'] for one in results))}")
+    ran = {short_name(one["id"]) for one in results if one["verdict"] != "skip"}
+    with work_folder("tests", RUNS):  # other processes record too
+        runs = {file: rafts.split() for file, rafts in json.loads(RUNS.read_bytes()).items()}
+        lost = sorted({short_name(one["id"]) for one in results if name in runs.get(short_name(one["id"]), ())} - ran)
+        if records:
+            _record_runs(runs, name, ran)
+            print(f"skipped from now on: {lost}")
+    assert records or lost == []
     assert failed == {file: {*row["checks"]} for file, row in _failures(record).items()}
     reasons = {one["reason"] for one in results if one["verdict"] == "skip"}
     assert [reason for reason in reasons if "requires" not in reason and not any(map(reason.count, HABITS))] == []
@@ -51,6 +66,12 @@ def test_the_suite_fails_as_recorded(name, system, record):
 
 def _failures(record):
     return json.loads(record.read_bytes())["failures"]
+
+
+def _record_runs(runs, name, ran):
+    rows = {file: {*runs.get(file, ())} - {name} | ({name} if file in ran else set()) for file in sorted({*runs, *ran})}
+    texts = {file: " ".join(sorted(rafts)) for file, rafts in rows.items() if rafts}
+    RUNS.write_text(json.dumps(texts, indent=2) + "\n", encoding="utf-8")
 
 
 def _keep_reasons(record, before):
