@@ -101,6 +101,10 @@ class AdaptedCluster(RaftCluster):
                 known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
         return known[key]
 
+    def _accepts(self, envelope: Envelope) -> bool:
+        """An adapted server takes every message. To try one would cost a server whose code waits a replay."""
+        return not isinstance(envelope.message, Disconnected) or super()._accepts(envelope)
+
     def can(self, name: str, kind: str) -> bool:
         """Check whether *name* is running, and an event of *kind* would do something there."""
         steps = (
