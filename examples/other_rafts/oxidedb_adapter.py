@@ -1,79 +1,38 @@
-"""oxidedb 0.1.0 behind a `RaftAdapter`: `pip install --no-deps oxidedb==0.1.0 msgpack`.
+"""oxidedb 0.1.0 on its own threads and gRPC: `pip install grpcio protobuf; pip install --no-deps oxidedb==0.1.0`."""
 
-The library sends with blocking calls, each on a thread. Here each call runs twice. First it sends its request, and gets
-no response. When the response arrives, the call runs again, sends nothing, and gets that response. Reads are left out.
-"""
-
-import threading
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any
 
-from oxidedb.raft import MemoryRaftNode, create_raft_storage
-from oxidedb.raft import node as library
+import grpc
+from oxidedb.proto.raft_pb2_grpc import add_RaftServiceServicer_to_server
+from oxidedb.raft import JSONFileStorage, MemoryRaftNode, network_client, raft_servicer
 
-from checker import Node, ObjectSystem, RaftAdapter
-
-
-def thread(target: Any, args: Any = (), **_: Any) -> Any:
-    """A thread that runs at once. The one for timers never runs: events take its place."""
-    return SimpleNamespace(start=lambda: target.__name__ == "_tick" or target(*args))
+from checker import ObjectSystem, RaftAdapter
 
 
-library.threading = SimpleNamespace(**vars(threading) | {"Thread": thread})
+def start(name: str, names: tuple[str, ...]) -> MemoryRaftNode:
+    data, peers = bytearray(), {int(peer[1:]): f"{peer}:7000" for peer in names if peer != name}
+    machine = SimpleNamespace(data=data, apply=data.extend, snapshot=lambda: bytes(data), restore=data.__init__)
+    parts = {"storage": JSONFileStorage("data"), "network_client": network_client.RaftNetworkClient(peers)}
+    raft = MemoryRaftNode(int(name[1:]), [*peers], machine, grpc_server=grpc.server(ThreadPoolExecutor(4)), **parts)
+    add_RaftServiceServicer_to_server(raft_servicer.RaftServicer(raft), raft._grpc_server)
+    raft._grpc_server.add_insecure_port("[::]:7000")
+    raft._grpc_server.start()
+    return raft
 
 
-class Server:
-    """One server of the library. This object is also its state machine and its network client."""
-
-    def __init__(self, node: Node, names: tuple[str, ...], storage: Any) -> None:
-        self.node, self.data, self.responses = node, b"", list[Any]()
-        peers = [name for name in names if name != node.name]
-        self.raft = MemoryRaftNode(node.name, peers, self, storage=storage, network_client=self, snapshot_interval=0)
-
-    def apply(self, command: bytes) -> None:
-        self.data += command
-
-    def snapshot(self) -> bytes:
-        return self.data
-
-    def restore(self, data: bytes) -> None:
-        self.data = data
-
-    def compact(self) -> None:
-        self.raft._snapshot_interval = 1
-        self.raft._maybe_snapshot()
-        self.raft._snapshot_interval = 0
-
-    def call(self, peer: str, request: Any) -> Any:
-        return self.responses.pop() if self.responses else self.node.send(peer, request)
-
-    request_vote = append_entries = install_snapshot = call
-
-    def receive(self, sender: str, m: Any) -> None:
-        self.responses = [m] if type(m).__name__.endswith("Response") else []
-        match m:
-            case library.RequestVoteRequest():
-                self.node.send(sender, self.raft.request_vote(m))
-            case library.AppendEntriesRequest():
-                self.node.send(sender, self.raft.append_entries(m))
-            case library.InstallSnapshotRequest():
-                response = self.raft.install_snapshot(m)
-                response.last_included_index = m.last_included_index  # the waiting thread would remember it
-                self.node.send(sender, response)
-            case library.RequestVoteResponse():
-                self.raft._request_vote(sender)
-            case library.AppendEntriesResponse():
-                self.raft._append_entries(sender, m.term, None, [], 0)  # only the request depends on the arguments
-            case library.InstallSnapshotResponse() if m.last_included_index == self.raft._last_included_index:
-                self.raft._install_snapshot(sender, m.term)
-        self.responses = []
+def compact(r: MemoryRaftNode) -> None:
+    with r._lock:
+        r._snapshot_interval = 1
+        r._maybe_snapshot()
+        r._snapshot_interval = 100
 
 
-def server(s: Server) -> dict[str, Any]:
-    r = s.raft
-    fields = {"role": r._state, "term": r._current_term, "vote": r._voted_for, "commit": r._commit_index, "log": r._log}
-    snapshot = (r._last_included_index, r._last_included_term)
-    return fields | {"applied": r._last_applied, "data": s.data, "snapshot": snapshot}
+def server(r: MemoryRaftNode) -> dict[str, Any]:
+    fields = {"role": r._state, "term": r._current_term, "vote": r._voted_for and f"s{r._voted_for}", "log": r._log}
+    fields |= {"commit": r._commit_index, "applied": r._last_applied, "data": bytes(r._state_machine.data)}
+    return fields | {"snapshot": (r._last_included_index, r._last_included_term)}
 
 
 def message(m: Any) -> dict[str, Any]:
@@ -81,20 +40,11 @@ def message(m: Any) -> dict[str, Any]:
         return next((getattr(m, name) for name in names if hasattr(m, name)), None)
 
     index = field("last_log_index", "prev_log_index", "match_index", "last_included_index")
-    fields = {"type": type(m).__name__, "term": m.term, "grant": field("vote_granted", "success"), "index": index}
-    log_term = field("last_log_term", "prev_log_term")
-    return fields | {"log_term": log_term, "entries": field("entries"), "commit": field("leader_commit")}
+    fields = {"type": m.type, "term": m.term, "grant": field("vote_granted", "success"), "entries": field("entries")}
+    fields |= {"log_term": field("last_log_term", "prev_log_term"), "commit": field("leader_commit")}
+    return fields | {"index": m.request.last_included_index if m.type == "InstallSnapshotResponse" else index}
 
 
-def cluster(names: tuple[str, ...]) -> ObjectSystem:
-    disks = {name: create_raft_storage() for name in names}  # the library's storage in memory; it survives restarts
-    events = {
-        "timeout": lambda s: s.raft._start_election(),
-        "heartbeat": lambda s: s.raft._send_heartbeats(),
-        "command": lambda s, number: s.raft.propose(b"%d," % number, timeout=0),
-        "compact": Server.compact,
-    }
-    return ObjectSystem(names, lambda name, node: Server(node, names, disks[name]), Server.receive, events=events)
-
-
-raft = RaftAdapter(cluster, server=server, message=message, features=["snapshots"])
+events = {"command": lambda r, number: r.propose(b"%d," % number, timeout=0), "compact": compact}
+options = {"server": server, "message": message, "features": ["snapshots"]}
+raft = RaftAdapter(lambda names: ObjectSystem(names, lambda name, _: start(name, names), events=events), **options)

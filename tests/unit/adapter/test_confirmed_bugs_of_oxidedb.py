@@ -2,6 +2,7 @@
 
 import threading
 from collections.abc import Callable
+from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
@@ -126,3 +127,11 @@ def test_entries_behind_a_conflicting_snapshot_stay_and_are_acknowledged(cluster
         c.do({1, 3}, c.nodes[1]._send_heartbeats)
     assert c.write(1, set(), b"y").success  # nobody else can be reached
     assert c.holders(b"y") == [1]
+
+
+def test_json_storage_loses_its_snapshot_with_the_next_term_or_vote(tmp_path: Path) -> None:
+    disk = library.JSONFileStorage(str(tmp_path))
+    disk.save_snapshot(3, 1, b"xyz")
+    assert disk.load_snapshot() == (3, 1, b"xyz")
+    disk.save_meta(2, None)
+    assert disk.load_snapshot() is None

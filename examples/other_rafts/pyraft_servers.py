@@ -1,0 +1,82 @@
+"""pyraft 1.0.0 on its own threads and sockets: `pip install pyraft==1.0.0`.
+
+The library departs far from the paper. A winner adds 10 to its term, so terms are shown without that. A voter never
+takes over the candidate's term, so requests for votes are shown without one. tests/rafts/test_pyraft.py has the files
+of the suite whose results are understood.
+"""
+
+import socket
+import time
+from types import SimpleNamespace
+from typing import Any
+
+from pyraft import raft as library
+from pyraft.protocol.resp import resp_decoding
+
+from checker import ObjectSystem, RaftAdapter
+
+BONUS = 10
+library.random = SimpleNamespace(randint=min)  # a candidate asks for votes at once
+library.CONF_PING_TIMEOUT = 1  # seconds; each is a timer
+
+
+class Server(library.RaftNode):
+    """The library keeps no list of its entries, and a leader none of the entry that it is sending. This class does."""
+
+    def __init__(self, name: str, names: tuple[str, ...]) -> None:
+        super().__init__(name, f"{name}:5010", {one: f"{one}:5010" for one in names})
+        self.entries: list[tuple[int, str]] = []
+        self.base, self.state, self.last_append_entry_ts = (0, 0), "f", int(time.time())
+        socket.setdefaulttimeout(1)  # or a connect to a machine that is down never returns
+        self.worker.start = id  # no port for clients
+        self.log.pop = lambda _timeout: self.log.q.get()  # fewer idle timers
+        self.start()
+
+    def process_raft_accept(self, sock: socket.socket) -> None:
+        self.raft_listen_sock.settimeout(None)
+        super().process_raft_accept(sock)
+
+    def append_entry(self, future: Any) -> None:
+        self.entries += [(self.term - BONUS, future.cmd[-1])] if future else []
+        super().append_entry(future)
+        del self.entries[self.log.index - self.base[0] :]
+
+    def handle_ack(self, p: Any, expect: int = 0, timeout: float = 0.0) -> None:
+        super().handle_ack(p, expect, timeout / 100)  # it polls all the time
+
+    def handle_request(self, p: Any, toks: list[Any]) -> bool:
+        is_taken: bool = super().handle_request(p, toks)
+        if is_taken and toks[0] == "snapshot":
+            self.base, self.entries = (self.log.index, toks[2] - BONUS), []
+        elif is_taken and len(toks) > 6:
+            self.entries[max(0, toks[3] - self.base[0]) :] = [(toks[1] - BONUS, toks[-1])]
+        return is_taken
+
+
+def server(s: Server) -> dict[str, Any]:
+    role = {"f": "follower", "c": "candidate", "l": "leader"}[s.state]
+    term = s.term if s.state == "c" else max(0, s.term - BONUS)
+    commit = min(s.commit_index, s.base[0] + len(s.entries))
+    return {"role": role, "term": term, "commit": max(commit, s.base[0]), "log": s.entries, "snapshot": s.base}
+
+
+def message(data: bytes) -> dict[str, Any] | None:
+    first = resp_decoding(data)[0]
+    match first.split() if isinstance(first, str) else first:
+        case ["vote", _]:
+            return {"type": "RequestVote"}
+        case ["yes" | "no" as answer]:
+            return {"type": "RequestVoteResponse", "grant": answer == "yes"}
+        case ["append_entry" | "snapshot" as kind, term, *_]:
+            return {"type": "InstallSnapshot" if kind == "snapshot" else "AppendEntries", "term": term - BONUS}
+        case ["ack", _]:
+            return {"type": "AppendEntriesResponse", "grant": True}
+    return None
+
+
+def cluster(names: tuple[str, ...]) -> ObjectSystem:
+    events = {"command": lambda s, number: s.request_async("set", "x", str(number))}
+    return ObjectSystem(names, lambda name, _: Server(name, names), events=events)
+
+
+raft = RaftAdapter(cluster, server=server, message=message, network="tcp", events={"restart": None})
