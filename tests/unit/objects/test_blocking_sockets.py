@@ -42,6 +42,7 @@ class AioServer:
         async for line in reader:
             self.got.append(line)
             writer.write(b"%d\n" % len(self.got))
+        writer.close()
 
 
 class Client:
