@@ -152,8 +152,9 @@ SKIPPED_FOR_A_HABIT = {
     "own_commit_quorum": ("half_commits_nothing",),
     "no_single_server": ("single_server", "single_server_restarts"),
     "several_votes": (
-        *("candidate_concedes", "candidates_refuse_each_other", "one_vote_for_two_candidates", "split_vote"),
-        *("own_vote_survives", "vote_survives", "conceding_keeps_the_vote"),
+        *("candidate_concedes", "candidates_refuse_each_other", "forgetting_the_leader_keeps_the_vote"),
+        *("late_vote_after_a_later_heartbeat", "one_vote_for_two_candidates", "split_vote"),
+        *("own_vote_survives", "vote_in_a_known_term_survives", "vote_survives", "conceding_keeps_the_vote"),
     ),
 }
 
