@@ -45,7 +45,8 @@ class Moment:
     def __init__(self, server: _LiveServer, view: ServerView, earlier: Moment | None, event: Any, choice: str) -> None:
         self._server, self._view, self._earlier, self._event, self._choice = server, view, earlier, event, choice
         self._depth: int = 1 if earlier is None else earlier._depth + 1
-        self._printed = server.state if type(server.state) is dict else None  # by a program; no later step changes it
+        state: object = server.state
+        self._printed = state if type(state) is dict else None  # by a program; no later step changes it
         self._steps: dict[Event, Step | None] = {}
 
     def _state(self) -> Any:

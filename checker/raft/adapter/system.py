@@ -393,7 +393,7 @@ class RaftAdapter:
         """Return the reaction of *actor*. Only a leader has heartbeats and commands, and only the others time out."""
         try:
             if type(event) is Local and event.kind == PASS_TIME:
-                return self.ticker and as_result(self.ticker.pass_time(str(actor), server_of(state)))
+                return as_result(self.ticker.pass_time(str(actor), server_of(state))) if self.ticker else None
             return as_result(self.stepper.step(str(actor), server_of(state), event))
         except ImpossibleValueError as error:
             raise ValueError(error.fact) from error.__cause__  # a finding: the adapter has passed its trial
