@@ -99,12 +99,10 @@ fn pairs(entries: &[Entry]) -> Vec<(u64, String)> {
         EntryType::EntryNormal => String::from_utf8_lossy(&entry.data).into_owned(),
         _ if entry.data.is_empty() => "LeaveJoint".into(),
         _ => {
-            let changes = ConfChangeV2::parse_from_bytes(&entry.data).unwrap().changes;
-            changes
-                .iter()
-                .map(|one| format!("{:?} {}", one.change_type, name(one.node_id)))
-                .collect::<Vec<_>>()
-                .join(" ")
+            // Without the word "Joint", a joint change of one server would make the same state as a simple one.
+            let change = ConfChangeV2::parse_from_bytes(&entry.data).unwrap();
+            let singles = change.changes.iter().map(|one| format!("{:?} {}", one.change_type, name(one.node_id)));
+            change.enter_joint().map(|_| "Joint".into()).into_iter().chain(singles).collect::<Vec<_>>().join(" ")
         }
     };
     entries.iter().map(|entry| (entry.term, command(entry))).collect()
