@@ -8,6 +8,7 @@ A link that is healed has lost its messages, and on the network `tcp` its connec
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable
 from functools import cached_property, partial
 from typing import Any, ClassVar, Final, TypeAlias
@@ -25,7 +26,7 @@ from checker.raft.adapter.events import RETRY_DISTANCES
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL, MOST_OPEN_CALLS
-from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, VOTE_TYPES, ServerView, has_majority
+from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE_TYPES, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
 from raftframe.effects import Timer
@@ -72,6 +73,8 @@ class AdaptedCluster(RaftCluster):
         self._timeouts = 0
         self.restarted_leaders: set[str] = set()  # these lead on after a restart
         self._led: set[str] = set()  # these have heard a leader since they last stood or started
+        self._asked: set[tuple[str, int, object]] = set()  # a candidate, its term, and a voter
+        self._ended_waits: Counter[tuple[str, int]] = Counter()  # by a candidate and its term
 
     # Reading the cluster
 
@@ -168,6 +171,18 @@ class AdaptedCluster(RaftCluster):
         stands = self.system.stepper.asks_in_turn and self.view(name).role == CANDIDATE
         return stands and self.keeps_term(name, "timeout")
 
+    def waits_for_call(self, name: str, group: Collection[str]) -> bool:
+        """Check whether an open call keeps the candidate *name* from its victory, or from a voter in *group*.
+
+        It may count its votes only when all calls have ended, or call one voter after the other.
+        """
+        server, term = server_of(self.servers[name]), self.view(name).term
+        if server.role != CANDIDATE or name in self.slow_disks or self._ended_waits[name, term] > len(self.names):
+            return False
+        is_unasked = any((name, term, peer) not in self._asked for peer in self.peers_of(name, group))
+        is_kept = (is_unasked and self.system.stepper.asks_in_turn) or self.has_majority(name, dict(server.support))
+        return is_kept and self.can(name, FAIL_CALL)
+
     def has_work(self, leader: str, group: Collection[str]) -> bool:
         """Check whether further heartbeats of *leader* could bring a server in *group* up to date."""
         mine, peers = self.view(leader), self.peers_of(leader, group)
@@ -238,6 +253,11 @@ class AdaptedCluster(RaftCluster):
                 self.work(name, FAIL_CALL)
         return self.step_count > known
 
+    def end_wait(self, name: str) -> None:
+        """Let the calls fail for which the candidate *name* waits. One that calls again and again is left alone."""
+        self._ended_waits[name, self.view(name).term] += 1
+        self.give_up_calls([name])
+
     def expire(self, servers: Iterable[str], meaning: str) -> None:
         """Let the time pass at *servers* that *meaning* stands for, which is one of `EXPIRIES`, if that is possible."""
         kind = self.system.stepper.expiry(meaning)
@@ -273,7 +293,9 @@ class AdaptedCluster(RaftCluster):
         leaders = self.leaders(self.names)
         lonely = [] if leaders and self.idle_rounds < PATIENCE else self._without_leader(leaders)
         timer: Action | None = None
-        if lonely or leaders:
+        if waiting := [name for name in self.names if self.waits_for_call(name, self.names)]:
+            timer = partial(self.end_wait, waiting[0])
+        elif lonely or leaders:
             timer = partial(self._time_out, lonely) if lonely else partial(self.beat, self.names)
         elif any(self.can(name, FAIL_CALL) for name in self.names):  # no timer may fire during a call
             timer = partial(self.give_up_calls, self.names)
@@ -354,6 +376,8 @@ class AdaptedCluster(RaftCluster):
         if server_of(step.state).view != server_of(before).view or not said <= self._said:
             self.idle_rounds = 0
         self._said |= said
+        term = server_of(step.state).view.term
+        self._asked |= {(name, term, target) for _, target, view in said if view.type == REQUEST_VOTE}
         self._note_role(name, step, [view.type for _, _, view in said])
         replies = []
         for output in step.outputs:

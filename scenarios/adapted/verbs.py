@@ -242,6 +242,9 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
                 cluster.fire(name, Timer.ELECTION)
                 cluster.flush(name)
                 _move(cluster, group, fits, done)
+            elif cluster.waits_for_call(name, group) and not done():
+                cluster.end_wait(name)
+                _move(cluster, group, fits, done)
         leaders = cluster.leaders(group)
         is_needed = not rounds or statement.until is not None or any(cluster.has_work(one, group) for one in leaders)
         if done() or not leaders or not is_needed or cluster.idle_rounds >= MOST_IDLE_ROUNDS:

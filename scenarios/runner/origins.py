@@ -9,15 +9,14 @@ a first pass finds the one step of the `ObjectSystem` that ends in the right sta
 
 from __future__ import annotations
 
-import io
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import redirect_stderr, redirect_stdout, suppress
+from contextlib import suppress
 from pathlib import Path
 from types import FrameType
 from typing import Any, Final
-from unittest.mock import patch
 
+from checker.model.debugging import silenced
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Event, State, Step
 from checker.objects.steps.driver import NodeDriver
@@ -35,12 +34,12 @@ def origins_of(setup: Setup, name: str, before: State, event: Event, step: Step)
 
     Return none for a step with several outcomes, and while a debugger or coverage.py has the trace function.
     """
-    after, tracer, silence = setup.own_state(step.state), _Tracer(), io.StringIO()
+    after, tracer = setup.own_state(step.state), _Tracer()
     if not isinstance(after, NodeState) or sys.gettrace() is not None or sys.getprofile() is not None:
         return []
     effects: dict[str, list[str]] = {}
     # The user has seen the output and the breakpoints of this step, and an exception has been reported.
-    with suppress(Exception), redirect_stdout(silence), redirect_stderr(silence), patch("sys.breakpointhook"):
+    with suppress(Exception), silenced():
         for system, state, own_event, own in _object_steps(
             lambda: setup.system.step(setup.actors[name], before, event)
         ):

@@ -156,6 +156,8 @@ class LiveRaft:
                 getattr(stepper, name)
         self._stepper = copy.copy(stepper)
         vars(self._stepper).update(system=self._system, reader=_MomentReader(stepper.reader))
+        if stepper.fails_calls:  # its timers may idle during each call, and only saved states show that they repeat
+            self._stepper.most_ticks = stepper.patience
         self._runs: dict[int, dict[Any, _LiveServer]] = {}
 
     def begin(self, run: int) -> Mapping[ActorId, State]:

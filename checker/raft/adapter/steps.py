@@ -23,6 +23,7 @@ from checker.model.system import (
     System,
     as_steps,
 )
+from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
@@ -66,6 +67,7 @@ class Stepper:
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self.names = tuple(self._actors)
         self.fails_calls = any(kind.name == FAIL_CALL for kind in system.local_kinds)
+        self.most_ticks = MOST_TICKS  # until an election
         self.keeps_names = all(name == actor for name, actor in self._actors.items())
         self.meanings = adapted_events({*events, "crash", *["expire"] * (self.timer is not None)}, self.names)
         self._commands = {kind for kind, event in self.meanings.items() if event.name in ("command", "retry")}
@@ -166,7 +168,7 @@ class Stepper:
         return list(sequences(self.system, actor, self.system.initial(actor), kind, self.campaigns, MOST_TICKS, idle))
 
     @cached_property
-    def _patience(self) -> int:
+    def patience(self) -> int:
         """The number of timer events after which nothing but an election is to be expected."""
         ticks = next((length for length, _, _ in self._first_elections), 0)
         return min(MOST_TICKS, max(LEAST_TICKS, TIMEOUTS_OF_SILENCE * ticks))
@@ -177,7 +179,7 @@ class Stepper:
         if self.events["timeout"] == self.timer:
             return MOST_TICKS
         is_whole_timeout = any(length == 1 for length, _, _ in self._first_elections)
-        return TIMEOUTS_OF_SILENCE if is_whole_timeout else self._patience
+        return TIMEOUTS_OF_SILENCE if is_whole_timeout else self.patience
 
     @cached_property
     def asks_in_turn(self) -> bool:
@@ -215,7 +217,7 @@ class Stepper:
         return reached
 
     def _sequences(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> list[tuple[Step, Step]]:
-        found = sequences(self.system, self._actors[name], state, kind, happens, most or self._patience)
+        found = sequences(self.system, self._actors[name], state, kind, happens, most or self.patience)
         return [(idle, last) for _, idle, last in found]
 
     def _until(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> Steps:
@@ -234,10 +236,10 @@ class Stepper:
 
         kind = self.events["timeout"]
         found = sequences(
-            self.system, self._actors[name], server.state, kind, goes_on, MOST_TICKS, self._most_idle_timeouts
+            self.system, self._actors[name], server.state, kind, goes_on, self.most_ticks, self._most_idle_timeouts
         )
         elections = tuple(joined(idle, last) for _, idle, last in found)
-        most = min(self._most_idle_timeouts, self._patience)
+        most = min(self._most_idle_timeouts, self.patience)
         elections = elections or self._until(name, server.state, kind, self._asks_for_votes, most)
         return elections or self._stands_when_stored(name, server.state)
 
@@ -343,7 +345,7 @@ class Stepper:
         if (EXPIRE_QUORUM if server.role == LEADER else EXPIRE_LEADER) in self.events:
             return ()
         if server.role == FOLLOWER:
-            found = self._sequences(name, server.state, self.timer, self.campaigns, MOST_TICKS)
+            found = self._sequences(name, server.state, self.timer, self.campaigns, self.most_ticks)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
         if server.role != LEADER or "check_quorum" not in self.features:
             return ()
@@ -378,7 +380,8 @@ class Stepper:
         """Return the views that *server* can have after a crash and a restart."""
         key = name, server.state
         if key not in self._stored:
-            self._stored[key] = tuple(self.reader.server(step.state) for step in self._recovered(name, server))
+            with OUTPUT.discarded():  # this restart is no part of the run
+                self._stored[key] = tuple(self.reader.server(step.state) for step in self._recovered(name, server))
         return self._stored[key]
 
     def _recovered(self, name: str, server: AdaptedServer) -> Steps:

@@ -180,7 +180,8 @@ class RaftAdapter:
             raise AdapterError(f"making the system of {names} raised {describe_error(error)}") from error
         if isinstance(system, ObjectSystem):
             system.keep_whole(shown_by(self._readers[0]))
-        validate_system(system)
+        with OUTPUT.discarded():  # this makes the servers
+            validate_system(system)
         if isinstance(system, ObjectSystem):
             system.owner = self
         if not self._is_made and len(system.actors) != len(names):

@@ -23,7 +23,7 @@ from typing import Final, NamedTuple
 
 from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.view import LEADER, ServerView
+from checker.raft.view import CANDIDATE, LEADER, ServerView
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.phase import MOST_MESSAGES
 from checker.search.phases.run import LOCAL, Move, SampledRun
@@ -207,7 +207,19 @@ class Calm:
         self._heard.clear()
         for leader in self._leaders():
             self._run.happen(leader, "heartbeat")
-        return self._settle()
+        is_quiet, latest = self._settle(), self._leader()
+        for _ in range(2 * len(self._run.states)):  # the rest of its last round of calls, and a whole one
+            if not is_quiet or latest is None or {latest, *self._heard} >= {*self._members(latest)}:
+                break
+            if not self._fail_call(latest):
+                break
+            self._run.happen(latest, "heartbeat")
+            is_quiet = self._settle()
+        return is_quiet
+
+    def _fail_call(self, server: int) -> bool:
+        """Let *server* get past a silent peer. It may call its peers in turn, or wait until all calls have ended."""
+        return FAIL_CALL in self._run.rules.kinds and self._run.happen(server, FAIL_CALL)
 
     def _give_up_calls(self) -> bool:
         """Let the open calls fail: nothing is on its way that could answer them. Return False if messages go on.
@@ -240,9 +252,12 @@ class Calm:
         terms = {server: self._view(server).term for server in self._servers}
         in_turn = sorted(silent, key=lambda one: (one - self._turn) % len(run.states))
         candidate = next((server for server in in_turn if run.happen(server, "timeout")), None)
-        self._settle()
+        is_quiet = self._settle()
         if candidate is None:
             return False
+        for _ in run.states:
+            is_waiting = is_quiet and self._view(candidate).role == CANDIDATE
+            is_quiet = is_waiting and self._fail_call(candidate) and self._settle()
         keeps_turn = terms[candidate] < min(max(terms.values()), self._view(candidate).term)
         self._turn = candidate if keeps_turn else candidate + 1
         return keeps_turn

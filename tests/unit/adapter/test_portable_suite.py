@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import re
 import subprocess
 import sys
@@ -22,7 +23,7 @@ from scenarios.adapted.portable import FOLDER, TOPICS
 from scenarios.adapted.vocabulary import CONDITIONS, NAMED_RAFT, RULE_NAMES
 from scenarios.dialects import NAMED_SYSTEMS, imported
 from scenarios.runner import run_file
-from tests.unit.adapter import unusual_rafts
+from tests.unit.adapter import calling_rafts, unusual_rafts
 
 ROOT = Path(__file__).parents[3]
 FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
@@ -185,6 +186,37 @@ def test_an_unusual_raft_passes_all_files_but_those_about_its_habit(run, name):
 )
 def test_a_file_does_not_rely_on_what_the_paper_leaves_open(run, name, file):
     assert run(getattr(unusual_rafts, name), [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["waits_for_all_calls", "calls_in_turn", "holds_its_lock"])
+def test_a_raft_on_blocking_calls_passes(run, name):
+    assert failures_of(run(getattr(calling_rafts, name))) == {}
+
+
+@pytest.mark.parametrize(
+    "file", ["elections/candidate_concedes", "elections/split_vote", "persistence/leader_crashes_with_an_open_command"]
+)
+def test_a_candidate_gets_past_the_call_to_a_silent_voter(run, file):
+    assert run(calling_rafts.calls_in_turn, [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
+
+
+class Talkative(small_raft.CarelessServer):
+    def __init__(self, *given):
+        super().__init__(*given)
+        logging.getLogger(__name__).warning("started")
+
+    def receive(self, sender, message):
+        logging.getLogger(__name__).warning("received")
+        super().receive(sender, message)
+
+
+def test_neither_the_start_of_a_server_nor_the_search_for_its_lines_shows_its_logs(run, caplog):
+    raft = RaftAdapter(lambda names: small_raft.cluster(names, Talkative), server=small_raft.server)
+
+    (result,) = run(raft, [FOLDER / "elections" / "longer_log_of_an_older_term_loses.scenario"]).values()
+
+    assert (bool(result.origins), caplog.messages) == (True, [])
 
 
 def test_a_second_change_before_the_first_is_committed_fails_its_file(run):
