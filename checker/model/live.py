@@ -140,6 +140,10 @@ class StaleState(BaseException):
     """A property reads a state that a live node has left. The search then goes on through `System.step`."""
 
 
+class TimeIsUp(BaseException):
+    """The search ends in the middle of a run. The checked code cannot catch this."""
+
+
 class _Stale:
     """Stands for a state that a live node has left."""
 

@@ -135,6 +135,7 @@ _FOREIGN: Final[dict[str, Callable[[Any], Contents]]] = {
     "werkzeug.routing.map.Map": lambda routes: Contents(
         tuple([(rule.rule, rule.endpoint) for rule in routes._rules]), has_attributes=False
     ),
+    "jinja2.environment.Environment": _read_settings("globals"),  # beside a hundred filters, and a cache of templates
     "werkzeug.routing.rules.Rule": _read_settings("rule", "endpoint", can_change=False),
     "werkzeug.wsgi.LimitedStream": lambda _file: Contents(()),
     # The `__dict__` of a message is that of its class.

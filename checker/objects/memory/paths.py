@@ -70,9 +70,25 @@ def attributes(thing: Any) -> dict[str, Any]:
     """Return the attributes of one object, in slots too, sorted by name."""
     if type(thing) in (dict, list, tuple, set):
         return {}
-    slots = {name: getattr(thing, name) for name in slots_of(type(thing)) if hasattr(thing, name)}
-    found = {**slots, **getattr(thing, "__dict__", {})}
+    found = {**slot_values(thing, slots_of(type(thing))), **(thing.__dict__ if has_dict(thing) else {})}
     return {name: found[name] for name in sorted(found)}
+
+
+def has_dict(thing: Any) -> bool:
+    """Check whether *thing* has a `__dict__` of its own. A proxy, such as Flask's `request`, would ask its target."""
+    kind = type(thing)
+    return bool(kind.__dictoffset__ or issubclass(kind, threading.local)) and hasattr(thing, "__dict__")
+
+
+def slot_values(thing: Any, slots: Iterable[str]) -> dict[str, Any]:
+    """Return those *slots* of *thing* that are set. Its `__getattr__` is not asked for the others."""
+    found = {}
+    for name in slots:
+        try:
+            found[name] = object.__getattribute__(thing, name)
+        except AttributeError:
+            continue
+    return found
 
 
 @_cache_by_class

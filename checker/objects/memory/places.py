@@ -15,6 +15,7 @@ import functools
 import gc
 import io
 import logging
+import queue
 import random
 import socket
 import sys
@@ -34,7 +35,7 @@ from checker.objects.ground.values import ATOMS
 from checker.objects.memory.concurrency import UserCode
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.memory.key_parts import Marker
-from checker.objects.memory.paths import identity, is_python_class, is_value_class, slots_of
+from checker.objects.memory.paths import has_dict, identity, is_python_class, is_value_class, slot_values, slots_of
 from checker.objects.memory.restoring import depth_of, is_locked, put_lock, put_rlock
 
 ABSENT: Final = Marker("absent")  # in place of a variable that does not exist
@@ -49,6 +50,7 @@ _LOCKS: Final = {
     type(threading.Lock()): Holder(lambda lock: (is_locked(lock),), lambda lock, items: put_lock(lock, *items)),
     type(threading.RLock()): Holder(lambda lock: (depth_of(lock),), lambda lock, items: put_rlock(lock, *items)),
 }
+_WAITED_FOR: Final = (*_LOCKS, threading.Condition, queue.SimpleQueue)
 
 
 @frozen
@@ -98,6 +100,7 @@ class PlaceFinder:
         self.caches: list[tuple[Way, Any]] = []  # of `lru_cache` with a size
         self.resources: list[tuple[Way, Any]] = []  # open files and databases, and functions of `ctypes`
         self.unreadable: list[Way] = []
+        self.bound_waits: list[Way] = []  # methods of locks and the like, which no loan can change any more
         self.context_variables: list[contextvars.ContextVar[Any]] = []
         self.foreign: set[str] = set()  # the packages at which the walk has stopped
         self.names: set[str] = set()  # that the code has
@@ -161,9 +164,7 @@ class PlaceFinder:
             for number, part in enumerate(thing):
                 self._push(part, evolve(way, text=f"{way.text}[{number}]"))
         elif (links := _links_of(thing)) is not None:
-            self.foreign.add(str(getattr(thing, "__module__", "")).partition(".")[0])
-            for part in links:
-                self._push(part, way)
+            self._wrapper(thing, links, way)
         elif kind in weakref.ProxyTypes:
             return
         elif not is_value_class(kind) and not getattr(kind, "IS_ENVIRONMENT", False) and thing is not random._inst:
@@ -174,6 +175,14 @@ class PlaceFinder:
                 self._data(thing, evolve(way, above=(*way.above, identity(thing))))
 
     # --- code ---------------------------------------------------------------------------------------------------------
+
+    def _wrapper(self, wrapper: Any, links: list[Any], way: Way) -> None:
+        self.foreign.add(str(getattr(wrapper, "__module__", "")).partition(".")[0])
+        holder = self._visited.get(way.above[-1]) if way.above else None
+        if type(getattr(wrapper, "__self__", None)) in _WAITED_FOR and not isinstance(holder, threading.Condition):
+            self.bound_waits.append(way)
+        for part in links:
+            self._push(part, way)
 
     def _module(self, module: types.ModuleType) -> None:
         space = vars(module)
@@ -308,7 +317,7 @@ class PlaceFinder:
             return
         if slots:
             self._push_items(self.watch(thing, way, _slots_holder(slots)), slots)
-        space = getattr(thing, "__dict__", None) if kind.__dictoffset__ or isinstance(thing, threading.local) else None
+        space = thing.__dict__ if has_dict(thing) else None
         if type(space) is dict:
             self._push_variables(self._namespace(space, thing, way), everything=True)
 
@@ -408,20 +417,14 @@ def _iterators_in(iterator: Any) -> Iterator[Any]:
 
 def _slots_holder(slots: tuple[str, ...]) -> Holder:
     def read(thing: Any) -> Items:
-        return tuple([_slot(thing, name) for name in slots])
+        held = slot_values(thing, slots)
+        return tuple([held.get(name, ABSENT) for name in slots])
 
     def write(thing: Any, items: Items) -> None:
         for name, item in zip(slots, items, strict=True):
             if item is not ABSENT:
                 object.__setattr__(thing, name, item)
-            elif _slot(thing, name) is not ABSENT:
+            elif slot_values(thing, (name,)):
                 object.__delattr__(thing, name)
 
     return Holder(read, write)
-
-
-def _slot(thing: Any, name: str) -> Any:
-    try:
-        return object.__getattribute__(thing, name)
-    except AttributeError:
-        return ABSENT

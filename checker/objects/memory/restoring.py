@@ -8,7 +8,7 @@ import types
 from typing import Any, Final
 
 from checker.objects.ground.loans import C_METHODS
-from checker.objects.memory.paths import identity
+from checker.objects.memory.paths import identity, slot_values
 
 # Within a step, the methods of locks may be those of the node's threads, which keep their locks to themselves.
 _LOCK: Final[Any] = types.SimpleNamespace(**C_METHODS[_thread.LockType])
@@ -71,7 +71,7 @@ def put_slots(target: Any, contents: tuple[tuple[str, ...], dict[str, Any], type
     for name in slots:
         if name in held:
             object.__setattr__(target, name, held[name])
-        elif hasattr(target, name):
+        elif slot_values(target, (name,)):
             object.__delattr__(target, name)
 
 

@@ -9,7 +9,7 @@ from typing import Any, Final, TypeAlias
 
 from checker.objects.memory.holders import write_dict
 from checker.objects.memory.key_parts import KeyPart
-from checker.objects.memory.paths import identity
+from checker.objects.memory.paths import identity, slot_values
 from checker.objects.memory.restoring import (
     depth_of,
     put_bytes,
@@ -312,8 +312,9 @@ def _is_same_set(thing: set[Any], held: Sequence[Any]) -> bool:
 
 def _has_same_slots(thing: Any, contents: tuple[tuple[str, ...], dict[str, Any], type]) -> bool:
     slots, held, kind = contents
+    present = slot_values(thing, slots)
     for name in slots:
-        if getattr(thing, name, _ABSENT) is not held.get(name, _ABSENT):
+        if present.get(name, _ABSENT) is not held.get(name, _ABSENT):
             return False
     return type(thing) is kind
 

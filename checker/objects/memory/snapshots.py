@@ -43,10 +43,12 @@ from checker.objects.memory.holders import holder_of
 from checker.objects.memory.key_parts import AttributeLayout, KeyPart, KeyPartMaker, Marker
 from checker.objects.memory.paths import (
     frozen_fields,
+    has_dict,
     identity,
     ignored_names,
     is_python_class,
     is_value_class,
+    slot_values,
     slots_of,
 )
 from checker.objects.memory.restoring import put_bytes, put_cell, put_deque, put_factory, put_set, put_slots
@@ -309,7 +311,7 @@ class Snapshotter(ForeignObjects):
             return self._unrestorable
         if not is_python_class(kind, slots):
             return self._reduced
-        return self._object if hasattr(thing, "__dict__") and not slots else functools.partial(self._slotted, slots)
+        return self._object if has_dict(thing) and not slots else functools.partial(self._slotted, slots)
 
     # --- objects ------------------------------------------------------------------------------------------------------
 
@@ -387,10 +389,10 @@ class Snapshotter(ForeignObjects):
 
     def _slots(self, slots: tuple[str, ...], thing: Any) -> None:
         """Visit the slots of an object, and its other attributes."""
-        held = {name: getattr(thing, name) for name in slots if hasattr(thing, name)}
+        held = slot_values(thing, slots)
         names = (type(thing), *held)
         layout, ignored = self._layouts.get(names) or self._learn_layouts(names)
-        has_attributes = hasattr(thing, "__dict__")
+        has_attributes = has_dict(thing)
         if slots or not has_attributes:
             self._others.append((put_slots, thing, (slots, held, type(thing))))
         self._out.append(layout)
@@ -460,7 +462,7 @@ class Snapshotter(ForeignObjects):
     def _subclass_of_value(self, base: Any, thing: Any) -> None:
         self._out.append(type(thing))
         self._each((tuple(thing) if base is tuple else base.__new__(base, thing),))
-        if hasattr(thing, "__dict__"):
+        if has_dict(thing):
             self._attributes(thing)
         else:
             self._out.append(EMPTY)

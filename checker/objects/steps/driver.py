@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import collections
 import gc
 import inspect
 import os
@@ -17,10 +16,12 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError
+from checker.model.live import TimeIsUp
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
 from checker.objects.ground.choices import Chosen, NodeEvent, without_options
 from checker.objects.ground.redirects import outside
 from checker.objects.memory.key_parts import Marker
+from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.runtimes.aio.runtime import AsyncioRuntime
 from checker.objects.runtimes.aio.stand_ins import redirect_loops
@@ -45,7 +46,7 @@ POWER_FAILURE: Final = "power_failure"
 START: Final = "start"  # a node sends what its object has sent while it was made, and its threads start
 _TAKEN_GAP: Final = "calls never ended by `deadline` or `fail_call`, since an event has that name: give it another one"
 _SCHEDULER: Final = Marker("scheduler")
-_LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit)
+_LET_THROUGH: Final = (Exception, KeyboardInterrupt, SystemExit, TimeIsUp)
 _OF_TEST_RUNNERS: Final = ("Failed", "Skipped", "Exit")  # pytest-timeout raises the first
 
 Make = Callable[[Any, Node], Any]
@@ -180,11 +181,12 @@ class NodeDriver:
     def _fingerprint(self, scheduler: Any, stack: list[Any]) -> Hashable:
         """Return a key for all that a thread with *stack* can change, or None if that cannot be read."""
         node, snapshotter = scheduler.node, self._poll_snapshotter
-        snapshotter.statics = collections.ChainMap({id(scheduler): _SCHEDULER}, self.control.finder.statics)
+        snapshotter.statics = {**self.control.finder.statics, identity(scheduler): _SCHEDULER}
         variables = self.control.variables.read()[0]
         self.control.variables.forget_reading()
-        waits = [(thread.condition, thread.is_ready) for thread in scheduler.threads]
-        root = [vars(node.memory), variables, stack, scheduler.claims, waits, len(node.sends), len(node.replies)]
+        threads = [(one.condition, one.is_ready, one.locals, one.stack.gr_context) for one in scheduler.threads]
+        of_scheduler = scheduler.claims, scheduler.loops, threads  # the stacks of the others are out of its reach
+        root = [vars(node.memory), variables, stack, of_scheduler, len(node.sends), len(node.replies)]
         try:
             key = snapshotter.take(root, node.now).key
             return None if snapshotter.is_opaque else key
@@ -264,12 +266,14 @@ class NodeDriver:
                 raise
             raise RuntimeError(f"the step ended with {error!r}").with_traceback(error.__traceback__) from None
         finally:
-            GUARD.end()
-            settle()
-            self.control.leave()
-            self.has_read_clock |= node.has_read_clock
-            if collects:
-                gc.enable()
+            try:
+                GUARD.end()
+                settle()
+            finally:  # even after Ctrl-C, or the command would go on in the world of the node
+                self.control.leave()
+                self.has_read_clock |= node.has_read_clock
+                if collects:
+                    gc.enable()
         raise GUARD.error_for(first)
 
     # --- processes ----------------------------------------------------------------------------------------------------

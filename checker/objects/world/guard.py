@@ -28,6 +28,7 @@ from checker.errors import CheckerError
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.redirects import original, outside, raise_in_thread, real_thread, set_handled_exception
+from checker.objects.memory.paths import attributes
 
 _PLACE: Final = ": it stands in "
 _OVERDUE: Final = "has not returned for"
@@ -80,7 +81,7 @@ class StepGuard:
 
     def __init__(self) -> None:
         self.limit_s = 5.0
-        self.interruption: StepInterrupted | None = None  # of the step that runs now
+        self.interruption: BaseException | None = None  # of the step that runs now
         self.overdue_text = ""
         self.overdue_advice = ""  # that the runtime has for the code that runs now
         self.is_paused = False  # while a module is imported
@@ -150,7 +151,7 @@ class StepGuard:
         advice = self.overdue_advice if text.startswith(_OVERDUE) else ""
         return BlockingCallError((text if _PLACE in text else f"{text}{self._place}") + advice)
 
-    def note(self, interruption: StepInterrupted) -> None:
+    def note(self, interruption: BaseException) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
         if self.interruption is None and self._thread == real_thread():
             self.interruption, self._tracer = interruption, sys.gettrace()
@@ -271,7 +272,7 @@ def _release_locks(frame: types.FrameType | None) -> None:
         return
     values = [*frame.f_locals.values(), *(frame.f_globals.get(name) for name in frame.f_code.co_names)]
     values += [one for given in values if type(given) is tuple for one in given]  # the arguments of a redirected method
-    for value in [*values, *(one for owner in values for one in getattr(owner, "__dict__", {}).values())]:
+    for value in [*values, *(one for owner in values for one in attributes(owner).values())]:
         if isinstance(value, _thread.LockType):
             with suppress(RuntimeError):
                 value.release()

@@ -11,8 +11,8 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import Any, Final
 
+from checker.model.live import TimeIsUp
 from checker.model.step_runner import NOT_USER_CODE
-from checker.search.phases.run import TimeIsUp
 
 LOOK_EVERY_S: Final = 0.02
 MOST_LOOKS: Final = 3_000  # each takes the interpreter's lock, and a minute of them tells enough
@@ -56,8 +56,13 @@ class Alarm:
         return next(((place, count / self._places.total()) for place, count in self._places.most_common(1)), None)
 
     def _ring(self, _signal: int, frame: FrameType | None) -> None:
-        if time.perf_counter() > self.end_s and self._place(frame) != OURS:
-            raise TimeIsUp
+        if time.perf_counter() <= self.end_s or (place := self._place(frame)) == OURS:
+            return
+        end, guard = TimeIsUp(), getattr(sys.modules.get("checker.objects.world.guard"), "GUARD", None)
+        if guard is not None:
+            guard.note(end)  # a node that caught it would take a step that its code never takes
+        if place != OBJECTS:  # else the user's next line raises it; here, objects may be half put back
+            raise end
 
     def _watch(self) -> None:
         while not self._is_over.wait(LOOK_EVERY_S if self._places.total() < MOST_LOOKS else 10 * LOOK_EVERY_S):

@@ -9,6 +9,7 @@ from random import Random
 from time import perf_counter
 from typing import Any, Final, NamedTuple
 
+from checker.model.live import TimeIsUp
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -74,10 +75,6 @@ class Found(Exception):
 
 class RunEnds(Exception):
     """The run cannot go on: a live node has failed, or has taken a step that is no part of the run."""
-
-
-class TimeIsUp(BaseException):
-    """The search ends in the middle of a run. The checked code cannot catch this."""
 
 
 class MoveCounts:

@@ -14,14 +14,14 @@ from attrs import Factory, define, evolve, frozen
 
 from checker.engine.watchdog import never_stop
 from checker.model.lanes import Lanes
-from checker.model.live import StaleState
+from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import RECOVERS
 from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import Guide, Inconclusive
-from checker.search.phases.run import ARRIVAL, Found, Move, MoveCounts, RunEnds, SampledRun, TimeIsUp
+from checker.search.phases.run import ARRIVAL, Found, Move, MoveCounts, RunEnds, SampledRun
 from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect, check_rules
 from checker.search.phases.variants import Mode, Question, Variant, Variants, Variation
 

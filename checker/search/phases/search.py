@@ -14,6 +14,7 @@ from attrs import asdict, evolve
 from checker.engine.watchdog import Limits
 from checker.errors import UsageError, expect
 from checker.machine import peak_resident_bytes, usable_cores
+from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import TIMEOUT_S, CannotCompare, begin, find_difference
 from checker.model.state_space import FAULTS, validate_system
@@ -27,7 +28,6 @@ from checker.search.phases.alarm import Alarm
 from checker.search.phases.findings import counterexample_of, witness_of
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.rounds import Explore, Rounds
-from checker.search.phases.run import TimeIsUp
 from checker.search.phases.sampler import Sampler, Tally, Task, end_of_minimising
 from checker.search.phases.shrink import Finding
 from checker.search.phases.variants import Question

@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 
 from attrs import evolve, frozen
 
-from checker.model.live import StaleState
+from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import StepRule, as_reason
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
@@ -18,7 +18,7 @@ from checker.model.system import Event, State, Step
 from checker.search.phases import RECOVERS
 from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import Inconclusive, Stuck
-from checker.search.phases.run import CUT, LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun, TimeIsUp
+from checker.search.phases.run import CUT, LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
 from checker.traces.minimise import minimise, remove_large_chunks
 

@@ -3,7 +3,7 @@
 import itertools
 import sys
 import time
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 
 import pytest
 
@@ -30,6 +30,7 @@ from examples.small_raft import Server, server
 from raftframe import Options, StandardStateMap
 from raftframe.api.app import RecordingApp
 from tests.differential.sampling import new_run, open_variant
+from tests.unit.adapter import calling_rafts
 from tests.unit.exploration.ledgers import Ledger
 from tests.unit.pipes import gossip
 
@@ -343,6 +344,36 @@ def test_a_step_that_does_not_return_ends_with_the_time_and_is_named():
     assert (report.verdict, report.sampling.shortfall) == ("unknown", Shortfall.FEW_RUNS)
     assert report.sampling.slowest[0] == "step in test_forward_runs.py"
     assert "0 runs ended, and a pass needs 100" in str(report)
+
+
+def spins(log):
+    while not log:
+        pass
+
+
+def spins_and_catches(log):
+    with suppress(BaseException):
+        spins(log)
+    raise ValueError("the loop has ended")
+
+
+@pytest.mark.parametrize("event", [spins, spins_and_catches])
+def test_the_end_of_the_time_within_the_step_of_an_object_is_no_finding(event):
+    system = ObjectSystem(["it"], lambda _name, _node: [], events={"go": event})
+    system.initial("it")
+
+    report = check(system, strategy=Unbounded(workers=1), limits=Limits(time_s=0.3))
+
+    assert (report.verdict, report.violations) == ("unknown", ())
+
+
+@pytest.mark.parametrize("name", ["waits_for_all_calls", "calls_in_turn", "holds_its_lock"])
+def test_a_raft_on_blocking_calls_recovers_without_one_server(name):
+    variant = open_variant(getattr(calling_rafts, name))
+    run = new_run(variant, 0)
+
+    assert variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=0, seed=0)) is None
+    assert len(run.moves) < 200
 
 
 def test_an_adapter_whose_trial_takes_all_the_time_is_unknown():

@@ -18,6 +18,7 @@ import pytest
 
 from checker import Bounds, check
 from checker.objects import Node
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.guard import GUARD
 
 from .toys import Toy, system_of
@@ -145,6 +146,7 @@ def test_a_process_that_takes_its_time_to_end_is_not_killed() -> None:
     """While Python ends, nobody handles the signal any more."""
     program = """
 import time
+from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.guard import GUARD
 
 class Slow:
@@ -198,3 +200,15 @@ def test_a_coroutine_that_nobody_would_run_is_named() -> None:
     report = check(system_of(HandsOverCoroutine), bounds=GO)
 
     assert "go returned a coroutine, but its code does not use asyncio" in report.violations[0].reason
+
+
+def test_ctrl_c_at_the_end_of_a_step_leaves_the_world_of_the_node():
+    def press():
+        raise KeyboardInterrupt
+
+    driver = system_of(Toy, "a").runner.driver
+
+    with pytest.raises(KeyboardInterrupt):
+        driver.controlled(driver.new_node("a"), lambda: None, press)
+
+    assert not RUNNING.is_here

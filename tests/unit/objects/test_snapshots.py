@@ -8,11 +8,12 @@ from typing import Any
 
 import attrs
 import pytest
+from werkzeug.local import LocalProxy
 
 from checker import Bounds, Full, check
 from checker.objects import Node, ObjectSystem
 from checker.objects.ground.redirects import RUNNING
-from checker.objects.memory import foreign, snapshots
+from checker.objects.memory import foreign, paths, snapshots
 from checker.objects.memory.snapshots import Snapshotter
 
 from .toys import Hoarder, Sharing, Slotted, system_of
@@ -160,3 +161,27 @@ def test_a_redirected_method_does_not_lead_into_the_checker(monkeypatch: pytest.
     RUNNING.node.append(2)
 
     assert snapshotter.take(held).key == before
+
+
+def no_target():
+    raise RuntimeError("no request is being handled")
+
+
+class LazySlot:
+    __slots__ = ("target",)
+
+    def __getattr__(self, _name):
+        no_target()
+
+
+@pytest.mark.parametrize("make", [lambda: LocalProxy(no_target), LazySlot])
+def test_a_proxy_is_saved_without_a_look_at_its_target(make):
+    root, snapshotter = {"proxy": make(), "count": 0}, Snapshotter()
+    first = snapshotter.take(root)
+    root["count"] = 1
+
+    second = snapshotter.take(root, before=first)
+    first.put_back()
+
+    assert second.key != first.key
+    assert paths.contents(root)["dict['count']"] == "0"

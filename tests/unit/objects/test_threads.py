@@ -397,3 +397,60 @@ def test_a_loop_without_a_call_is_told_the_way_out(monkeypatch):
 
     with pytest.raises(BlockingCallError, match=r"has not returned.*time\.sleep\(0\)"):
         plain_step(workers(spins), "it", "go")
+
+
+IS_ALIVE, JOIN = threading.Thread.is_alive, threading.Thread.join
+WAKE = threading.Condition().notify_all
+EVENT = threading.Event()
+
+
+def uses_aliases(log):
+    thread = threading.Thread(target=log.append, args=["runs"])
+    thread.start()
+    log.append(IS_ALIVE(thread))
+    JOIN(thread)
+    log.append(IS_ALIVE(thread))
+
+
+def test_an_alias_of_a_method_of_threads_does_what_the_method_does():
+    assert plain_step(workers(uses_aliases), "it", "go").state.log == [True, "runs", False]
+
+
+@pytest.mark.parametrize(("work", "count"), [(lambda _log: WAKE, 1), (lambda _log: EVENT.set(), 0)])
+def test_a_method_of_a_condition_that_was_looked_up_at_import_is_reported(work, count):
+    system = workers(work)
+
+    plain_step(system, "it", "go")
+
+    assert system.not_explored().count("was looked up before the search") == count
+
+
+def two_give_way(log):
+    def wait():
+        end = time.monotonic()
+        while time.monotonic() <= end:
+            time.sleep(0)
+        log.append("done")
+
+    start(wait)
+    start(wait)
+
+
+def test_two_threads_that_poll_with_sleep_0_do_not_keep_each_other_awake():
+    system = workers(two_give_way)
+
+    idle = system.idle_kinds(plain_step(system, "it", "go").state)
+
+    assert ("loop_turn" in idle, "timer" in idle) == (True, False)
+
+
+def counts_in_a_local(log):
+    local = threading.local()
+    local.count = 0
+    while local.count < 300 and not EVENT.is_set():
+        local.count += 1
+    log.append("done")
+
+
+def test_a_loop_that_changes_only_a_local_of_its_thread_is_not_taken_for_polling():
+    assert plain_step(workers(counts_in_a_local), "it", "go").state.log == ["done"]

@@ -43,6 +43,11 @@ class PollWatch:
         self._atoms: list[Any] = []
         self._key: Hashable = None
 
+    @property
+    def is_undecided(self) -> bool:
+        """Check whether the thread has dozed, and may yet turn out to have done nothing since."""
+        return self._has_dozed and self._samples == 1
+
     def judge(self, scheduler: Any, clock_reads: int, *, holds_lock: bool) -> PollVerdict:
         """Look at one poll of the running thread. It should not doze while it *holds_lock*: others may need that."""
         self._polls += 1
@@ -61,9 +66,9 @@ class PollWatch:
             self._comparisons += 1
             key = self._look(scheduler, self._atoms)[1]
             if key is not None and key == self._key:
-                self.is_idle_since_doze = self._has_dozed and self._samples == 1
+                self.is_idle_since_doze = self.is_undecided
                 return PollVerdict.WAITS_FOR_TIME if reads_clock else PollVerdict.WAITS_FOR_OTHERS
-            if self._has_dozed and self._samples == 1:  # it has seen what has changed, and may be idle from now on
+            if self.is_undecided:  # it has seen what has changed, and may be idle from now on
                 self._next_sample = self._polls if self._comparisons > 1 else self._next_sample
         return PollVerdict.GOES_ON
 

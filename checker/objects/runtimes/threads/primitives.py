@@ -64,6 +64,8 @@ def in_threads(function: Any, replacement: Function, *, from_start: bool = True)
 def install() -> Loan:
     """Redirect what is rarely called or slow anyway. Return the loan of all the rest."""
     in_threads(threading.Thread.start, _start)
+    in_threads(threading.Thread.join, _join)
+    in_threads(threading.Thread.is_alive, _is_alive)
     in_threads(ThreadPoolExecutor.submit, _submit)
     in_threads(time.sleep, sleep, from_start=False)
     condition = threading.Condition
@@ -107,7 +109,7 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
             **{name: partial(locks.look_at_queue, name) for name in ("empty", "qsize")},
         },
         threading.Event: {"is_set": _is_set},
-        threading.Thread: {"__init__": _make_thread, "join": _join, "is_alive": _is_alive},
+        threading.Thread: {"__init__": _make_thread},
         threading.local: {"__getattribute__": _get_local, "__setattr__": _set_local, "__delattr__": _set_local},
         threading: {
             **{"get_ident": _ident, "current_thread": _current_thread, "enumerate": _all_threads},

@@ -49,6 +49,10 @@ _SENDER_GAP: Final = (
     "the handler of a message did not overtake a held one of the same sender: if your server handles each request in a "
     "thread, let on_message start it"
 )
+_BOUND_GAP: Final = (
+    "{} is a method of a lock, a condition or a queue that was looked up before the search, so the node's threads did "
+    "not see its calls: look it up where it is called"
+)
 _MAKE_GAP: Final = "while make= ran, only one thread was held, and only until all others waited"
 
 
@@ -87,6 +91,7 @@ class ThreadRuntime:
         node.on_clock, node.on_sleep, node.can_start_threads = _poll, _sleep, True
         if self.is_threaded:
             scheduler.become_threaded()
+        node.gaps.update(_BOUND_GAP.format(way.text) for way in self._finder.bound_waits)
         for place in self._finder.places:
             if type(place.thing) is LOCK and place.first == (True,):  # its module has taken it
                 scheduler.claims[place.thing] = Claim(ENDED)

@@ -264,7 +264,9 @@ class Scheduler:
         if GUARD.interruption is not None or thread.error is not None:
             GUARD.overdue_advice = _SPIN_ADVICE if self.is_threaded else ""
             raise GUARD.interruption or thread.error  # type: ignore[misc]  # one of them is set
-        is_idle = thread.poll_watch is not None and thread.poll_watch.is_idle_since_doze
+        # Two loops over `sleep(0)` would wake each other for ever. So one that goes on in this step wakes others later.
+        watch, goes_on = thread.poll_watch, thread.is_ready is always and not (thread.is_held or thread.stack.dead)
+        is_idle = watch is not None and (watch.is_idle_since_doze or (goes_on and watch.is_undecided))
         if not is_idle and (thread.result is not False or thread.thread is not None):
             self.wake_dozers(thread)
 
