@@ -1,7 +1,7 @@
 """Finds the lines of the user's Python code that set the fields and sent the messages of one step.
 
-The step is taken again under a trace function. After each line, the attributes of every `self` so far are compared with
-those before it. So a run pays nothing until it has failed.
+The step is taken again under a trace function. After each line, the attributes of every `self` and first argument so
+far are compared with those before it. So a run pays nothing until it has failed.
 
 One step of a system may run the user's handlers many times: an adapter tries timers, and a node repeats its history. So
 a first pass finds the one step of the `ObjectSystem` that ends in the right state, and only its last handler is traced.
@@ -19,6 +19,7 @@ from typing import Any, Final
 from checker.model.debugging import silenced
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Event, State, Step
+from checker.objects.memory.paths import has_dict
 from checker.objects.steps.driver import NodeDriver
 from checker.objects.steps.state import NodeState, record_of
 from checker.objects.system import ObjectSystem
@@ -92,8 +93,8 @@ class _Tracer:
                 self.sends.append(f"{place} sends a message{''.join(f', called by {one}' for one in callers[:1])}")
             return None
         self._compare()
-        owner = frame.f_locals.get("self")
-        if hasattr(owner, "__dict__") and frame.f_code.co_name != "__init__":  # a new object changes no field
+        owner = frame.f_locals.get("self", frame.f_locals.get("".join(frame.f_code.co_varnames[:1])))
+        if has_dict(owner) and frame.f_code.co_name != "__init__":  # a new object changes no field
             self._objects[id(owner)] = owner, _fingerprints(owner)
         return self._on_line
 

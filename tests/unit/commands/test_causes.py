@@ -45,6 +45,15 @@ def test_the_cause_names_the_lines_that_set_its_fields_and_sent_its_message(call
     ]
 
 
+@pytest.mark.skipif(sys.gettrace() is not None, reason="coverage.py or a debugger has the trace function")
+def test_the_cause_names_the_lines_of_methods_whose_object_is_not_called_self(call, source):
+    Path("my_raft.py").write_text("\n".join(source).replace("self", "this"))
+
+    origins = json.loads(call("replay", LOSERS[1], "--json")[1])["origins"]
+
+    assert [line.partition(" ")[2] for line in origins[:2]] == ["sets term", "sets vote, ticks"]
+
+
 def test_the_suite_has_one_entry_for_one_bug_with_its_shortest_file(call, source):
     code, output, _ = call("run", *LOSERS)
 
