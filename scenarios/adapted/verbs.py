@@ -294,8 +294,16 @@ def _await_acceptance(cluster: AdaptedCluster, name: str, *, follows: bool) -> s
         is_waiting = cluster.leads(name) and not cluster.accepts(name, "write")
         if is_waiting and rounds % PATIENCE == 0:
             cluster.expire([name], EXPIRE_TRANSFER)
+            _end_calls_for_command(cluster, name)
         name = _await_leader(cluster) if follows else name
     return name
+
+
+def _end_calls_for_command(cluster: AdaptedCluster, name: str) -> None:
+    """Let the calls of the leader *name* fail until it takes a command. It may hold its lock during a round of them."""
+    for _ in cluster.names:
+        if not cluster.leads(name) or cluster.accepts(name, "write") or not cluster.give_up_calls([name]):
+            return
 
 
 def _names_its_no_op(cluster: AdaptedCluster, name: str, statement: raft.Client) -> bool:
@@ -335,6 +343,8 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
         name = _await_acceptance(cluster, name, follows=statement.target is None)
     if text == APPEND and _names_its_no_op(cluster, name, statement):
         return
+    if not (statement.via or is_refusal_wanted or text == READ):
+        _end_calls_for_command(cluster, name)
     takes = cluster.leads(name) if statement.repeats else cluster.accepts(name, text)
     if not (takes or statement.via or is_refusal_wanted or text == READ):
         raise NothingToActOn(f"{name} takes no command: it is {cluster.view(name).role}")

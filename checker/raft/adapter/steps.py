@@ -95,8 +95,9 @@ class Stepper:
 
     def initial(self, name: str) -> AdaptedServer:
         """Return the server *name* before its first event."""
-        state = self.system.initial(self._actors[name])
-        return AdaptedServer(state, self.reader.server(state))
+        with OUTPUT.discarded():  # to be read, a server whose code waits is made again
+            state = self.system.initial(self._actors[name])
+            return AdaptedServer(state, self.reader.server(state))
 
     def step(self, name: str, server: AdaptedServer, event: Event) -> Steps:
         """Return the outcomes of *event* at the server *name*."""

@@ -66,9 +66,13 @@ class CallsInTurn(WaitsForAllCalls):
 
 
 class HoldsItsLock(CallsInTurn):
-    """It answers no request during a round of calls."""
+    """It answers no request, and takes no command, during a round of calls."""
 
     inbox = ()
+
+    def propose(self, command):
+        if not self.open:
+            super().propose(command)
 
     def receive(self, sender, message):
         if self.open and not message["type"].endswith("reply"):

@@ -201,6 +201,12 @@ def test_a_candidate_gets_past_the_call_to_a_silent_voter(run, file):
     assert run(calling_rafts.calls_in_turn, [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
 
 
+def test_a_command_waits_until_the_calls_of_a_leader_that_holds_its_lock_have_ended(run):
+    file = "elections/three_of_four_elect"
+
+    assert run(calling_rafts.holds_its_lock, [FOLDER / f"{file}.scenario"])[file].verdict == "pass"
+
+
 class Talkative(small_raft.CarelessServer):
     def __init__(self, *given):
         super().__init__(*given)
