@@ -12,27 +12,27 @@ from scenarios.adapted.portable import short_name
 from tests.rafts.tools import BIN, run
 from tests.tidy.repository import ROOT
 
-FIRST_FAILURES = {
-    "portable/elections/first_election": None,
-    "portable/elections/bare_majority_of_three": None,
-    "portable/elections/half_is_no_majority": None,
-    "portable/elections/heartbeats_keep_the_term": None,
-    "portable/commit/majority_commits": None,
-    "portable/commit/followers_learn_the_commit": None,
-    "portable/elections/missing_entry_loses": "leader_completeness",
-    "portable/elections/shorter_log_of_the_same_term_loses": "leader_completeness",
-    "portable/elections/one_vote_for_two_candidates": "one_vote_per_term",
+FAILURES = {
+    "portable/elections/first_election": set(),
+    "portable/elections/bare_majority_of_three": set(),
+    "portable/elections/half_is_no_majority": set(),
+    "portable/elections/heartbeats_keep_the_term": set(),
+    "portable/commit/majority_commits": set(),
+    "portable/commit/followers_learn_the_commit": set(),
+    "portable/elections/missing_entry_loses": {"action", "elect", "leader_completeness"},
+    "portable/elections/shorter_log_of_the_same_term_loses": {"elect", "leader_completeness"},
+    "portable/elections/one_vote_for_two_candidates": {"action", "election_safety", "expect", "one_vote_per_term"},
 }
 
 
 def test_files_of_the_suite_fail_as_recorded():
     system = "examples/other_rafts/pyraft_servers.py:raft"
 
-    report = run(ROOT, BIN / "raftframe", "run", *FIRST_FAILURES, "--system", system, "--json", code=1)
+    report = run(ROOT, BIN / "raftframe", "run", *FAILURES, "--system", system, "--json", code=1)
 
     results = [one for file in json.loads(report)["results"] for one in file["instances"] if one["verdict"] != "skip"]
-    found = {short_name(one["id"]): next((each["check"] for each in one["failures"]), None) for one in results}
-    assert found == FIRST_FAILURES
+    found = {short_name(one["id"]): {each["check"] for each in one["failures"]} for one in results}
+    assert found == FAILURES
 
 
 @pytest.fixture

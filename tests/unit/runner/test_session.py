@@ -9,6 +9,7 @@ import pytest
 
 from checker.errors import UsageError
 from scenarios.language.loader import load
+from scenarios.runner.errors import SetupError
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.reporting import Sources
 from scenarios.runner.run import Run
@@ -134,12 +135,22 @@ def test_a_line_in_the_middle_of_a_long_file_reads_few_others_again(
     assert session.text.splitlines()[3:] == ["timeout s1"] * 50 + ["crash s1"]
 
 
+def open_any(choose):
+    """Open a scenario of the library, except for those that the built-in Raft skips."""
+    files = [path for path in sorted(LIBRARY.rglob("*.scenario")) if "explore" not in path.read_text()]
+    while True:
+        try:
+            return ScenarioSession.open(choose.choice([path for path in files if "servers:" in path.read_text()]))
+        except SetupError as error:
+            if "cannot run: requires" not in str(error):
+                raise
+
+
 @pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.slow if seed > 1 else ()) for seed in range(40)])
 def test_every_event_that_is_offered_can_happen(seed: int) -> None:
     """After 25 random events in a scenario of the library, its text ends in the same state."""
     choose = random.Random(seed)
-    files = [path for path in sorted(LIBRARY.rglob("*.scenario")) if "explore" not in path.read_text()]
-    session = ScenarioSession.open(choose.choice([path for path in files if "servers:" in path.read_text()]))
+    session = open_any(choose)
     for _ in range(choose.randrange(20)):
         if session.next_statement is not None:
             session.step()
