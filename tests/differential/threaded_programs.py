@@ -95,7 +95,8 @@ def global_condition():
 
 def event_and_timer():
     fired, cancelled = threading.Event(), threading.Event()
-    timers = threading.Timer(MOMENT_S, fired.set), threading.Timer(60, cancelled.set)
+    never_s = 10**9  # a search lets any shorter timer fire before it is cancelled
+    timers = threading.Timer(MOMENT_S, fired.set), threading.Timer(never_s, cancelled.set)
     for timer in timers:
         timer.start()
     timers[1].cancel()
