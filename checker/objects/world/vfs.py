@@ -216,7 +216,7 @@ def _c_function(function: Callable[..., int], *arguments: Any) -> int | None:
                 running.thread = None  # a step may not use ctypes
             return function(is_in_step, *given)
         except BaseException as interruption:  # no exception passes through C code, so the user's next line raises it
-            GUARD.note(interruption)  # type: ignore[arg-type]  # Ctrl-C ends a step in the same way
+            GUARD.note(interruption)  # Ctrl-C ends a step in the same way
             return error
         finally:
             if is_in_step:

@@ -13,6 +13,8 @@ from typing import Any, Final
 
 from checker.model.live import TimeIsUp
 from checker.model.step_runner import NOT_USER_CODE
+from checker.objects.ground.redirects import raise_in_thread
+from checker.objects.world.guard import GUARD
 
 LOOK_EVERY_S: Final = 0.02
 MOST_LOOKS: Final = 3_000  # each takes the interpreter's lock, and a minute of them tells enough
@@ -58,9 +60,8 @@ class Alarm:
     def _ring(self, _signal: int, frame: FrameType | None) -> None:
         if time.perf_counter() <= self.end_s or (place := self._place(frame)) == OURS:
             return
-        end, guard = TimeIsUp(), getattr(sys.modules.get("checker.objects.world.guard"), "GUARD", None)
-        if guard is not None:
-            guard.note(end)  # a node that caught it would take a step that its code never takes
+        end = TimeIsUp()
+        GUARD.note(end)  # a node that caught it would take a step that its code never takes
         if place != OBJECTS:  # else the user's next line raises it; here, objects may be half put back
             raise end
 
@@ -76,8 +77,6 @@ class Alarm:
         if _SIGNAL is not None and self._handler is not None:
             signal.pthread_kill(self._thread, _SIGNAL)
         else:
-            from checker.objects.ground.redirects import raise_in_thread  # loads ctypes
-
             raise_in_thread(self._thread, TimeIsUp)
 
     def _place(self, frame: FrameType | None) -> str:
