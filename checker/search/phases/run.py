@@ -37,12 +37,18 @@ DICE_BITS: Final = 60
 
 
 class Parcel:
-    """A message between the actors at two places. The move numbered `cause` has sent it, in the state `sender`."""
+    """A message between the actors at two places. The move numbered `cause` has sent it, in the state `sender`.
 
-    __slots__ = ("cause", "event", "label", "sender", "source", "target")
+    `position` is its place among the messages of that move.
+    """
 
-    def __init__(self, source: int, target: int, event: Deliver | Disconnected, cause: int, sender: State) -> None:
+    __slots__ = ("cause", "event", "label", "position", "sender", "source", "target")
+
+    def __init__(
+        self, source: int, target: int, event: Deliver | Disconnected, cause: int, sender: State, position: int = 0
+    ) -> None:
         self.source, self.target, self.event, self.cause, self.sender = source, target, event, cause, sender
+        self.position = position
         self.label: str | None = None  # its type, once somebody has asked
 
     @property
@@ -351,10 +357,10 @@ class SampledRun:
         self.moves.append(move)
         state = self.states[actor] = step.state
         dead = self._dead_connections(actor, step, number) if rules.is_tcp else ()
-        for send in step.sends:
+        for position, send in enumerate(step.sends):
             target = rules.places[send.target]
             if target not in dead:
-                self._post(Parcel(actor, target, Deliver(rules.actors[actor], send.message), number, state))
+                self._post(Parcel(actor, target, Deliver(rules.actors[actor], send.message), number, state, position))
         for mark in step.marks:
             counts.marks[mark] += 1
         self.outputs += step.outputs
@@ -388,6 +394,8 @@ class SampledRun:
         siblings = [one for pool in pools for one in pool if one.cause == wanted.cause and label(one) == label(wanted)]
         if len(siblings) > 1:
             text = describe_message(self.rules.space.system, wanted.message)
+            # Messages that read alike may differ in what is not shown, such as the number of a call.
+            siblings.sort(key=lambda one: (one not in pools[0], one.position != wanted.position))
             siblings.sort(key=lambda one: describe_message(self.rules.space.system, one.message) != text)
         yield from siblings
         yield from (one for one in reversed(pools[0]) if label(one) == label(wanted))

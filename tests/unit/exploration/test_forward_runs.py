@@ -9,10 +9,13 @@ import pytest
 
 from checker import (
     Bounds,
+    Deliver,
     Limits,
     ObjectSystem,
     PipeSystem,
     RaftAdapter,
+    Send,
+    Step,
     StepRule,
     Unbounded,
     UsageError,
@@ -328,6 +331,26 @@ def test_a_finding_that_does_not_repeat_is_shown_and_called_so():
     assert "the run that breaks fails_once does not happen again" in found.reason
     assert "only this once" in found.reason
     assert found.schedule
+
+
+class SendsTwins(Ledger):
+    def step(self, actor, state, event):
+        return Step(event.message) if isinstance(event, Deliver) else Step(state, (Send("b", 1), Send("b", 2)))
+
+    def describe_message(self, message):
+        return "Payment"
+
+
+def test_a_repeated_run_takes_the_same_one_of_two_messages_that_read_alike():
+    variant = open_variant(SendsTwins())
+    run = new_run(variant, 0)
+    run.happen(0, "pay")
+    run.deliver([*run.flight][1])
+
+    again = new_run(variant, 0)
+
+    assert all(map(again.repeat, run.moves))
+    assert again.states[1] == 2
 
 
 # What a pass needs
