@@ -18,7 +18,7 @@ import tempfile
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
-from functools import wraps
+from functools import partial, wraps
 from pathlib import Path
 from typing import Final, ParamSpec
 
@@ -202,7 +202,8 @@ def serve(
     logging.basicConfig(level=log_level.upper(), format="%(asctime)s %(levelname)s %(message)s")
     ended = threading.Event()
     for number in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(number, lambda *_: ended.set())
+        before = signal.signal(number, lambda *_: ended.set())
+        click.get_current_context().call_on_close(partial(signal.signal, number, before))
     host, port = servers[identity]
     options = evolve(SERVER_OPTIONS, snapshot_every=snapshot_every, snapshot_keeps=snapshot_every or 0)
     server = UDPBankTellerServer(

@@ -28,6 +28,11 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.slow)
 
 
+def pytest_runtest_setup() -> None:
+    """Give each test the default for SIGTERM. Ray leaves a handler, and the order of files differs between runs."""
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Ignore a false alarm of Hypothesis on Python 3.14: after `gc.freeze`, it cannot see what holds its generator."""
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed an object")

@@ -188,6 +188,15 @@ def test_a_server_that_is_served_from_one_start_to_the_next(tmp_path: Path, key_
         assert (overdrawn.exit_code, overdrawn.output) == (1, "refused: the balance is only 12\n")
 
 
+def test_serve_puts_the_handlers_of_signals_back(tmp_path: Path, key_file: Path) -> None:
+    before = signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)
+
+    result = bank("serve", "--identity", "s1", "--servers", NOBODY, "--key-file", key_file, "--data", tmp_path)
+
+    assert "mount the disk with its log" in result.output
+    assert (signal.getsignal(signal.SIGINT), signal.getsignal(signal.SIGTERM)) == before
+
+
 @pytest.mark.slow
 def test_the_teller_adds_and_removes_servers_and_finds_them_in_the_next_run(tmp_path: Path) -> None:
     first = bank("cluster", "--data", tmp_path, typed="credit 5\nadd s4\nremove s1\nremove s2")
