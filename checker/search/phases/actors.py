@@ -102,15 +102,33 @@ class LiveActors:
         raise StepFailed(StepViolation(NO_HANDLER_ERROR, reason))
 
 
+class StepSample:
+    """Selects the steps that are tested: the first ones of each sort and ever fewer later, or *every* one.
+
+    The variants of a system share it. Nearly each run may draw a new one, which would otherwise begin the count anew.
+    """
+
+    def __init__(self, *, every: bool) -> None:
+        self._every = every
+        self._steps: Counter[str] = Counter()
+        self._next_test: Counter[str] = Counter()
+
+    def is_due(self, sort: str) -> bool:
+        """Count a step of *sort*, and check whether it is to be tested."""
+        count = self._steps[sort] = self._steps[sort] + 1
+        if count < self._next_test[sort]:
+            return self._every
+        self._next_test[sort] = count + min(MOST_APART, count // TESTS_APART + 1)
+        return True
+
+
 class SteppedActors:
-    """The actors of any number of runs, through `System.step`. Some steps are tested and recorded, or *every* one."""
+    """The actors of any number of runs, through `System.step`. The steps of *sample* are tested and recorded."""
 
     keep_states = True
 
-    def __init__(self, space: StateSpace, *, every: bool) -> None:
-        self._space, self._system, self._every = space, space.system, every
-        self._steps: Counter[str] = Counter()  # by sort
-        self._next_test: Counter[str] = Counter()
+    def __init__(self, space: StateSpace, sample: StepSample) -> None:
+        self._space, self._system, self._sample = space, space.system, sample
         self._names, self._known = space.system.actors, frozenset(space.system.actors)
         self._observers = StepObservers(state_constraint=space.state_constraint)
         self._dice = Dice(0)
@@ -129,9 +147,7 @@ class SteppedActors:
     def _step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
         name = self._names[actor]
         sort = event.kind if type(event) is Local else type(event.message if type(event) is Deliver else event).__name__
-        count = self._steps[sort] = self._steps[sort] + 1
-        if count >= self._next_test[sort] or self._every:
-            self._next_test[sort] = count + min(MOST_APART, count // TESTS_APART + 1)
+        if self._sample.is_due(sort):
             outcomes = StepRunner(self._system, self._observers).run_twice((0, -1), name, (state, event))
             self._record(sort, (name, state, event), outcomes)
         else:

@@ -14,7 +14,7 @@ from checker.model.lanes import shared_nodes
 from checker.model.live import LiveNodes, SteppedNodes, SupportsSettings, SupportsSizes
 from checker.model.properties import Property
 from checker.model.state_space import EventFilter, StateSpace
-from checker.search.phases.actors import LiveActors, SteppedActors
+from checker.search.phases.actors import LiveActors, SteppedActors, StepSample
 from checker.search.phases.checks import Checklist, Sightings
 from checker.search.phases.guide import guide_of
 from checker.search.phases.run import MoveCounts, RunRules, SampledRun
@@ -125,14 +125,17 @@ class Mode(Enum):
 class Variant:
     """Makes the runs of one *variation* of *question*."""
 
-    def __init__(self, question: Question, variation: Variation, *, may_be_live: bool) -> None:
+    def __init__(
+        self, question: Question, variation: Variation, *, may_be_live: bool, sample: StepSample | None = None
+    ) -> None:
         self.variation, self.question = variation, question.varied(variation)
         space = self.question.space
         if variation.servers is not None:
             space.initial()  # raises UsageError if no actor can be made in this size
         self.guide = guide_of(space.system)
         self.rules = RunRules(space, self.guide)
-        self.stepped = SteppedActors(space, every=question.tests_every_step)
+        self.sample = sample or StepSample(every=question.tests_every_step)
+        self.stepped = SteppedActors(space, self.sample)
         self.users = 0  # runs that have begun and not ended
         self._nodes: LiveNodes | None = None
         if may_be_live and not question.tests_every_step and space.start is None and space.state_constraint is None:
@@ -209,7 +212,7 @@ class Variants:
         return variant
 
     def _make(self, variation: Variation) -> Variant:
-        return Variant(self._question, variation, may_be_live=self._may_be_live)
+        return Variant(self._question, variation, may_be_live=self._may_be_live, sample=self.given.sample)
 
     def forget_states(self) -> None:
         """Let each system that keeps its states forget them. No run may be under way."""
