@@ -59,11 +59,11 @@ class LiveObjects:
         self._runs: dict[int, dict[ActorId, LiveNode]] = {}
         weakref.finalize(self, _abandon, self._runs)
 
-    def begin(self, run: int) -> Mapping[ActorId, State]:
-        """Make new objects for *run*, and return their initial states."""
+    def begin(self, run: int, only: Sequence[ActorId] = ()) -> Mapping[ActorId, State]:
+        """Make new objects for *run*, or *only* for some of its actors, and return their initial states."""
         self._end(run)
         nodes = self._runs[run] = {}
-        for actor in self._actors:
+        for actor in only or self._actors:
             nodes[actor] = LiveNode(self._driver, actor, self._sample, self._read_names)
             nodes[actor].begin()
             for event in self._opening.get(actor, ()):

@@ -15,6 +15,7 @@ from typing import Any, Final, TypeAlias, cast
 from checker.errors import NondeterminismError, UsageError
 from checker.model.live import Answer, Chooser, LiveNodes, Request, StaleState
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.objects.steps.live import LiveObjects
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
@@ -40,7 +41,7 @@ class _LiveServer:
 class Moment:
     """Stands for the state of a live node after `_event`. While the node is in it, it has the node's attributes."""
 
-    __slots__ = ("_choice", "_depth", "_earlier", "_event", "_printed", "_server", "_steps", "_view")
+    __slots__ = ("_choice", "_depth", "_earlier", "_event", "_impossible", "_printed", "_server", "_steps", "_view")
 
     def __init__(self, server: _LiveServer, view: ServerView, earlier: Moment | None, event: Any, choice: str) -> None:
         self._server, self._view, self._earlier, self._event, self._choice = server, view, earlier, event, choice
@@ -48,6 +49,7 @@ class Moment:
         state: object = server.state
         self._printed = state if type(state) is dict else None  # by a program; no later step changes it
         self._steps: dict[Event, Step | None] = {}
+        self._impossible: tuple[Event, ...] = ()  # events of the adapter; to find that out has cost the way back
 
     def _state(self) -> Any:
         if self._server.now is not self:
@@ -114,7 +116,9 @@ class _MomentSystem:
             way.append(moment)
             moment = moment._earlier
         server.slot = server.spare
-        server.state = self._nodes.begin(server.slot)[server.actor]
+        nodes = self._nodes
+        states = nodes.begin(server.slot, [server.actor]) if type(nodes) is LiveObjects else nodes.begin(server.slot)
+        server.state = states[server.actor]
         for moment in reversed(way):
             (step,) = self._nodes.take(((server.slot, server.actor, moment._event, moment._choice),))
             if not isinstance(step, Step):
@@ -197,11 +201,15 @@ class LiveRaft:
             delivery = self._stepper.adapted(before, event, own, server.now._view, server.now)
             server.adapted = server_of(delivery.state)
             return delivery
+        moment = server.now
+        if before.is_up and event in moment._impossible:
+            return None
         steps = self._stepper.step(name, before, event)
         step = steps[0] if steps else None
         after: Any = before if step is None else step.state
         if server.now is not after.state:
             self._system.return_to(after.state)
+            moment._impossible += (event,) if step is None else ()
         server.adapted = after
         return step
 
