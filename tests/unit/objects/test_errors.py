@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, check
+from checker import Bounds, Local, ObjectSystem, check
 from checker.objects import Node
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.guard import GUARD
@@ -210,5 +210,30 @@ def test_ctrl_c_at_the_end_of_a_step_leaves_the_world_of_the_node():
 
     with pytest.raises(KeyboardInterrupt):
         driver.controlled(driver.new_node("a"), lambda: None, press)
+
+    assert not RUNNING.is_here
+
+
+class IsPressedWhileItEnds:
+    def __init__(self):
+        self.is_armed = False
+        threading.Thread(target=self.wait).start()
+
+    def go(self):
+        self.is_armed = True
+
+    def wait(self):
+        try:
+            threading.Event().wait()
+        finally:
+            if self.is_armed:
+                raise KeyboardInterrupt
+
+
+def test_ctrl_c_is_not_lost_while_the_threads_of_a_node_are_ended():
+    system = ObjectSystem(["a"], lambda _name, _node: IsPressedWhileItEnds(), events={"go": IsPressedWhileItEnds.go})
+
+    with pytest.raises(KeyboardInterrupt):
+        system.step("a", system.initial("a"), Local("go"))
 
     assert not RUNNING.is_here

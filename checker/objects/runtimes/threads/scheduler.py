@@ -310,15 +310,18 @@ class Scheduler:
 
     def end(self) -> None:
         """Unwind all threads, and close the tasks of their loops. A greenlet of another real thread is left alone."""
-        self.step.is_open, self.step.is_over = False, True
+        self.step.is_open, self.step.is_over, is_interrupted = False, True, False
         while self.threads:
             thread = self.threads.pop()
             if thread.stack and thread.real_thread == real_thread():
                 with GUARD.unwinding(), suppress(BaseException):
                     self._enter(thread, thread.stack.throw)
+                is_interrupted |= isinstance(thread.error, KeyboardInterrupt)
         while self.loops:
             self.loops.pop().close_tasks()
         self.step.is_over = False  # a snapshot from before the first thread may bring this object back
+        if is_interrupted:
+            raise KeyboardInterrupt
 
     # --- what the threads call ----------------------------------------------------------------------------------------
 
