@@ -126,16 +126,32 @@ def simple_queue():
     return _passed_through(queue.SimpleQueue())
 
 
-def pool():
-    def slow(number):
-        time.sleep(MOMENT_S)
-        return 6 // number
+def _slow(number):
+    time.sleep(MOMENT_S)
+    return 6 // number
 
-    _together(int)
+
+def pool():
     with ThreadPoolExecutor(2) as workers:
-        futures = [workers.submit(slow, number) for number in (1, 2, 0)]
+        futures = [workers.submit(_slow, number) for number in (1, 2, 0)]
         completed = sum(future in futures for future in as_completed(futures))
-        return completed, len(wait(futures).done), repr(futures[2].exception())[:17], list(workers.map(slow, (3, 6)))
+        return completed, len(wait(futures).done), repr(futures[2].exception())[:17], list(workers.map(_slow, (3, 6)))
+
+
+def pool_with_an_exception():
+    with ThreadPoolExecutor(1) as workers:
+        futures = [workers.submit(_slow, number) for number in (1, 0)]
+        return len(wait(futures).done), repr(futures[1].exception())[:17]
+
+
+def pool_as_completed():
+    with ThreadPoolExecutor(1) as workers:
+        return {future.result() for future in as_completed([workers.submit(_slow, number) for number in (1, 2)])}
+
+
+def pool_map():
+    with ThreadPoolExecutor(1) as workers:
+        return [result + 1 for result in workers.map(_slow, (3, 6))]
 
 
 class Worker(threading.Thread):
