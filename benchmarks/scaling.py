@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from benchmarks.engine import search
 from benchmarks.running import machine
 from benchmarks.spaces import TlaSpace
+from scenarios.commands.common import EXIT_CODES
 
 SPACE = "3/2/1/0/1"  # 14,198,888 states
 SAMPLING_S = 10
@@ -36,7 +37,9 @@ def sampled_events(*workers: int) -> int:
 
     def events(seed: int, count: int) -> int:
         options = ("--limit", f"time={SAMPLING_S}", "--seed", str(seed), "--workers", str(count), "--format", "json")
-        done = subprocess.run([*RAFTFRAME, "check", *options], capture_output=True, text=True, check=True)
+        done = subprocess.run([*RAFTFRAME, "check", *options], capture_output=True, text=True, check=False)
+        if done.returncode != EXIT_CODES["unknown"]:  # too few runs for a verdict still have their events
+            done.check_returncode()
         return int(json.loads(done.stdout)["sampling"]["events"])
 
     with ThreadPoolExecutor(len(workers)) as pool:
