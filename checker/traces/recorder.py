@@ -28,10 +28,10 @@ from checker.traces.departures import departure_of, has_departures, result_of, w
 from checker.traces.recording import (
     OWN_KINDS,
     SupportsApplication,
-    choice_text,
     describe_message,
     disconnect_text,
     empty_trace,
+    short_choice_text,
     with_change,
 )
 from checker.traces.trace import Departure, SentMessage, StepKind, Trace, TraceStep
@@ -249,7 +249,7 @@ def _record_reaction(
     recorder.remember_reaction(was, event, result_of(step, transition.violations))
     recorder.step(
         kind,
-        name + choice_text(step.choice),
+        name + short_choice_text(step.choice),
         str(actor),
         message=message,
         sent=sent,

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Final, Protocol, runtime_checkable
 
 from attrs import evolve
 
@@ -21,6 +22,8 @@ from checker.model.system import (
     System,
 )
 from checker.traces.trace import ActorLog, AppliedCommand, FieldChange, StepKind, Trace, TraceStep
+
+_LONG_CHOICE: Final = 80  # characters
 
 
 @runtime_checkable
@@ -108,6 +111,14 @@ def disconnect_text(source: ActorId, target: ActorId) -> str:
 def choice_text(choice: str) -> str:
     """Return what a step has chosen, to be written behind its event."""
     return f" ({choice})" if choice else ""
+
+
+def short_choice_text(choice: str) -> str:
+    """Return `choice_text` for a reader. A timeout can be made of hundreds of timers, which are counted."""
+    parts = Counter(choice.split(", ") if len(choice) > _LONG_CHOICE else ())
+    if parts.total() > 2 * len(parts):
+        choice = ", ".join(part if count == 1 else f"{count} times {part}" for part, count in parts.items())
+    return choice_text(choice)
 
 
 def with_change(system: System, step: TraceStep, actor: ActorId, was: State, now: State) -> TraceStep:

@@ -38,7 +38,7 @@ from checker.traces.departures import result_of
 from checker.traces.lines import message_line
 from checker.traces.property_monitor import PropertyMonitor
 from checker.traces.recorder import sent_message
-from checker.traces.recording import OWN_KINDS, choice_text, disconnect_text
+from checker.traces.recording import OWN_KINDS, disconnect_text, short_choice_text
 from checker.traces.trace import StepKind
 from scenarios.language.text import is_closed, is_plain, is_string, quoted, words_in
 from scenarios.runner.cluster.clock import TICK_MS, Clock
@@ -543,7 +543,7 @@ class Cluster:
         self.marks[name].update(step.marks)
         self.recorder.step(
             cause.kind,
-            cause.label + choice_text(step.choice),
+            cause.label + short_choice_text(step.choice),
             name,
             message=envelope,
             sent=fresh,
