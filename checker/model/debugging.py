@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from typing import Any, Final, NamedTuple
 
 from checker.errors import CheckerError
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import ActorId, Deliver, Event, State, Step, System
 
 MOST_LINES: Final = 200  # of the output of one step
@@ -62,7 +63,8 @@ class Debugging:
         """Return the calls that lead from the state *before* to the *result*, which is a text if the code raised."""
         calls = self.calls = []
         try:
-            system.step(actor, before, event)
+            with PREEMPTION.only_if(isinstance(result, str) or holds_thread(result.choice)):  # each hold is a replay
+                system.step(actor, before, event)
         except Exception:  # the last call has it
             calls = calls if isinstance(result, str) else []
         finally:

@@ -171,14 +171,16 @@ class Choices:
         """Return False, and True in another outcome of the step, which alone has *text* as its choice.
 
         A decision that may be retracted needs *is_sure*, which checks whether it certainly will not be. A live node
-        cannot go back, so it takes the other outcome only then.
+        cannot go back, so it takes the other outcome only then. A *text* with `HELD` counts as the hold of a thread.
         """
         if not self.is_open:
             return False
-        is_true = self._select((None, text)) == 1
+        is_true, is_hold = self._select((None, text)) == 1, holds_thread(text)
+        if is_hold and isinstance(self.chooser, random.Random):
+            is_true &= PREEMPTION.is_on
         if is_true and self.chooser is not None and is_sure is not None and not is_sure():
             is_true, self.missed = False, len(self.taken)
-        self.taken += ((int(is_true), 2),)
+        self.taken += ((int(is_true), _HOLD_OR_GO if is_hold else 2),)
         self.texts += (text,) if is_true else ()
         return is_true
 
