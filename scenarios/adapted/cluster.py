@@ -20,6 +20,7 @@ from checker.model.preemption import PREEMPTION
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
+from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.events import RETRY_DISTANCES
@@ -37,7 +38,7 @@ from scenarios.raft.setup import RaftSetup
 from scenarios.runner.cluster.controlled import Link, Scheduled, StepCause
 from scenarios.runner.cluster.messages import Envelope, Matcher
 from scenarios.runner.cluster.trace_recorder import name_of
-from scenarios.runner.errors import ActionError
+from scenarios.runner.errors import ActionError, NotReached
 
 Action: TypeAlias = Callable[[], object]
 
@@ -47,6 +48,8 @@ ROUND_MS: Final = 50
 """The time between two timers of the scheduler."""
 PATIENCE: Final = 3
 """The rounds of heartbeats without progress after which a server that hears no leader times out."""
+STEPS_BEHIND_A_VIOLATION: Final = 100
+"""They show its consequences."""
 
 _KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[str, State, Event], Outcomes]] = WeakKeyDictionary()
 """The steps of slow systems, which guard their states themselves. Scenarios begin alike, and share many steps."""
@@ -71,6 +74,9 @@ class AdaptedCluster(RaftCluster):
         self._said: set[tuple[str, object, object]] = set()
         self._resent: set[int] = set()  # the numbers of the copies that `resend` has made
         self._timeouts = 0
+        self.ends_behind_a_violation = False
+        self.busy_in_step: int | None = None  # a leader with an open entry has refused a command
+        self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
         self.restarted_leaders: set[str] = set()  # these lead on after a restart
         self._led: set[str] = set()  # these have heard a leader since they last stood or started
         self._asked: set[tuple[str, int, object]] = set()  # a candidate, its term, and a voter
@@ -285,6 +291,9 @@ class AdaptedCluster(RaftCluster):
                 self.work(name, kind)
 
     def next_own_event(self) -> Scheduled | None:
+        for first in self.violations[:1] if self.ends_behind_a_violation else ():
+            if self.step_count > first.step + STEPS_BEHIND_A_VIOLATION:
+                raise NotReached(f"{first.property} was violated in step {first.step}; the rest of the run is left out")
         if any(self.may_move(envelope) for envelope in self.messages.live):
             return None
         work = self.own_work(self.names)
@@ -376,6 +385,8 @@ class AdaptedCluster(RaftCluster):
         if server_of(step.state).view != server_of(before).view or not said <= self._said:
             self.idle_rounds = 0
         self._said |= said
+        accepted = (one.target for one in step.sends if type(one.message) is Segment and one.message.kind == "accept")
+        self.has_half_open_connection |= any((name, peer) in self.cut for peer in accepted)
         term = server_of(step.state).view.term
         self._asked |= {(name, term, target) for _, target, view in said if view.type == REQUEST_VOTE}
         self._note_role(name, step, [view.type for _, _, view in said])

@@ -14,14 +14,14 @@ from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of, state_machine_safety
 from checker.raft.adapter.settings import OUTSIDERS, SLOW_DISK
 from checker.raft.adapter.ticks import PASS_TIME
-from checker.raft.adapter.trial import sends_snapshots, writes_in_background
+from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
 from checker.raft.features import EVENTS
 from checker.raft.habits import HABITS
 from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
-from scenarios.adapted.portable import short_name
+from scenarios.adapted.portable import is_in_suite, short_name
 from scenarios.adapted.replay import AdaptedReplayer
 from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has, TakesCommands
 from scenarios.language import terms, tree
@@ -143,6 +143,10 @@ class AdaptedRaft(RaftDialect):
                 return f"the adapter declares the habit {habit}"
         if self.header.tries_each_setting and OUTSIDERS in self.system.chosen_settings and OUTSIDERS not in needs:
             return "its servers all begin as voters"
+        return self._unmet(needs)
+
+    def _unmet(self, needs: Collection[str]) -> str | None:
+        """Return why the behaviour or the settings of the servers do not meet one of *needs*, or None."""
         if "slow_disks" in needs and not self.system.shows(writes_in_background):
             return "requires slow_disks, and this system writes nothing in the background"
         for feature in "check_quorum", "forwarding":
@@ -152,6 +156,8 @@ class AdaptedRaft(RaftDialect):
             return "requires confirmed_reads, and this leader answers a read without asking anybody"
         if "sent_snapshots" in needs and not self.system.shows(sends_snapshots):
             return "requires sent_snapshots, and this leader still has the entries that it has compacted"
+        if "failing_calls" in needs and not self.system.shows(awaits_responses):
+            return "requires failing_calls, and this leader waits for no response to what it writes"
         if "forgetting" in needs and not self.system.behaviour.forgets:
             return "requires forgetting, and no event lets a follower forget its leader within its term"
         if "ticks" in needs and self.system.ticker is None:
@@ -174,6 +180,10 @@ class AdaptedRaft(RaftDialect):
             if feature in self.needs:
                 yield f"the adapter may be the cause; in a run without faults, {doubt}"
 
+    def begin(self, run: Any) -> None:
+        """A broken Raft may never recover, and on threads each step takes longer than the last."""
+        run.cluster.ends_behind_a_violation = self.system.has_threads and is_in_suite(run.instance.id)
+
     def finish(self, run: Any) -> None:
         """Warn of each line that expects a property which cannot fail on this Raft."""
         statements = [
@@ -187,6 +197,17 @@ class AdaptedRaft(RaftDialect):
         for statement, name in named:
             if name in reasons:
                 run.warn(f"{name} {reasons[name]}", statement)
+
+    def reason_to_skip(self, run: Any) -> str:
+        """A file of the suite may need what only its run shows to be missing."""
+        if not is_in_suite(run.instance.id):
+            return ""
+        was_busy = [(one.check, one.step) for one in run.failures] == [("action", run.cluster.busy_in_step)]
+        if was_busy and not self.system.shows(overlaps_commands):
+            return "requires a leader that takes a command while another one is open"
+        if run.cluster.has_half_open_connection:
+            return "requires a link that works in one direction, where these servers cannot open their connection"
+        return ""
 
     def own_state(self, state: State) -> Plain:
         return server_of(state).state

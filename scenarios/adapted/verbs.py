@@ -118,6 +118,10 @@ def _is_elected(cluster: AdaptedCluster, name: str, voters: Collection[str], rou
         has_lease = "check_quorum" in cluster.system.features or EXPIRE_QUORUM in cluster.system.stepper.events
         if number >= REFUSALS - 1 and has_lease:
             cluster.expire(cluster.leaders(voters), EXPIRE_QUORUM)  # until then, a leader ignores candidates
+        for voter in voters if number >= REFUSALS and cluster.system.has_threads else ():
+            is_deaf = cluster.view(voter).role == CANDIDATE and cluster.view(voter).term < cluster.view(name).term
+            if is_deaf and cluster.can(voter, "timeout"):  # it reads no request while it waits for its own votes
+                cluster.work(voter, "timeout")
         _stand(cluster, name, voters, VOTE_TYPES, lambda: cluster.leads(name))
         if cluster.leads(name):
             return True
@@ -347,7 +351,9 @@ def client(run: AdaptedRun, statement: raft.Client) -> None:
         _end_calls_for_command(cluster, name)
     takes = cluster.leads(name) if statement.repeats else cluster.accepts(name, text)
     if not (takes or statement.via or is_refusal_wanted or text == READ):
-        raise NothingToActOn(f"{name} takes no command: it is {cluster.view(name).role}")
+        view = cluster.view(name)
+        cluster.busy_in_step = cluster.step_count if cluster.leads(name) and view.commit < view.log.last_index else None
+        raise NothingToActOn(f"{name} takes no command: it is {view.role}")
     if statement.repeats:
         operation = cluster.clients.repeat_operation(statement.client, words, statement.name, statement.via)
     else:

@@ -104,8 +104,15 @@ class Dialect(Setup):
         """Return the warnings that go with a failure, because something other than the system may be its cause."""
         return ()
 
-    def finish(self, run: Any) -> None:  # Any: the `Run`, which has this dialect
+    def begin(self, run: Any) -> None:  # Any: the `Run`, which has this dialect
+        """Prepare *run*, before its first statement."""
+
+    def finish(self, run: Any) -> None:
         """Add the dialect's last checks to *run*, after its last statement."""
+
+    def reason_to_skip(self, run: Any) -> str:
+        """Return why the finished *run* could not do what its file says, or an empty text."""
+        return ""
 
     def show(self, cluster: Cluster, names: Sequence[str], facets: Collection[str]) -> Iterator[str]:
         """Yield the lines of `show`: one for each facet of a server, always in the same order."""

@@ -10,6 +10,7 @@ import time
 from collections.abc import Collection, Mapping
 from contextlib import closing
 from functools import partial
+from typing import Final
 
 from attrs import evolve
 
@@ -35,6 +36,8 @@ from scenarios.runner.setting_up import (
     with_other_settings,
 )
 from scenarios.runner.typos import typos_in
+
+_CHECKS_OF_LINES: Final = ("action", "expect", "eventually", "hold")  # a violated property is a bug in any run
 
 
 def execute_instance(
@@ -89,7 +92,9 @@ def begin_run(
     options = tuple(word for flag, value in given.items() if value is not None for word in (flag, str(value)))
     options += tuple(word for pair in header.replaced_settings for word in ("--setting", "=".join(pair)))
     reporter = Reporter(sources, cluster, instance.binding, dialect.name_in_commands(instance.id), options)
-    return Run(instance, dialect, cluster, reporter, {**handlers, **dialect.handlers}, to_line=to_line)
+    run = Run(instance, dialect, cluster, reporter, {**handlers, **dialect.handlers}, to_line=to_line)
+    dialect.begin(run)
+    return run
 
 
 def _execute(
@@ -212,6 +217,8 @@ def _verdict(run: AnyRun) -> tuple[Verdict, str, tuple[Failure, ...]]:
         if undecided:
             return Verdict.UNKNOWN, undecided, failures
         return Verdict.KNOWN_BUG, f"{known_bug.name}: {known_bug.text}", failures
+    if all(one.check in _CHECKS_OF_LINES for one in failures) and (reason := run.setup.reason_to_skip(run)):
+        return Verdict.SKIP, reason, ()
     if failures:
         return Verdict.FAIL, "", failures
     return Verdict.UNKNOWN if undecided else Verdict.PASS, undecided, ()

@@ -189,6 +189,21 @@ class Stepper:
         return any(0 < len(voters) < len(self.reader.founders) - 1 for voters in asked)
 
     @cached_property
+    def asks_later(self) -> bool:
+        """True if a new candidate lets some time pass before it asks for votes. That time is part of its timeout."""
+
+        def goes_on(state: State, step: Step) -> bool:
+            return bool(step.sends) or self.campaigns(state, step)
+
+        if self.events["timeout"] != self.timer:
+            return False
+        silent = (last.state for _, _, last in self._first_elections[:1] if not last.sends)
+        later = (pair for state in silent for pair in self._sequences(self.names[0], state, self.timer, goes_on))
+        return any(
+            self._asks_for_votes(idle.state, last) and not self.campaigns(idle.state, last) for idle, last in later
+        )
+
+    @cached_property
     def beats_in_turn(self) -> bool:
         """True if a leader goes on to the next follower when one has answered. Its timer then ends the wait for each.
 
@@ -235,7 +250,13 @@ class Stepper:
             is_over = self.campaigns(state, step) or self.reader.server(step.state).role == LEADER
             return is_over or (self._asks_for_votes(state, step) and self.asks_in_turn)
 
+        def asks(_state: State, step: Step) -> bool:
+            role = self.reader.server(step.state).role
+            return role == LEADER or (role == CANDIDATE and bool(step.sends))
+
         kind = self.events["timeout"]
+        if self.asks_later and (asked := self._until(name, server.state, kind, asks)):
+            return asked
         found = sequences(
             self.system, self._actors[name], server.state, kind, goes_on, self.most_ticks, self._most_idle_timeouts
         )

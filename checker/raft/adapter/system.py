@@ -13,6 +13,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.description import shorten, show
 from checker.model.lanes import shared_nodes
 from checker.model.live import SteppedNodes, SupportsSettings
+from checker.model.preemption import PREEMPTION
 from checker.model.properties import Property, StepRule, as_tuple
 from checker.model.state_space import NETWORKS, validate_system
 from checker.model.step_runner import describe_error
@@ -198,7 +199,7 @@ class RaftAdapter:
         else:
             reader = Reader(self.system, *self._readers, self._first_index, self._outsiders)
         has_replies = self._readers[2] is not None or "reads" in self._declared
-        kind: Any = HoldingStepper if isinstance(self.system, ObjectSystem) and self.system.has_threads else Stepper
+        kind: Any = HoldingStepper if self.has_threads else Stepper
         stepper: Stepper = kind(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
         return stepper
 
@@ -208,6 +209,11 @@ class RaftAdapter:
         wanted: int = self.chosen_settings.get(OUTSIDERS, 0)
         size = len(cast(System, self._given).actors) if self._is_made else self._servers
         return max(0, min(wanted, size - (2 if "no_single_server" in self._habits else 1)))
+
+    @property
+    def has_threads(self) -> bool:
+        """True if the servers run on threads of Python."""
+        return isinstance(self.system, ObjectSystem) and self.system.has_threads
 
     def _has_event(self, name: str) -> bool:
         return any(kind.name == name for kind in self.system.local_kinds)
@@ -327,7 +333,7 @@ class RaftAdapter:
         """Return the answer of *probe*, which runs three servers with the chosen settings."""
         other = self._like_the_trial()
         if probe not in other._answers:
-            with OUTPUT.discarded():
+            with OUTPUT.discarded(), PREEMPTION.only_if(False):
                 other._answers[probe] = probe(other.stepper)
         return other._answers[probe]
 
@@ -349,7 +355,8 @@ class RaftAdapter:
     def background_kinds(self) -> tuple[str, ...]:
         """The events in which a server does its own work. Few Rafts need `timer` for that, and trying it is slow."""
         self.validate()
-        return tuple(kind for kind in self.stepper.free_kinds if kind != "timer" or kind in self.trial.worked)
+        may_need_timer = "timer" in self.trial.worked or self.trial.error is not None  # then the trial has seen little
+        return tuple(kind for kind in self.stepper.free_kinds if kind != "timer" or may_need_timer)
 
     # --- properties ---------------------------------------------------------------------------------------------------
 

@@ -23,6 +23,7 @@ from checker.model.description import show
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Local, Message
+from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
@@ -524,6 +525,28 @@ def sends_snapshots(stepper: Stepper) -> bool:
         probe.cut_off = ""
         has_all = probe.beat_until("s1", lambda: probe.view(late).commit == probe.view("s1").commit)
         return not has_all or probe.view(late).log.base_index > base
+    return True
+
+
+def awaits_responses(stepper: Stepper) -> bool:
+    """Return False if a leader only writes to connections that it keeps open. Then no call of it can fail."""
+    probe = _Trial(stepper, ())
+    with suppress(Exception):  # a file will show it
+        probe.take("s1", Local("timeout"))
+        probe.commit(0)
+        probe.take("s1", Local("heartbeat"))
+        has_streams = any(type(message) is Segment for _, _, message in probe.wire)
+        return not has_streams or probe.take("s1", Local(FAIL_CALL))
+    return True
+
+
+def overlaps_commands(stepper: Stepper) -> bool:
+    """Return False if a leader takes no command while it replicates another one."""
+    probe = _Trial(stepper, ())
+    with suppress(Exception):  # a file will show it
+        probe.take("s1", Local("timeout"))
+        probe.commit(0)
+        return not probe.take("s1", Local("command", 1)) or probe.take("s1", Local("command", 2))
     return True
 
 

@@ -217,3 +217,49 @@ def test_a_raft_that_stumbles_over_its_first_entry_fails_a_file_and_not_the_adap
     result = result_of(unusual_rafts.adapt(CommitsNoFirstEntryAlone), "commit/majority_commits")
 
     assert [failure.check for failure in result.failures] == ["expect"]
+
+
+class TakesOneCommandAtATime(Server):
+    def propose(self, command):
+        if self.commit == len(self.log) or self.term_at(len(self.log)) < self.term:
+            super().propose(command)
+
+
+class TakesOneCommandOnly(Server):
+    def propose(self, command):
+        if not self.log:
+            super().propose(command)
+
+
+@pytest.mark.parametrize(("program", "verdict"), [(TakesOneCommandAtATime, "skip"), (TakesOneCommandOnly, "fail")])
+def test_a_file_with_two_open_commands_is_skipped_if_the_leader_takes_one_at_a_time(result_of, program, verdict):  # noqa: F811
+    result = result_of(with_events(program, trial=False), "clients/each_client_gets_its_own_answer")
+
+    assert result.verdict == verdict
+
+
+def test_timers_may_have_work_if_the_trial_has_ended_too_early_to_see_it():
+    rafts = with_events(Server), with_events(TakesOneCommandOnly, trial=False)
+
+    assert [raft.background_kinds for raft in rafts] == [(), ("timer",)]
+
+
+class ListensBeforeItAsks(Server):
+    requests = ()
+
+    def tell(self, peer, kind, **fields):
+        if kind == "request_vote":
+            self.requests += ((peer, fields),)
+        else:
+            super().tell(peer, kind, **fields)
+
+    def tick(self):
+        for peer, fields in self.requests if self.role == "candidate" else ():
+            super().tell(peer, "request_vote", **fields)
+        self.requests = ()
+        super().tick()
+
+
+@pytest.mark.parametrize("file", ["first_election", "candidate_concedes", "split_vote"])
+def test_a_candidate_may_wait_before_it_asks_for_votes(result_of, file):  # noqa: F811
+    assert result_of(with_events(ListensBeforeItAsks), f"elections/{file}").verdict == "pass"
