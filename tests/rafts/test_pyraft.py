@@ -1,38 +1,12 @@
-"""Files of the suite on pyraft 1.0.0, and its bugs without raftframe. Each test passes while its bug is there."""
+"""The bugs of pyraft 1.0.0 without raftframe. Each test passes while its bug is there."""
 
-import json
 import socket
 from contextlib import ExitStack, closing
 
 import pytest
+from pyraft.common import Future
 from pyraft.protocol.resp import resp_io
 from pyraft.raft import RaftNode
-
-from scenarios.adapted.portable import short_name
-from tests.rafts.tools import BIN, run
-from tests.tidy.repository import ROOT
-
-FAILURES = {
-    "portable/elections/first_election": set(),
-    "portable/elections/bare_majority_of_three": set(),
-    "portable/elections/half_is_no_majority": set(),
-    "portable/elections/heartbeats_keep_the_term": set(),
-    "portable/commit/majority_commits": set(),
-    "portable/commit/followers_learn_the_commit": set(),
-    "portable/elections/missing_entry_loses": {"action", "elect", "leader_completeness"},
-    "portable/elections/shorter_log_of_the_same_term_loses": {"elect", "leader_completeness"},
-    "portable/elections/one_vote_for_two_candidates": {"action", "election_safety", "expect", "one_vote_per_term"},
-}
-
-
-def test_files_of_the_suite_fail_as_recorded():
-    system = "examples/other_rafts/pyraft_servers.py:raft"
-
-    report = run(ROOT, BIN / "raftframe", "run", *FAILURES, "--system", system, "--json", code=1)
-
-    results = [one for file in json.loads(report)["results"] for one in file["instances"] if one["verdict"] != "skip"]
-    found = {short_name(one["id"]): {each["check"] for each in one["failures"]} for one in results}
-    assert found == FAILURES
 
 
 @pytest.fixture
@@ -62,3 +36,40 @@ def test_a_follower_with_a_committed_entry_votes_for_a_candidate_that_says_nothi
     assert ask("b", ["append_entry", 11, 0, 0, 1, "0.0", 0, "set", "x", "1"]) == "ack 1"
 
     assert ask("c", "vote 12") == "yes"
+
+
+def test_a_follower_with_an_empty_log_acknowledges_entry_2(ask):
+    assert ask("b", ["append_entry", 11, 11, 1, 0, "0.0", 0, "set", "x", "2"]) == "ack 2"
+
+
+@pytest.fixture
+def caller(tmp_path, monkeypatch):
+    """Return a server, and the other end of its connection to the only peer that it reaches."""
+    monkeypatch.chdir(tmp_path)
+    server = RaftNode("a", "a:5010", {"b": "b:5010", "c": "c:5010"})
+    near, far = socket.socketpair()
+    with closing(server.log), near, far:
+        server.peers["b"].raft_req = resp_io(near)
+        yield server, resp_io(far)
+
+
+def test_a_leader_sends_two_commands_with_the_same_index_and_term(caller):
+    leader, follower = caller
+    leader.state, leader.term = "l", 11
+
+    for value in "12":
+        leader.append_entry(Future(["set", "x", value], 0))  # it gives up when no acknowledgement comes
+
+    assert [(sent[1], sent[3], sent[-1]) for sent in follower.read_all(5)] == [(11, 0, "1"), (11, 0, "2")]
+
+
+def test_a_candidate_counts_a_vote_of_an_earlier_term(caller, monkeypatch):
+    monkeypatch.setattr("random.randint", min)  # the library passes a float, which Python 3.12 refuses
+    candidate, voter = caller
+    candidate.do_candidate()
+    assert (voter.read(5), candidate.state) == ("vote 1", "c")
+
+    voter.write("yes")
+    candidate.do_candidate()
+
+    assert (voter.read(5), candidate.state) == ("vote 2", "l")

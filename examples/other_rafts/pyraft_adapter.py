@@ -1,8 +1,8 @@
 """pyraft 1.0.0 on its own threads and sockets: `pip install pyraft==1.0.0`.
 
 The library departs far from the paper. A winner adds 10 to its term, so terms are shown without that. A voter never
-takes over the candidate's term, so requests for votes are shown without one. tests/rafts/test_pyraft.py has the files
-of the suite whose results are understood.
+takes over the candidate's term, so requests for votes are shown without one. For the same reason,
+it fails the trial.
 """
 
 import socket
@@ -11,13 +11,28 @@ from types import SimpleNamespace
 from typing import Any
 
 from pyraft import raft as library
-from pyraft.protocol.resp import resp_decoding
+from pyraft.protocol import resp
 
 from checker import ObjectSystem, RaftAdapter
 
 BONUS = 10
-library.random = SimpleNamespace(randint=min)  # a candidate asks for votes at once
+library.random = SimpleNamespace(randint=max)  # the time for which a new candidate listens before it asks
 library.CONF_PING_TIMEOUT = 1  # seconds; each is a timer
+
+
+class Stream(resp.resp_io):
+    """An answer to a candidate gets the term of its request. Only the adapter reads that word."""
+
+    def read_all(self, *given: Any) -> Any:
+        messages = super().read_all(*given)
+        self.terms = [one.split()[1] for one in messages or () if str(one).startswith("vote")]
+        return messages
+
+    def write(self, message: Any) -> Any:
+        return super().write(f"{message} {self.terms.pop(0)}" if message in ("yes", "no") else message)
+
+
+library.resp = SimpleNamespace(resp_io=Stream, resp_decoding=resp.resp_decoding)
 
 
 class Server(library.RaftNode):
@@ -61,12 +76,12 @@ def server(s: Server) -> dict[str, Any]:
 
 
 def message(data: bytes) -> dict[str, Any] | None:
-    first = resp_decoding(data)[0]
+    first = resp.resp_decoding(data[max(0, data.rfind(b"+yes")) :])[0]  # one step may answer several requests
     match first.split() if isinstance(first, str) else first:
         case ["vote", _]:
             return {"type": "RequestVote"}
-        case ["yes" | "no" as answer]:
-            return {"type": "RequestVoteResponse", "grant": answer == "yes"}
+        case ["yes" | "no" as answer, term]:
+            return {"type": "RequestVoteResponse", "term": int(term), "grant": answer == "yes"}
         case ["append_entry" | "snapshot" as kind, term, *_]:
             return {"type": "InstallSnapshot" if kind == "snapshot" else "AppendEntries", "term": term - BONUS}
         case ["ack", _]:
@@ -75,8 +90,17 @@ def message(data: bytes) -> dict[str, Any] | None:
 
 
 def cluster(names: tuple[str, ...]) -> ObjectSystem:
-    events = {"command": lambda s, number: s.request_async("set", "x", str(number))}
+    events: dict[str, Any] = {"command": lambda s, number: s.request_async("set", "x", str(number))}
+    events["expire"] = lambda _: False  # a follower never sticks to its leader
     return ObjectSystem(names, lambda name, _: Server(name, names), events=events)
 
 
-raft = RaftAdapter(cluster, server=server, message=message, network="tcp", events={"restart": None})
+raft = RaftAdapter(
+    cluster,
+    server=server,
+    message=message,
+    network="tcp",
+    events={"restart": None},
+    habits=["no_single_server"],
+    trial=False,
+)
