@@ -411,13 +411,13 @@ class NeverCommits(Server):
         pass
 
 
+@pytest.mark.usefixtures("time_for_three_runs")
 def test_a_raft_that_confirms_no_command_does_not_pass(monkeypatch):
-    monkeypatch.setattr("checker.search.phases.search.LEAST_RUNS", 3)
     monkeypatch.setattr("checker.search.phases.search.COMPLETE_SHARE", 0)
     raft = adapted(NeverCommits, servers=3, trial=False)
     raft.validate()
 
-    report = check(raft, strategy=Unbounded(recovery=False), limits=Limits(time_s=1.5))
+    report = check(raft, strategy=Unbounded(recovery=False, workers=1), limits=Limits(time_s=600))
 
     assert (report.verdict, report.sampling.shortfall) == ("unknown", Shortfall.NO_SUCCESS)
     assert "no command was ever committed" in str(report)

@@ -112,11 +112,10 @@ def test_an_interrupted_search_does_not_pass():
     assert (report.verdict, report.limits_hit) == ("unknown", ("interrupted",))
 
 
-def test_the_time_ends_a_search_with_a_pass(monkeypatch):
-    monkeypatch.setattr("checker.search.phases.search.LEAST_RUNS", 1)  # a busy machine may take few in this time
-
+@pytest.mark.usefixtures("time_for_three_runs")
+def test_the_time_ends_a_search_with_a_pass():
     report = check(
-        Ledger(), properties=[no_more_than_paid], bounds=ONCE, strategy=Unbounded(), limits=Limits(time_s=0.5)
+        Ledger(), properties=[no_more_than_paid], bounds=ONCE, strategy=Unbounded(), limits=Limits(time_s=600)
     )
 
     assert (report.verdict, report.complete, report.limits_hit) == ("pass", False, ("max_time_s",))
