@@ -21,12 +21,13 @@ from itertools import cycle
 from random import Random
 from typing import Final, NamedTuple
 
+from checker.model.system import Deliver
 from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.view import CANDIDATE, LEADER, ServerView
+from checker.raft.view import APPEND, CANDIDATE, LEADER, ServerView
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.phase import MOST_MESSAGES
-from checker.search.phases.run import LOCAL, Move, SampledRun
+from checker.search.phases.run import ARRIVAL, LOCAL, Move, SampledRun
 
 DEMANDS: Final = 4
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
@@ -88,6 +89,7 @@ class Calm:
         self._unrest: tuple[int, int] | None = None  # the first moves of messages that have not ceased since
         self._served = -1  # the term in which a command was answered
         self._requests: dict[object, _Request] = {}
+        self._lowest_tried: dict[tuple[int, int], int] = {}  # the index of AppendEntries, by leader and follower
         self._last_move = len(run.moves) + MOST_MOVES
 
     def _find_gone(self) -> list[int]:
@@ -168,9 +170,26 @@ class Calm:
             turns = turns + (not keeps_turn) if self._is_idle else 0
             is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
             if turns > self._turns * count + 1 or is_busy:
-                raise _IsStuck(lack, rounds)
+                if not self._backs_up(rounds[0]):
+                    raise _IsStuck(lack, rounds)
+                rounds, turns = [len(run.moves)], 0
             if len(run.moves) > self._last_move:
                 raise Inconclusive
+
+    def _backs_up(self, first: int) -> bool:
+        """Check whether a leader has tried a lower index than ever in the later half of the moves from *first* on.
+
+        It may go back one entry with each heartbeat (Raft §5.3). No log changes until it has found the match.
+        """
+        moves, is_lower = self._run.moves, False
+        for place, move in enumerate(moves[first:], first):
+            if move.verb == ARRIVAL and type(move.subject.event) is Deliver:
+                message, link = self._guide.reader.message(move.subject.message), (move.subject.source, move.actor)
+                if message.type == APPEND and message.index is not None:
+                    lowest = self._lowest_tried.get(link, message.index)
+                    is_lower |= message.index < lowest and 2 * place > first + len(moves)
+                    self._lowest_tried[link] = min(lowest, message.index)
+        return is_lower
 
     def _lack(self, lacking: Callable[[int], Lack | None]) -> Lack | None:
         leader = self._leader()

@@ -399,6 +399,28 @@ def test_a_raft_on_blocking_calls_recovers_without_one_server(name):
     assert len(run.moves) < 200
 
 
+def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers():
+    variant = open_variant(adapted(servers=3))
+    run = new_run(variant, 0)
+
+    def lead(server, voter, commands):
+        while run.states[server].role != "leader":
+            run.happen(server, "timeout")
+            for target in voter, server:
+                for parcel in [one for one in run.flight if one.target == target]:
+                    run.deliver(parcel)
+        for _ in range(commands):
+            run.happen(server, "command")
+        run.lose_flight()
+
+    lead(0, 2, commands=60)
+    lead(1, 2, commands=60)
+    run.happen(1, "restart")
+    lead(1, 2, commands=1)
+
+    assert variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=2, seed=0)) is None
+
+
 def test_an_adapter_whose_trial_takes_all_the_time_is_unknown():
     raft = adapted()
     raft.validate = lambda: time.sleep(600)
