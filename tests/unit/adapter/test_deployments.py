@@ -12,8 +12,8 @@ from examples import small_raft
 from raftframe import Configuration, Options
 from raftframe.states.base_state import BaseState
 from tests.unit.adapter import deployed_rafts as rafts
-from tests.unit.adapter.test_portable_killers import IgnoresASnapshotThatOmitsIt, result_of  # noqa: F401  # a fixture
-from tests.unit.adapter.test_portable_suite import failures_of, run  # noqa: F401  # a fixture
+from tests.unit.adapter.test_portable_killers import IgnoresASnapshotThatOmitsIt
+from tests.unit.adapter.test_portable_suite import failures_of
 from tests.unit.adapter.unusual_rafts import LeadsAfterRestart
 from tests.unit.adapter.unusual_rafts import adapt as adapt_class
 
@@ -78,7 +78,7 @@ KILLED = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", KILLED)
-def test_a_file_fails_on_its_bug_and_passes_without_it(result_of, name):  # noqa: F811
+def test_a_file_fails_on_its_bug_and_passes_without_it(result_of, name):
     sound, faulty = (result_of(raft, name) for raft in KILLED[name]())
 
     assert (sound.verdict, faulty.verdict) == ("pass", "fail")
@@ -87,7 +87,7 @@ def test_a_file_fails_on_its_bug_and_passes_without_it(result_of, name):  # noqa
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["calls", "sessions", "leases"])
-def test_a_sound_raft_passes_the_whole_suite(run, name):  # noqa: F811
+def test_a_sound_raft_passes_the_whole_suite(run, name):
     assert failures_of(run(getattr(rafts, name))) == {}
 
 
@@ -201,7 +201,7 @@ def test_each_kind_of_expiry_reaches_only_its_role():
     assert raft.step("s1", leader, Local("expire_quorum")) is not None
 
 
-def test_a_raft_whose_servers_never_return_adds_outsiders_in_their_place(result_of):  # noqa: F811
+def test_a_raft_whose_servers_never_return_adds_outsiders_in_their_place(result_of):
     with_outsiders = adapt(MEMBERS)
     arguments = dict(zip(("server", "message", "reply"), with_outsiders._readers, strict=True))
     arguments |= {"features": ["membership"], "habits": ["no_return"]}

@@ -10,8 +10,6 @@ from checker.raft.adapter.trial import sends_snapshots, writes_in_background
 from examples.small_raft import Server, server
 from raftframe import Options
 from tests.unit.adapter import unusual_rafts
-from tests.unit.adapter.test_portable_killers import result_of  # noqa: F401  # a fixture
-from tests.unit.adapter.test_portable_suite import run  # noqa: F401  # a fixture
 
 
 def with_events(program, *events, unbounded=(), fields=server, **arguments):
@@ -59,7 +57,7 @@ class KeepsCompactedEntries(Server):
         return {**server(self), "log": self.log[self.base :], "snapshot": (self.base, self.term_at(self.base))}
 
 
-def test_a_file_about_sent_snapshots_is_skipped_if_the_leader_still_has_the_entries(result_of):  # noqa: F811
+def test_a_file_about_sent_snapshots_is_skipped_if_the_leader_still_has_the_entries(result_of):
     raft = with_events(KeepsCompactedEntries, "compact", fields=KeepsCompactedEntries.fields, features=["snapshots"])
 
     assert result_of(raft, "snapshots/lost_snapshot").reason.startswith("requires sent_snapshots")
@@ -78,7 +76,7 @@ class CompactsWithItsOwnTerm(KeepsCompactedEntries):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("program", "verdict"), [(KeepsCompactedEntries, "pass"), (CompactsWithItsOwnTerm, "fail")])
-def test_a_snapshot_with_the_term_of_its_server_fails(result_of, program, verdict):  # noqa: F811
+def test_a_snapshot_with_the_term_of_its_server_fails(result_of, program, verdict):
     raft = with_events(program, "compact", fields=program.fields, features=["snapshots"])
 
     assert result_of(raft, "snapshots/snapshot_has_the_term_of_its_entry").verdict == verdict
@@ -161,7 +159,7 @@ def with_reads(program):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("program", "verdict"), [(ReadsInItsLease, "pass"), (ReadsWithoutALease, "fail")])
-def test_the_lease_of_a_leader_that_never_steps_down_runs_out(result_of, program, verdict):  # noqa: F811
+def test_the_lease_of_a_leader_that_never_steps_down_runs_out(result_of, program, verdict):
     assert result_of(with_reads(program), "reads/deposed_leader_serves_no_read").verdict == verdict
 
 
@@ -190,7 +188,7 @@ hold AppendEntriesResponse to s1
     [(ReadsInItsLease, "", []), (PassesOnAnOpenCommand, OPEN_COMMAND, ["expect", "linearizable"])],
     ids=["committed", "open"],
 )
-def test_a_follower_may_pass_on_what_only_its_leader_has_committed(run, tmp_path, program, more, checks):  # noqa: F811
+def test_a_follower_may_pass_on_what_only_its_leader_has_committed(run, tmp_path, program, more, checks):
     (tmp_path / "read.scenario").write_text(PASSED_ON.format(more=more))
 
     (result,) = run(with_reads(program), [tmp_path / "read.scenario"]).values()
@@ -198,7 +196,7 @@ def test_a_follower_may_pass_on_what_only_its_leader_has_committed(run, tmp_path
     assert [failure.check for failure in result.failures] == checks
 
 
-def test_a_feature_that_goes_wrong_in_the_trial_fails_its_files_and_names_the_doubt(result_of):  # noqa: F811
+def test_a_feature_that_goes_wrong_in_the_trial_fails_its_files_and_names_the_doubt(result_of):
     raft = with_reads(AnswersNoRead)
 
     other, read = (result_of(raft, name) for name in ("elections/first_election", "reads/read_sees_the_last_command"))
@@ -213,7 +211,7 @@ class CommitsNoFirstEntryAlone(Server):
             super().advance_commit()
 
 
-def test_a_raft_that_stumbles_over_its_first_entry_fails_a_file_and_not_the_adapter(result_of):  # noqa: F811
+def test_a_raft_that_stumbles_over_its_first_entry_fails_a_file_and_not_the_adapter(result_of):
     result = result_of(unusual_rafts.adapt(CommitsNoFirstEntryAlone), "commit/majority_commits")
 
     assert [failure.check for failure in result.failures] == ["expect"]
@@ -232,7 +230,7 @@ class TakesOneCommandOnly(Server):
 
 
 @pytest.mark.parametrize(("program", "verdict"), [(TakesOneCommandAtATime, "skip"), (TakesOneCommandOnly, "fail")])
-def test_a_file_with_two_open_commands_is_skipped_if_the_leader_takes_one_at_a_time(result_of, program, verdict):  # noqa: F811
+def test_a_file_with_two_open_commands_is_skipped_if_the_leader_takes_one_at_a_time(result_of, program, verdict):
     result = result_of(with_events(program, trial=False), "clients/each_client_gets_its_own_answer")
 
     assert result.verdict == verdict
@@ -261,5 +259,5 @@ class ListensBeforeItAsks(Server):
 
 
 @pytest.mark.parametrize("file", ["first_election", "candidate_concedes", "split_vote"])
-def test_a_candidate_may_wait_before_it_asks_for_votes(result_of, file):  # noqa: F811
+def test_a_candidate_may_wait_before_it_asks_for_votes(result_of, file):
     assert result_of(with_events(ListensBeforeItAsks), f"elections/{file}").verdict == "pass"

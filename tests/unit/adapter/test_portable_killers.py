@@ -19,12 +19,6 @@ from raftframe.states.leader import LeaderState
 from raftframe.states.pre_candidate import PreCandidateState
 from scenarios.adapted.portable import FOLDER
 from tests.unit.adapter import timed_rafts, unusual_rafts
-from tests.unit.adapter.test_portable_suite import run  # noqa: F401  # a fixture
-
-
-@pytest.fixture
-def result_of(run):  # noqa: F811  # the fixture
-    return lambda adapter, name: run(adapter, [FOLDER / f"{name}.scenario"])[name]
 
 
 class ReadsAsAPreCandidate(PreCandidateState):

@@ -22,26 +22,11 @@ from scenarios.adapted.dialect import AdaptedRaft
 from scenarios.adapted.portable import FOLDER, TOPICS
 from scenarios.adapted.vocabulary import CONDITIONS, NAMED_RAFT, RULE_NAMES
 from scenarios.dialects import NAMED_SYSTEMS, imported
-from scenarios.runner import run_file
 from tests.unit.adapter import calling_rafts, unusual_rafts
+from tests.unit.adapter.conftest import FILES
 
 ROOT = Path(__file__).parents[3]
-FILES = [path for topic in TOPICS for path in sorted((FOLDER / topic).glob("*.scenario"))]
 SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting", "sent_snapshots"}
-under_test = None
-
-
-@pytest.fixture
-def run(monkeypatch):
-    """Return a function that runs files on an adapter, and returns the result of each by its name."""
-
-    def results(adapter, files=FILES):
-        monkeypatch.setattr(sys.modules[__name__], "under_test", adapter)
-        ran = {f"{path.parent.name}/{path.stem}": run_file(path, system=f"{__name__}:under_test") for path in files}
-        assert not [error for result in ran.values() for error in result.errors]
-        return {name: result.instances[0] for name, result in ran.items()}
-
-    return results
 
 
 def failures_of(results):
@@ -374,7 +359,7 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
 
     assert done.returncode == 0, done.stderr
     assert re.search(r"^clients +8 +0 +0$", done.stdout, re.M)
-    assert re.search(r"^reads +0 +0 +23  requires reads, which this system lacks \(23\)$", done.stdout, re.M)
+    assert re.search(r"^reads +0 +0 +24  requires reads, which this system lacks \(24\)$", done.stdout, re.M)
 
 
 @pytest.mark.slow

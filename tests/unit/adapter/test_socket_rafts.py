@@ -10,19 +10,14 @@ from checker.model.system import as_steps
 from scenarios.adapted.portable import FOLDER
 from tests.unit.adapter import socket_rafts
 from tests.unit.adapter.socket_rafts import connects_for_each_message, keeps_connections
-from tests.unit.adapter.test_portable_suite import failures_of, run  # noqa: F401  # a fixture
+from tests.unit.adapter.test_portable_suite import failures_of
 
 ONE_WAY = "elections/leader_yields_to_a_later_leader"
 
 
-@pytest.fixture
-def result_of(run):  # noqa: F811
-    return lambda raft, file, folder=FOLDER: run(raft, [folder / f"{file}.scenario"])[file]
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["sends_datagrams", "connects_for_each_message", "keeps_connections"])
-def test_a_right_raft_fails_no_file(run, name):  # noqa: F811
+def test_a_right_raft_fails_no_file(run, name):
     results = run(getattr(socket_rafts, name))
 
     assert failures_of(results) == {}
