@@ -59,8 +59,9 @@ def test_the_library_happens_again(folder: str) -> None:
 @pytest.mark.slow
 def test_every_instance_of_the_library_happens_again() -> None:
     """With all their seeds and cases."""
-    files = (load_if_fit(path) for path in sorted(LIBRARY.rglob("*.scenario")))
+    files = (load_if_fit(path, vocabulary_of=vocabulary_by_import) for path in sorted(LIBRARY.rglob("*.scenario")))
     ready = [one for file in files for one in file.instances if one.skip_reason is None]
+    ready = [one for one in ready if dialect_of(one).problem_in("sim") is None]  # a run skips the others
 
     assert len(ready) > 600
     assert not [each for instance in ready for each in _differences(instance)]

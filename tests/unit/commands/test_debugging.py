@@ -282,7 +282,7 @@ def test_coverage_measures_the_handlers_and_adds_no_warning(replay):
     measured = coverage.CoverageData()
     measured.read()
 
-    assert {17, 32} & set(measured.lines(str(module.resolve()))) == {17}  # in `add`, and not in `fail`
+    assert {17, 33} & set(measured.lines(str(module.resolve()))) == {17}  # in `add`, and not in `fail`
     assert "does not see the real disk" not in done.stdout
 
 

@@ -69,8 +69,14 @@ from checker import RaftAdapter
 from examples.small_raft import Server, cluster, server
 
 class Agreeable(Server):
+    given = ()
+
+    def on_request_vote(self, sender, **fields):
+        super().on_request_vote(sender, **fields)
+        self.given += ((self.term, self.vote),)
+
     def receive(self, sender, message):
-        if message["type"] == "request_vote" and message["term"] < self.term and self.vote == sender:
+        if message["type"] == "request_vote" and (message["term"], sender) in self.given and self.vote != sender:
             self.send(sender, {"type": "vote_reply", "term": message["term"], "grant": True})
         super().receive(sender, message)
 
