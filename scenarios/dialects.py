@@ -26,6 +26,12 @@ NAMED_SYSTEMS: Final[Mapping[str, tuple[str, str]]] = {
 """The bare names that `system:` takes: the vocabulary of such a file, and the system that runs it without `--system`.
 """
 
+SUBJECTS: Final[Mapping[str, str]] = {
+    "the built-in Raft": STANDARD_VOCABULARY,
+    "a RaftAdapter": NAMED_SYSTEMS["raft"][0],
+}
+"""The vocabulary of each dialect, by the words with which an error says what a verb needs."""
+
 
 def imported(reference: str) -> Any:  # Any: a vocabulary, or the class of a dialect
     """Return the object `module:NAME` of these tables."""

@@ -17,6 +17,7 @@ from scenarios.language.text import unquoted
 from scenarios.language.tree import ServersStatement, Statement
 from scenarios.language.verbs import Verb, by_name
 from scenarios.raft import tree as raft
+from scenarios.raft.hints import BANK_LINES, OTHER_LINES, READS, WRITES
 from scenarios.raft.reader import RaftLineReader
 from scenarios.raft.vocabulary import ANY_RAFT
 
@@ -295,6 +296,11 @@ ADAPTED_RAFT: Final = evolve(
     headers=(*ANY_RAFT.headers, "section", "source"),
     features={**FEATURES, **CONDITIONS},
     built=frozenset({*FEATURES, *CONDITIONS}),
+    other_lines={
+        "client c1 write to s1": WRITES,
+        "client c1 read to s1": READS,
+        **{line: verbs for line, verbs in OTHER_LINES.items() if line not in BANK_LINES},
+    },
     conditions={
         **ANY_RAFT.conditions,
         ("s1 has x y", "s1 has committed x", "s1 has applied x", "s1 lacks x"): "where the commands of clients are",

@@ -24,7 +24,7 @@ from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
 from scenarios.language.diagnostics import Via, suggest
 from scenarios.language.header import KEYS
-from scenarios.language.hints import suggest_line, suggest_verb
+from scenarios.language.hints import OPTION_REWRITES, Rewrite, suggest_line, suggest_verb
 from scenarios.language.layout import Block, CodeLine, SourceLine, variables
 from scenarios.language.reader import LineContext, LineReader, Parts
 from scenarios.language.terms import Node, children
@@ -119,14 +119,19 @@ class Assembler:
         known = self._vocabulary.option_verbs if scope.options else self._vocabulary.statement_verbs
 
         def is_valid(line: str) -> bool:
-            verb = self._vocabulary.verbs.get(line.partition(" ")[0])
+            word = line.partition(" ")[0]
+            trial = LineContext(self._vocabulary, Diagnostics()).reader(evolve(source, code=line))
+            if not (scope.options or self._vocabulary.is_open) and (event := self._event_in(trial, 0, word)):
+                return _event(trial, 0, *event) is not None
+            verb = self._vocabulary.verbs.get(word)
             if verb is None or verb.name not in known or verb.name == "call":
                 return False
-            trial = LineContext(self._vocabulary, Diagnostics()).reader(evolve(source, code=line))
             return trial.read(verb.rule, len(verb.name), verb.syntax) is not None and trial.clean
 
+        more: list[Rewrite] = [(rf"(?<= ){re.escape(name)}\b", f"${name}") for name in sorted(scope.variables)]
+        more += OPTION_REWRITES if scope.options else ()
         if not is_valid(text[start:]) and (
-            hint := suggest_line(text[start:], self._vocabulary, is_valid, text[:start])
+            hint := suggest_line(text[start:], self._vocabulary, is_valid, text[:start], more)
         ):
             self._found.relabel(source.span(), hint)
 

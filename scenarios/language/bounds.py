@@ -61,11 +61,14 @@ class Diagnostics:
         return self._errors
 
     def relabel(self, line: Span, label: str) -> None:
-        """Give the first error in *line* another hint."""
+        """Give the first error in *line* a hint about the whole line. It replaces all other advice about that line."""
         errors = (one for one in self._kept.values() if one.is_error)
         in_line = [one for one in errors if (one.span.path, one.span.line) == (line.path, line.line)]
+        for one in in_line:
+            del self._kept[one.message, one.span]
+        self._errors -= len(in_line)
         for first in sorted(in_line, key=lambda one: one.span.column)[:1]:
-            self._kept[first.message, first.span] = evolve(first, label=label)
+            self.add(evolve(first, label=label, notes=()))
 
     def count(self, line: CodeLine, chain: tuple[Via, ...] = ()) -> None:
         """Count the characters of *line* as read once more. Raise BoundReached if they are too many."""

@@ -219,7 +219,9 @@ def _read_options(header: HeaderText, context: _Context) -> dict[str, Any]:
     for item, start, end in _items(header):
         name, equals, value = (part.strip() for part in item.partition("="))
         if not equals or not value:
-            header.error(f"option `{item}` has no value", "write: name=value", start, end)
+            pattern, words = context.vocabulary.option_values.get(name, ("", ""))
+            hint = f"write: {name}=on" if re.fullmatch(pattern, "on") else f"add `=` and {words}"
+            header.error(f"option `{item}` has no value", hint if words else "write: name=value", start, end)
         elif name not in context.vocabulary.options:
             header.error(
                 f"unknown option `{name}`", suggest(name, context.vocabulary.options), start, start + len(name)

@@ -9,27 +9,32 @@ A hint names a whole line only if that line was read without an error.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Final
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Final, TypeAlias
 
+from scenarios.dialects import SUBJECTS, imported
 from scenarios.language.diagnostics import did_you_mean, suggest, suggestion_of
 from scenarios.language.text import STRING
 from scenarios.language.vocabulary import Vocabulary
+
+Rewrite: TypeAlias = tuple[str, str | Callable[[re.Match[str]], str]]
+"""A pattern and its replacement, as `re.sub` takes them."""
 
 ONE_ON_A_LINE: Final = "write each statement on a line of its own"
 WORDS: Final[Mapping[str, Mapping[str, str]]] = {
     "verb": {
         "advance": "sleep wait",
         "crash": "kill sigkill",
+        "cut": "block",
         "define": "def fn function macro",
         "deliver": "handle receive",
         "drop": "discard lose",
         "expect": "assert check ensure require verify",
         "for": "foreach",
-        "heal": "connect join reconnect",
+        "heal": "connect join reconnect unblock",
         "isolate": "disconnect",
         "let": "var",
-        "note": "comment",
+        "note": "comment echo log",
         "partition": "split",
         "pause": "freeze sigstop suspend",
         "repeat": "loop",
@@ -52,22 +57,41 @@ WORDS: Final[Mapping[str, Mapping[str, str]]] = {
 }
 """The words of each closed list, and those that other tools have for them."""
 
-REWRITES: Final = (
+REWRITES: Final[tuple[Rewrite, ...]] = (
     (r":$", ""),
     (r"^(?:(?:a?wait|sleep|run)[ _-]?(?:until|for)|a?wait|until) (?=\D)", "run until "),
     (r"^(?:wait|sleep|run) for (?=\d)", "advance "),
     (r"^(advance \d+)(?: ?(?:sec|second)s?)?$", r"\1s"),
     (r"^run (\d+)(?: steps?)?$", r"step \1"),
     (r"^run$", "settle"),
+    (r"^(?:fire|trigger) ", ""),
+    (r"^stop ", "crash "),
+    (r"^start ", "restart "),
+    (r"^release$", "release all"),
+    (r"^(\w+)\.(\w+)(?:\(\))?$", r"\2 \1"),
+    (r"^(\w+)\(([\w, ]+)\)$", r"\1 \2"),
+    (r"^partition (\w+)$", r"isolate \1"),
+    (r"^(heal|cut) (\w+) (\w+)$", r"\1 \2 | \3"),
     (r"^heal(?: [^|>]+)?$", "heal"),
     (r"^deliver(?: all| \*| messages| everything)*( (?:to|from) \S+)?$", r"deliver any\1 all"),
     (r"^(drop|hold|duplicate) (?:all|\*|messages)(?= |$)", r"\1 any"),
+    (r"^deliver (?:all|every) ([A-Z].*)", r"deliver \1 all"),
+    (r"^(drop|hold) (?:all|every) (?=[A-Z])", r"\1 "),
+    (r"^deliver next(?: messages?)?$", "deliver any"),
+    (r"^deliver next ", "deliver "),
+    (r"^((?:deliver|drop|hold|duplicate|delay|cut|partition|heal) .*?)=>", r"\1->"),
+    (r"^(delay .*?)(?<! by)(?: for)? (\d+\w+)$", r"\1 by \2"),
     (r"^(deliver|drop|hold|duplicate) (\w+) (?:to )?(\w+)$", r"\1 any \2 -> \3"),
     (r"^partition \[?([\w ]+?)\]?(?:,| from|(?<=\])) \[?([\w ]+)\]?$", r"partition \1 | \2"),
+    (r"^partition (?:[\[{(][\w, ]+[\]})],? ?){2,}$", lambda found: f"partition {_groups_in(found[0])}"),
+    (r"^partition (\w+) (?=[\w ]+$)", r"partition \1 | "),
     (r"^isolate (\w+) from ", r"cut \1 | "),
     (r"^((?:crash|restart|resume|pause|isolate) .*?),", r"\1"),
     (r"^(repeat \d+) times", r"\1"),
+    (r"(?<= in )(\d)\.\.(\d)$", lambda found: ", ".join(map(str, range(int(found[1]), int(found[2]) + 1)))),
     (r"^expect (?=.* within )", "eventually "),
+    (r"^eventually (within \d+\w+) (.*)", r"eventually \2 \1"),
+    (r"\b(within \d+) ?(?:sec|second)s?\b", r"\1s"),
     (r"\b(within \d+)$", r"\1 steps"),
     (r"^(\w+) = ", r"let \1 = "),
     (r"\b(?:len|size)\(([^()]+)\)", r"\1.length"),
@@ -76,8 +100,16 @@ REWRITES: Final = (
     (r"!(?!=) ?", "not "),
     (r"(\.\w+) is not ", r"\1 != "),
     (r"(\.\w+) is (?!not )", r"\1 == "),
+    (r"((?:^expect|^eventually|^always|^never|^when|until|and|or|not) \w+(?:\.\w+)+)(?=$| and | or )", r"\1 == true"),
+    (r"'([^'\"\\$]*)'", r'"\1"'),
 )
 """Ways to say something that people bring from elsewhere, as patterns, each with our way."""
+OPTION_REWRITES: Final[tuple[Rewrite, ...]] = (
+    (r"^(?:expect|invariant) ", "always "),
+    (r"^(?:bounds? |max[ _-])", "limit "),
+    (r"^(limit .*?) ?= ?", r"\1 "),
+)
+"""The same for the lines below `explore` and `reach`."""
 ADVICE: Final = (
     (r"^(parallel|concurrently|async)\b", "remove it: a `client` line without `=>` does not wait, so commands overlap"),
     (r"^(else|elif)\b", "write another block: when not C"),
@@ -93,6 +125,11 @@ def _our_word(word: str, *tables: Mapping[str, str]) -> str | None:
     """Return the key of the row that has *word* among its words."""
     rows = (row for table in tables for row in table.items())
     return next((ours for ours, others in rows if _plain(word) in others.lower().split()), None)
+
+
+def _groups_in(line: str) -> str:
+    """Return the groups that stand in brackets in *line*, as `partition` takes them."""
+    return " | ".join(" ".join(re.findall(r"\w+", group)) for group in re.findall(r"[\[{(]([\w, ]+)", line))
 
 
 def _plain(word: str) -> str:
@@ -118,25 +155,33 @@ def suggest_verb(word: str, vocabulary: Vocabulary) -> str:
         return ONE_ON_A_LINE
     if _plain(word) == "addnodes":
         return "write in the header: servers: 3"
+    if word == "wait":
+        return "`run until C` waits for a condition, and `advance 2s` for a time"
     is_known = _our_word(word, WORDS["verb"], vocabulary.synonyms.get("verb", {})) in verbs
-    if vocabulary.events and not is_known and not did_you_mean(word, vocabulary.events):
-        return f"{did_you_mean(word, verbs)} the events of this system are {', '.join(vocabulary.events)}".strip()
+    events = f"the events of this system are {', '.join(vocabulary.events)}" if vocabulary.events else ""
+    if subjects := [subject for subject, words in SUBJECTS.items() if word in imported(words).statement_verbs]:
+        return f"it needs {' or '.join(subjects)}; {events}".removesuffix("; ")
+    if events and not is_known and not did_you_mean(word, vocabulary.events):
+        return f"{did_you_mean(word, verbs)} {events}".strip()
     return suggest_word("verb", word, verbs, vocabulary)
 
 
-def suggest_line(line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bool], prefix: str = "") -> str | None:
+def suggest_line(
+    line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bool], prefix: str = "", more: Sequence[Rewrite] = ()
+) -> str | None:
     """Return what to write instead of the wrong statement *line*, or None if its own error says more.
 
-    *prefix* is the text before the statement, such as `try `.
+    *prefix* is the text before the statement, such as `try `. *more* has the rewrites that fit only at its place.
     """
     if len(line) > _LONGEST_REWRITTEN:
         return None
     for pattern, advice in (*vocabulary.advice, *ADVICE):
         if re.search(pattern, re.sub(STRING, '""', line)):
             return advice
-    seen, latest = {line}, [line]
+    seen, latest, rewrites = {line}, [line], (*more, *vocabulary.rewrites, *REWRITES)
     for _ in range(_MOST_REWRITES):
-        latest = [*dict.fromkeys(new for old in latest for new in _rewritten(old, vocabulary) if new not in seen)]
+        lines = (new for old in latest for new in _rewritten(old, vocabulary, rewrites))
+        latest = [*dict.fromkeys(new for new in lines if new not in seen)]
         seen.update(latest)
         if (right := next(filter(is_valid, latest), None)) is not None:
             return f"write: {prefix}{right}"
@@ -144,7 +189,7 @@ def suggest_line(line: str, vocabulary: Vocabulary, is_valid: Callable[[str], bo
     return f"write: {prefix}{other}" if other is not None and is_valid(other) else None
 
 
-def _rewritten(line: str, vocabulary: Vocabulary) -> Iterator[str]:
+def _rewritten(line: str, vocabulary: Vocabulary, rewrites: Iterable[Rewrite]) -> Iterator[str]:
     """Yield each line that one correction makes of *line*. Strings stay as they are."""
     first, _, rest = line.partition(" ")
     second, _, further = rest.strip().partition(" ")
@@ -155,7 +200,7 @@ def _rewritten(line: str, vocabulary: Vocabulary) -> Iterator[str]:
     if first in (vocabulary.message_types or ()):
         yield f"deliver {line}"
     strings = [range(found.start() + 1, found.end()) for found in re.finditer(STRING, line)]
-    for pattern, ours in (*vocabulary.rewrites, *REWRITES):
+    for pattern, ours in rewrites:
         found = next((one for one in re.finditer(pattern, line) if not any(one.start() in s for s in strings)), None)
         if found is not None:
-            yield line[: found.start()] + found.expand(ours) + line[found.end() :]
+            yield line[: found.start()] + (ours(found) if callable(ours) else found.expand(ours)) + line[found.end() :]

@@ -113,7 +113,7 @@ def _unexpected_token(error: UnexpectedToken, text: str, keywords: Mapping[str, 
     expected = sorted(set(error.accepts or error.expected or ()) - {"$END"})
     token: Token = error.token
     if token.type == "$END":
-        end = len(text.rstrip())
+        end = len(text.rstrip() or text)  # a line with only its verb is blank here
         return SyntaxProblem(f"the line ends too early: expected {_listed(expected, keywords)}", end + 1, end + 2, "")
     start = _start_of_word(text, token.start_pos or 0)
     word = str(token) if token.type == "STRING" else text[start:].split(maxsplit=1)[0]

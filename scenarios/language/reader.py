@@ -19,7 +19,7 @@ from attrs import evolve, frozen
 from lark import Token, Tree
 
 from scenarios.language.bounds import Diagnostics
-from scenarios.language.diagnostics import Diagnostic, Severity, Via, did_you_mean, suggest, suggestion_of
+from scenarios.language.diagnostics import Diagnostic, Severity, Suggestion, Via, did_you_mean, suggest, suggestion_of
 from scenarios.language.hints import suggest_word
 from scenarios.language.layout import CodeLine, SourceLine, expand, variables
 from scenarios.language.parsing import SyntaxProblem, parse_line, typed_sign
@@ -64,6 +64,8 @@ from scenarios.language.vocabulary import NETWORK_BUDGETS, SEARCH_LIMITS, STAGES
 
 Parts = dict[str, Any]  # Any: keyword arguments of whichever class the verb makes
 _LARGEST_NUMBER_DIGITS = 15
+_CONDITIONS = "`raftframe help conditions` lists the forms of a condition"
+_ANY_TYPE = "`any` matches all types"
 _PATH_PART = re.compile(rf'\. *(\w+)|\[((?:{STRING}|[^\]"])*)\]')
 
 _NODES: Mapping[str, type[Node]] = {
@@ -166,7 +168,8 @@ class LineReader:
 
     def _report_syntax(self, problem: SyntaxProblem, syntax: str) -> None:
         span = self.line.span(problem.start, problem.end)
-        self.error(problem.message, span, problem.hint, (f"write: {syntax}",))
+        forms = (_CONDITIONS,) if "C" in syntax.split() and not problem.hint else ()
+        self.error(problem.message, span, problem.hint, (f"write: {syntax}", *forms))
 
     def _misspelt_always(self, start: int) -> SyntaxProblem | None:
         """Return the problem that the first word from *start* on should be `always`, if it looks so.
@@ -196,11 +199,16 @@ class LineReader:
     def _at(self, token: Token) -> Span:
         return self.line.span(token.start_pos or 0, token.end_pos)
 
-    def _choose(self, kind: str, token: Token, choices: Collection[str] | None) -> str:
-        """Return the word without quotes, and report it unless it is one of *choices*. None allows any word."""
+    def _choose(self, kind: str, token: Token, choices: Collection[str] | None, other_way: str = "") -> str:
+        """Return the word without quotes, and report it unless it is one of *choices*. None allows any word.
+
+        If no choice is similar, the error names *other_way* too.
+        """
         word = unquoted(str(token))
         if choices is not None and word not in choices:
-            self.error(f"unknown {kind} `{word}`", self._at(token), suggest_word(kind, word, choices, self.vocabulary))
+            hint = suggest_word(kind, word, choices, self.vocabulary)
+            notes = (other_way,) if other_way and not isinstance(hint, Suggestion) else ()
+            self.error(f"unknown {kind} `{word}`", self._at(token), hint, notes)
         return word
 
     def _closed(self, choices: Collection[str] | None) -> Collection[str] | None:
@@ -257,7 +265,8 @@ class LineReader:
             elif part.start():
                 path.append(part[1])
             else:
-                name = self._choose("field", self._token(start, end), self._closed(self.vocabulary.fields))
+                other_way = f"for a field of the application, write: state.{part[1]}"
+                name = self._choose("field", self._token(start, end), self._closed(self.vocabulary.fields), other_way)
         if not name and self._closed(self.vocabulary.fields) is not None:
             self.error("a field must come before the brackets", self._at(parts[-1]), "write: .state[...]")
         return FieldRef(self._servers_only(parts[:-1]), name, tuple(path), span=span)
@@ -359,7 +368,7 @@ class LineReader:
                     self.error(f"the pattern has two restrictions of its {key}", span, "remove one")
                 named |= qualifier
         types = self._closed(self.vocabulary.message_types)
-        name = "any" if kind is None or kind == "any" else self._choose("message type", kind, types)
+        name = "any" if kind is None or kind == "any" else self._choose("message type", kind, types, _ANY_TYPE)
         tests = tuple(test for test in qualifiers if isinstance(test, MessageTest))
         words = [word for word in qualifiers if isinstance(word, Token)]
         for word in words:
@@ -419,7 +428,8 @@ class LineReader:
         )
 
     def _invariant(self, span: Span, name: Token) -> InvariantHolds:
-        return InvariantHolds(self._choose("invariant", name, self._closed(self.vocabulary.invariants)), span=span)
+        known = self._closed(self.vocabulary.invariants)
+        return InvariantHolds(self._choose("invariant", name, known, _CONDITIONS), span=span)
 
     # --- lines: events, messages, flow --------------------------------------------------------------------------------
 

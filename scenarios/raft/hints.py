@@ -6,10 +6,15 @@ from __future__ import annotations
 
 from typing import Final
 
-OTHER_LINES: Final = {
-    "client c1 credit 10 to s1": "append cas clientrequest command credit invoke propose request send submit write",
+WRITES: Final = "append cas clientrequest command credit invoke propose put request send submit write"
+READS: Final = "get query read"
+BANK_LINES: Final = {
+    "client c1 credit 10 to s1": WRITES,
     "client c1 debit 10 to s1": "debit",
-    "client c1 query to s1": "get query read",
+    "client c1 query to s1": READS,
+}
+OTHER_LINES: Final = {
+    **BANK_LINES,
     "crash s1": "nemesis",
     "deliver RequestVote s1 -> s2": "vote",
     "deliver any to s1 all": "delivermsgs",
@@ -40,7 +45,17 @@ OTHER_LINES: Final = {
 REWRITES: Final = (
     (r"^wait (?:for )?(op\w*)", r"await \1"),
     (r"^(c\d+) ", r"client \1 "),
+    (r"^client (?!c\d+\b)(?=\w+ \d|\w+$)", "client c1 "),
+    (r"^(\w+) = (client .*?)(?= =>|$)", r"\2 as \1"),
+    (r'=> (?=["\d])', "=> ok "),
     (r"^(elect \w+) as leader$", r"\1"),
+    (r"^(add|remove)(?: server| node)? (?=s\d)", r"reconfigure \1 "),
+    (r"^transfer leadership to ", "transfer leader -> "),
+    (r"^(transfer|snapshot) (\w+) (?:to )?(\w+)$", r"\1 \2 -> \3"),
+    (r" (?:the|a|any|exactly) (?=(?:one )?(?:leader|follower|candidate)\b)", " "),
+    (r" are (not )?(\w+?)s?\b", r" is \1\2"),
+    (r"(?<![\w.])leader != (s\d+)\b", r"\1 is not leader"),
+    (r"(?<= )(\w+) ==? (ok|failed|refused|pending)\b", r"\1 is \2"),
     (r"\b(?:a )?leader (?:exists|is elected|elected)\b|\bhas[ _]leader\b", "some leader"),
     (r"^(expect|eventually|run until) (?:a )?leader$", r"\1 some leader"),
     (r"\b(no|one|some)_leader\b", r"\1 leader"),
@@ -49,6 +64,8 @@ REWRITES: Final = (
     (r"\b(?:all )?logs (?:are )?(?:equal|agree|the same)\b", "logs match"),
     (r"^expect (op\w*)(?:\.(?:result|reply|answer|response|value))? ==? (?!ok\b)", r"await \1 => ok "),
 )
+COMMAND_REWRITES: Final = ((r"^(?:submit|propose|invoke|request) (?!s\d)(?=[A-Za-z])", "client c1 "),)
+"""For servers that take any text as a command."""
 ADVICE: Final = (
     (r"^(retry|resubmit)\b", "end the client's line with `as op1`; then `client c1 again op1` sends it again"),
     (
@@ -97,6 +114,7 @@ SYNONYMS: Final = {
     },
     "role": {"follower": "replica", "leader": "elected leading master primary"},
     "verb": {
+        "settle": "exchange",
         "snapshot": "backup",
         "stop": "shutdown terminate",
         "timeout": "campaign",

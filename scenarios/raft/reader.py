@@ -13,7 +13,7 @@ from typing import Any, ClassVar, Final, cast
 from lark import Token
 
 from scenarios.language.diagnostics import suggest
-from scenarios.language.hints import has_similar
+from scenarios.language.hints import has_similar, suggest_word
 from scenarios.language.parsing import SyntaxProblem
 from scenarios.language.reader import LineReader, Parts, is_word, operator_of
 from scenarios.language.terms import Condition, FieldRef, Items, Number, Selector, Span, Value, Word
@@ -124,13 +124,16 @@ class RaftLineReader(LineReader):
         return {"words": self._texts(words[repeats:]), "repeats": repeats}
 
     def _outcome(self, span: Span, word: Token, rest: Token | None) -> Outcome:
-        if word not in OUTCOMES and not has_similar("outcome", word, OUTCOMES, self.vocabulary):
-            self.error(f"unknown outcome `{word}`", self._at(word), f"for an answer, write: => ok {word}")
+        if word not in OUTCOMES:
+            hints = [f"for an answer, write: => ok {word}"]  # also beside a similar outcome: `reserved` is no typo
+            if has_similar("outcome", word, OUTCOMES, self.vocabulary):
+                hints.insert(0, suggest_word("outcome", word, OUTCOMES, self.vocabulary))
+            self.error(f"unknown outcome `{word}`", self._at(word), hints[0], tuple(hints[1:]))
             return Outcome("ok", span=span)
         if rest is not None and word == "redirected":
             return Outcome(str(word), (self._part("value", rest.start_pos or 0),), span=span)
         values = () if rest is None else self._texts(words_in(self.line.text, rest.start_pos or 0))
-        return Outcome(self._choose("outcome", word, OUTCOMES), values, span=span)
+        return Outcome(str(word), values, span=span)
 
     def _vary_item(self, span: Span, kind: str, words: Sequence[re.Match[str]]) -> VaryItem:
         if kind != "client" or self.vocabulary.is_open:

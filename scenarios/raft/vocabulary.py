@@ -10,7 +10,7 @@ from attrs import evolve
 from raftframe.marks import Mark
 from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
 from scenarios.raft import catalogue, checks, words
-from scenarios.raft.hints import ADVICE, OTHER_LINES, REWRITES, SYNONYMS
+from scenarios.raft.hints import ADVICE, COMMAND_REWRITES, OTHER_LINES, REWRITES, SYNONYMS
 from scenarios.raft.reader import RaftLineReader
 from scenarios.raft.verb_table import BUILT_IN_VERBS, RAFT_VERBS
 
@@ -53,6 +53,7 @@ BUILT_IN_RAFT: Final = evolve(
     facets=words.FACETS,
     headers=("covers", "app", "state_map", "options"),
     built=frozenset(words.FEATURES),
+    rewrites=(*REWRITES, *COMMAND_REWRITES),
     options=words.OPTIONS,
     option_needs={"reads=lease": "lease_reads"},
     option_values=words.OPTION_VALUES,

@@ -5,10 +5,12 @@ from __future__ import annotations
 import pytest
 
 from scenarios.language import tree
+from scenarios.language.diagnostics import Diagnostic
 from scenarios.language.header import KEYS
 from scenarios.language.hints import WORDS
+from scenarios.language.loader import load
 from scenarios.language.terms import Compare, FieldRef, Items, Number, Selector
-from scenarios.language.vocabulary import STAGES
+from scenarios.language.vocabulary import STAGES, Vocabulary
 from scenarios.raft import words as features
 from scenarios.raft.hints import OTHER_LINES, SYNONYMS
 from scenarios.raft.tree import Voters
@@ -103,6 +105,35 @@ FROM_MEMORY = {
     "s1 kill": "crash s1",
     "c1 credit 1": "client c1 credit 1",
     "kill node1": None,
+    "wait for new leader": None,  # `some leader` may be the old one
+    "partition {s1, s2} {s3}": "partition s1 s2 | s3",
+    "partition s1 s2 s3": "partition s1 | s2 s3",
+    "partition s1": "isolate s1",
+    "cut s1 s2": "cut s1 | s2",
+    "heal s1 s2": "heal s1 | s2",
+    "block s1 -> s2": "cut s1 -> s2",
+    "crash the leader": "crash leader",
+    "crash any follower": "crash follower",
+    "deliver AppendEntries s1 => s2": "deliver AppendEntries s1 -> s2",
+    "deliver all AppendEntries": "deliver AppendEntries all",
+    "deliver next": "deliver any",
+    "drop all AppendEntries to s2": "drop AppendEntries to s2",
+    "delay AppendEntries for 100ms": "delay AppendEntries by 100ms",
+    "release": "release all",
+    "exchange s1 s2": "settle s1 s2",
+    "submit debit 2": "client c1 debit 2",
+    "client debit 2": "client c1 debit 2",
+    "op2 = client c1 credit 1": "client c1 credit 1 as op2",
+    'client c1 credit 1 => "done"': 'client c1 credit 1 => ok "done"',
+    "expect op1 == ok": "expect op1 is ok",
+    "expect leader != s1": "expect s1 is not leader",
+    "expect s2 s3 are followers": "expect s2 s3 is follower",
+    "expect exactly one leader": "expect one leader",
+    "eventually quiet within 5 seconds": "eventually quiet within 5s",
+    "eventually within 2s quiet": "eventually quiet within 2s",
+    "remove s3": "reconfigure remove s3",
+    "transfer s1 to s2": "transfer s1 -> s2",
+    "transfer leadership to s2": "transfer leader -> s2",
 }
 BEGINNING = "elect s1\nclient c1 credit 10 as op1\n"
 
@@ -141,6 +172,81 @@ def test_advice_about_a_command_has_a_line_that_works(line: str) -> None:
 @pytest.mark.parametrize(("line", "hint"), [("parallel:", "commands overlap"), ("servers: 5", "up to the header")])
 def test_only_a_header_is_sent_to_the_header(line: str, hint: str) -> None:
     assert hint in loaded(BEGINNING + line).errors[0].label
+
+
+@pytest.mark.parametrize(
+    ("body", "right"),
+    [
+        ("let old = leader\ncrash old", "crash $old"),
+        ("for i in 1..3\n  step $i", "for i in 1, 2, 3"),
+        ("explore\n  limit depth=10", "limit depth 10"),
+        ("explore\n  bound crashes=1", "limit crashes 1"),
+        ("explore\n  expect one leader", "always one leader"),
+    ],
+)
+def test_a_hint_knows_the_variables_and_the_block_of_its_line(body: str, right: str) -> None:
+    assert suggested_lines(body) == [right]
+
+
+def errors_of_a_lock(line: str) -> tuple[Diagnostic, ...]:
+    words = Vocabulary(actors=("ann", "bob"), events=("pass_on",))
+    return load(text=f"scenario: a\nsystem: lock.py:workers\n\n{line}", vocabulary_of=lambda *_: words).errors
+
+
+@pytest.mark.parametrize(
+    ("line", "right"),
+    [
+        ("ann pass_on", "pass_on ann"),
+        ("ann.pass_on()", "pass_on ann"),
+        ("pass_on(ann)", "pass_on ann"),
+        ("trigger pass_on ann", "pass_on ann"),
+        ("stop ann", "crash ann"),
+        ("expect not ann.holds_lock", "expect not ann.holds_lock == true"),
+        ("expect ann.holds_lock and bob.peer == 'ann'", 'expect ann.holds_lock == true and bob.peer == "ann"'),
+    ],
+)
+def test_a_line_about_a_class_leads_to_one_that_works(line: str, right: str) -> None:
+    assert [found.label for found in errors_of_a_lock(line)] == [f"write: {right}"]
+    assert not errors_of_a_lock(right)
+
+
+@pytest.mark.parametrize(("line", "right"), [("propose s1 x", "write to s1"), ("get x", "read to s1")])
+def test_an_adapted_raft_is_offered_no_command_of_the_bank(line: str, right: str) -> None:
+    assert suggested_lines(line, "system: raft") == [f"client c1 {right}"]
+
+
+def test_a_verb_of_another_kind_of_system_is_not_taken_for_a_typo() -> None:
+    assert loaded("set s1.term = 5", "system: raft").errors[0].label.startswith("it needs the built-in Raft;")
+    assert loaded("resend any").errors[0].label == "it needs a RaftAdapter"
+    assert errors_of_a_lock("elect ann")[0].label == (
+        "it needs the built-in Raft or a RaftAdapter; the events of this system are pass_on"
+    )
+
+
+@pytest.mark.parametrize(
+    ("line", "way_out"),
+    [
+        ("client c1 reserve 2 => reserved", "for an answer, write: => ok reserved"),
+        ("expect s1.free == 3", "for a field of the application, write: state.free"),
+        ("never two leaders", "raftframe help conditions"),
+        ("eventually converged", "raftframe help conditions"),
+        ("wait until converged", "`run until C`"),
+        ("deliver 3", "`any` matches all types"),
+        ("tick", "|      ^\n"),
+    ],
+)
+def test_an_error_without_a_whole_line_names_a_way_out(line: str, way_out: str) -> None:
+    assert way_out in str(loaded(line).errors[0])
+
+
+def test_a_line_that_works_is_the_only_advice_about_its_line() -> None:
+    (error,) = loaded("deliver AppendEntries s1 => s2").errors
+
+    assert error.notes == loaded("heal all").errors[0].notes == ()
+
+
+def test_an_option_without_a_value_is_shown_with_one() -> None:
+    assert loaded("elect", "options: prevote").errors[0].label == "write: prevote=on"
 
 
 def test_lists_may_have_commas() -> None:
