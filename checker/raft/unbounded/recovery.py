@@ -170,9 +170,10 @@ class Calm:
             turns = turns + (not keeps_turn) if self._is_idle else 0
             is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
             if turns > self._turns * count + 1 or is_busy:
-                if not self._backs_up(rounds[0]):
+                if self._backs_up(rounds[0]):
+                    rounds, turns = [len(run.moves)], 0
+                elif not self._may_back_up_unseen(len(rounds) - 1):
                     raise _IsStuck(lack, rounds)
-                rounds, turns = [len(run.moves)], 0
             if len(run.moves) > self._last_move:
                 raise Inconclusive
 
@@ -190,6 +191,13 @@ class Calm:
                     is_lower |= message.index < lowest and 2 * place > first + len(moves)
                     self._lowest_tried[link] = min(lowest, message.index)
         return is_lower
+
+    def _may_back_up_unseen(self, idle_rounds: int) -> bool:
+        """Check whether no message shows an index, and the leader has had too few rounds to go back through its log."""
+        leader = self._leader()
+        if self._lowest_tried or leader is None:
+            return False
+        return idle_rounds <= self._view(leader).log.last_index + self._turns
 
     def _lack(self, lacking: Callable[[int], Lack | None]) -> Lack | None:
         leader = self._leader()

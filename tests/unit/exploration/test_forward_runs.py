@@ -198,8 +198,13 @@ class ForgetsToCount(Server):
             super().advance_commit()
 
 
-def test_a_log_must_commit_without_a_further_command():
-    raft = adapted(ForgetsToCount, trial=False)
+def without_index(message):
+    return {name: value for name, value in message.items() if name in ("type", "term", "grant")}
+
+
+@pytest.mark.parametrize("message", [None, without_index], ids=["index", "no index"])
+def test_a_log_must_commit_without_a_further_command(message):
+    raft = adapted(ForgetsToCount, trial=False, message=message)
     variant = open_variant(raft)
     run = new_run(variant, 0)
     run.happen(0, "timeout")
@@ -399,8 +404,9 @@ def test_a_raft_on_blocking_calls_recovers_without_one_server(name):
     assert len(run.moves) < 200
 
 
-def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers():
-    variant = open_variant(adapted(servers=3))
+@pytest.mark.parametrize("message", [None, without_index], ids=["index", "no index"])
+def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers(message):
+    variant = open_variant(adapted(servers=3, message=message))
     run = new_run(variant, 0)
 
     def lead(server, voter, commands):
