@@ -22,7 +22,7 @@ TEMPLATES: Final = Path(__file__).resolve().parents[1] / "templates"
 _SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
 _WORKFLOW: Final = ".github/workflows/raftframe.yml"
 _REPEATED_SETTING: Final = re.compile(r"(?m)^    (app|system|properties) = .*\n")  # a test needs it without the table
-_COPIES: Final = ".github/wheels"
+_COPIES: Final = ".github/raftframe"  # the usual .gitignore of Python would hide a folder `wheels`
 _LIBRARY: Final = "raftframe_sdk"
 _NO_PART_OF_A_LIBRARY: Final = re.compile(r"(lab|internal/tally|tests|examples|src/test)/.*|.*_test\.go")
 
