@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Sequence
+from typing import Final
 
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.diagnostics import did_you_mean, suggest
@@ -20,7 +22,9 @@ from scenarios.raft.tree import (
     ProgressIs,
     Reconfigure,
 )
-from scenarios.raft.words import COMMANDS, FIELD_WORDS, PROGRESS_STATES, ROLES
+from scenarios.raft.words import COMMANDS, FIELD_WORDS, OUTCOMES, PROGRESS_STATES, ROLES
+
+_ARROW_AND_OUTCOME: Final = re.compile(rf" -> ({'|'.join(OUTCOMES)})\b")
 
 
 def _operations(entries: Iterable[AssembledStatement]) -> set[str]:
@@ -28,9 +32,12 @@ def _operations(entries: Iterable[AssembledStatement]) -> set[str]:
 
 
 def check_operations(entries: Sequence[AssembledStatement], _header: Header) -> None:
-    """Report names of operations that no `client` statement defines."""
+    """Report names of operations that no `client` statement defines, and warn of outcomes that nothing checks."""
     known = _operations(entries)
     for entry in entries:
+        words = entry.statement.words if isinstance(entry.statement, Client) else ()
+        if _ARROW_AND_OUTCOME.search("".join(word.value for word in words if isinstance(word, Text))):
+            entry.reader.warn("`->` is part of this command", entry.statement.span, "to check the outcome, write `=>`")
         for node in entry.nodes:
             if isinstance(node, OutcomeIs | Await) and node.operation not in known:
                 hint = suggest(node.operation, known) if known else "name one: client c1 credit 10 as op1"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
+from contextlib import suppress
 from typing import TypeAlias
 
 from checker.model.step_runner import describe_error
@@ -80,12 +81,22 @@ def client(run: RaftRun, statement: raft.Client) -> None:
         operation = clients.repeat_operation(statement.client, text, statement.name, follows)
     else:
         operation = clients.begin(statement.client, parse(run, text), written_command(text), statement.name, follows)
+    if statement.outcome is None and statement.name is None and (problem := _problem_with(run, operation.operation)):
+        run.warn(f"the application refuses this command: {problem}", statement)  # no line can notice that
     if target is not None:
         run.cluster.ask(operation, target)
     else:
         operation.retry_at = run.cluster.clock.now
     if statement.outcome is not None:
         wait(run, statement, operation, statement.outcome)
+
+
+def _problem_with(run: RaftRun, operation: Hashable) -> str | None:
+    """Return why the application refuses *operation*, or None."""
+    application = run.cluster.setup.application
+    with suppress(Exception, SystemExit):  # the step of the leader reports it
+        return None if application is None else application.problem_with(operation)
+    return None
 
 
 def parse(run: RaftRun, text: str) -> Hashable:

@@ -118,6 +118,23 @@ def test_the_workflow_installs_from_a_public_url_or_from_a_copy(origin, url, mon
     assert (installed_by_the_workflow(), len(copies)) == ((f"raftframe @ {url}", 0) if url else (copies[0], 1))
 
 
+def test_a_command_that_the_application_refuses_unnoticed_gets_a_warning():
+    invoke("init")
+    lines = (f"client c1 {rest}\n" for rest in ("restok 1", "restok 1 => refused", "restok 1 as op1", "restock 1"))
+    Path("typo.scenario").write_text(f"scenario: a\n\nelect s1\n{''.join(lines)}")
+
+    code, output = invoke("run", "typo.scenario")
+
+    assert code == 0 and re.findall(r":(\d+):1: warning: the application refuses this command: ", output) == ["4"]
+
+
+def test_the_usual_gitignore_of_python_hides_no_file_of_the_project():
+    written = json.loads(invoke("init", "--json")[1])["written"]
+
+    folders = {folder.name for name in written for folder in Path(name).parents}
+    assert not folders & {"build", "dist", "downloads", "eggs", "lib", "parts", "sdist", "target", "var", "wheels"}
+
+
 @pytest.mark.slow
 def test_pip_installs_the_copy_and_it_runs_the_project(tmp_path_factory, monkeypatch):
     monkeypatch.setattr(init, "wheel", installation.wheel)
@@ -282,6 +299,17 @@ def test_help_explains_each_verb_of_each_dialect():
     assert "s1 has committed x" in invoke("help", "conditions")[1]
 
 
+def test_help_explains_the_events_of_an_adapter_and_the_commands():
+    assert invoke("help", "fail_call") == invoke("help", "event")
+    assert invoke("help", "check") == invoke("check", "--help")
+
+
+@pytest.mark.parametrize(("word", "hint"), [("kill", "did you mean `crash`"), ("xyz", "lists the verbs and the pages")])
+def test_help_names_a_way_out_of_an_unknown_word(word, hint):
+    with pytest.raises(UsageError, match=hint):
+        invoke("help", word)
+
+
 def test_help_lists_the_common_verbs_first_and_then_all_others():
     text = invoke("help", "verbs")[1]
 
@@ -296,7 +324,7 @@ def test_help_points_only_to_pages_that_it_can_print():
     texts = " ".join(invoke(name, "--help")[1] for name in raftframe.list_commands(context))
     words = set(re.findall(r"\(raftframe help (\w+)\)", " ".join(texts.split())))
 
-    assert "docs/" not in texts and {"ci", "recordings"} <= words
+    assert "docs/" not in texts and "examples/" not in texts and {"ci", "recordings"} <= words
     assert [word for word in words if invoke("help", word)[0] != 0] == []
     assert invoke("help", "tutorial")[1].startswith("# Tutorial")
 

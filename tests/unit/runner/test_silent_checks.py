@@ -122,6 +122,23 @@ def test_a_line_that_expects_a_property_which_cannot_fail_gets_a_warning():
     assert warnings_of(result).startswith("election_safety cannot fail without") and len(result.warnings) == 1
 
 
+@pytest.mark.parametrize(
+    ("header", "line", "label"),
+    [
+        ("app: shop.py:Shop", "client c1 reserve 2 -> ok reserved", "to check the outcome, write `=>`"),
+        ("system: raft", "client c1 write -> ok", "to check the outcome, write `=>`"),
+        ("system: raft", "client c1 get x => ok", "for a read, write only `read`"),
+        ("system: raft", "client c1 read x to s1", "for a read, write only `read`"),
+        ("system: raft", "client c1 read to s1", None),
+        ("app: shop.py:Shop", "client c1 move a -> b", None),
+    ],
+)
+def test_a_command_that_looks_like_a_check_or_a_read_gets_a_warning(header, line, label):
+    loaded = load(text=f"scenario: a\n{header}\n\n{line}\n")
+
+    assert [warning.label for warning in loaded.diagnostics] == [label] * bool(label)
+
+
 def test_a_never_that_only_a_search_checks_counts_as_checked(run):
     result = run("never a.sent == 2\nexplore\n  vary start")
 
