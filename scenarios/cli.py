@@ -35,7 +35,7 @@ COMMANDS: dict[str, str] = {
     "validate": "Check that the event log of a running cluster is a behaviour of Raft.",
     "lab": "Check a solution of the Raft lab of MIT's course 6.5840.",
     "lsp": "Serve an editor: diagnostics, completion and runs of scenario files.",
-    "help": "Explain the verbs of the scenario language.",
+    "help": "Explain a verb of scenarios, or print a page of the manual.",
     "completion": "Print the script that completes commands in a shell.",
     "doctor": "Check that raftframe is installed correctly.",
 }

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 from attrs import evolve
 
-from checker.errors import UsageError, did_you_mean
+from checker.errors import UsageError
+from scenarios.cli import COMMANDS
 from scenarios.commands.common import json_option, print_json
 from scenarios.commands.installation import manual_folder
 
@@ -43,8 +45,13 @@ def command(word: str | None, as_json: bool) -> None:
     vocabulary, adapted = _all_words()
     words = (*vocabulary.verbs, *topics_of(vocabulary))
     if word is not None and word not in words:
-        known = (*words, "verbs", *RAFT_TOPICS, *pages)
-        raise UsageError(f"there is no verb {word!r}; {did_you_mean(word, known, listed_in='`raftframe help verbs`')}")
+        if word in COMMANDS and not as_json:
+            other = import_module(f"scenarios.commands.{word}").command
+            click.echo(other.get_help(click.Context(other, click.get_current_context().parent, word)))
+            return
+        if word not in adapted.events:
+            raise UsageError(f"there is no verb {word!r}; {_hint(word, (*words, *RAFT_TOPICS, *pages), vocabulary)}")
+        word = "event"
     if as_json:
         verbs = [
             {
@@ -72,6 +79,12 @@ def command(word: str | None, as_json: bool) -> None:
             click.echo(f"\n{_OF_ADAPTERS}:\n{help_text(adapted, word)}", nl=False)
         if word is None:
             click.echo(f"The built-in Raft: help {', '.join(RAFT_TOPICS)}. The manual: help {', '.join(pages)}.")
+
+
+def _hint(word: str, known: tuple[str, ...], vocabulary: Vocabulary) -> str:
+    from scenarios.language.hints import suggest_word
+
+    return suggest_word("verb", word, (*known, "verbs"), vocabulary) or "`raftframe help` lists the verbs and the pages"
 
 
 def _all_words() -> tuple[Vocabulary, Vocabulary]:

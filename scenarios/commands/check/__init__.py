@@ -43,7 +43,7 @@ def command(form: OutputFormat, **values: Any) -> None:
     raftframe check --bound timeouts=2 --bound commands=1
     raftframe check --bound timeouts=3 --mutant counts_stale_votes --write found.scenario
     raftframe check --bound timeouts=2 --bound commands=2 --app counter.py:Counter
-    raftframe check --bound timeouts=2 --system examples/raft_core.py:raft_core
+    raftframe check --bound timeouts=2 --system adapter.py:raft
     """
     options = CheckOptions(**values).in_project().validated()
     if options.coverage and options.reduce is None:
