@@ -28,6 +28,7 @@ nav:
       - Classes and asyncio: docs/your_code.md
       - Threads: docs/threads.md
       - Go: docs/go.md
+      - Rust: docs/rust.md
       - Java: docs/java.md
       - CI: docs/ci.md
       - Editors: docs/editors.md
@@ -41,7 +42,6 @@ nav:
       - Real servers: docs/servers.md
   - Reference:
       - Python: docs/api.md
-      - Rust: docs/rust.md
       - The pipe: docs/pipes.md
       - JSON: docs/json.md
       - Glossary: docs/glossary.md

@@ -21,6 +21,7 @@ from .repository import ROOT, files
 PAGES: Final = ROOT / "build" / "pages"
 _FENCED_OR_LINK: Final = re.compile(r"^( *```).*?^\1 *$|`[^`\n]*`|\]\(([^)\s]+)\)", re.MULTILINE | re.DOTALL)
 _OPTION: Final = re.compile(r"^( *```\w+) (?:file|from)=(\S+)$", re.MULTILINE)
+_ROW: Final = re.compile(r"^\|.*", re.MULTILINE)
 _UNSEARCHED: Final = "---\nsearch:\n  exclude: true\n---\n"
 
 
@@ -34,6 +35,11 @@ def with_links(text: str, change: Callable[[str], str]) -> str:
     return _FENCED_OR_LINK.sub(
         lambda found: found[0] if found[2] is None or "://" in found[2] else f"]({change(found[2])})", text
     )
+
+
+def with_plain_bars(text: str) -> str:
+    """Return *text* without the backslash before a `|` in the code of a table. Only GitHub hides it."""
+    return _ROW.sub(lambda row: re.sub(r"`[^`]*`", lambda code: code[0].replace("\\|", "|"), row[0]), text)
 
 
 def broken_links(document: Path) -> list[str]:
@@ -84,7 +90,7 @@ def build() -> int:
     shutil.rmtree(PAGES, ignore_errors=True)
     for document in documents():
         text = with_links(document.read_text(encoding="utf-8"), partial(_link_on_site, document.parent))
-        _write(document, _OPTION.sub(r'\1 title="\2"', text))
+        _write(document, _OPTION.sub(r'\1 title="\2"', with_plain_bars(text)))
     shutil.copytree(ROOT / "docs" / "pictures", PAGES / "docs" / "pictures", ignore=shutil.ignore_patterns("*.txt"))
     return subprocess.run(
         [sys.executable, "-m", "zensical", "build", "--strict", "--clean"], cwd=ROOT, check=False

@@ -3,7 +3,7 @@
 import re
 
 from .repository import ROOT, shown
-from .site import broken_links, documents
+from .site import broken_links, documents, with_plain_bars
 
 
 def test_each_link_leads_to_a_file_and_a_heading():
@@ -22,3 +22,7 @@ def test_the_readme_and_the_menu_of_the_site_name_each_page():
 
     for index in ("README.md", "mkdocs.yml"):
         assert set(re.findall(r"docs/\w+\.md", (ROOT / index).read_text(encoding="utf-8"))) == pages, index
+
+
+def test_the_site_shows_a_bar_in_the_code_of_a_table_without_its_backslash():
+    assert with_plain_bars("| `A \\| B` | a \\| b |\n`\\|`\n") == "| `A | B` | a \\| b |\n`\\|`\n"
