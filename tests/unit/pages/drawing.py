@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from raftframe.states.state_map import TRANSITIONS
+from scenarios.adapted.vocabulary import ADAPTED_RAFT
 from scenarios.language.header import KEYS
 from scenarios.language.help_text import topics_of
 from scenarios.language.loaded import LoadedFile
@@ -37,7 +38,7 @@ def _verb_row(verb: Verb) -> tuple[str, ...]:
     possible = BUILT_IN_RAFT.verbs["explore"].modes if verb.place == "option" else verb.modes
     notes = [] if len(possible) == len(MODES) else list(possible)
     if verb.name not in by_name(GROUPS):
-        notes.insert(0, "Raft" if verb.name in RAFT_VERBS else "built-in")
+        notes.insert(0, "Raft" if verb.name in RAFT_VERBS and verb.name in ADAPTED_RAFT.verbs else "built-in")
     return f"`{verb.syntax}`", verb.help + (f" (*{', '.join(notes)}*)" if notes else "")
 
 
