@@ -9,6 +9,7 @@ import pytest
 
 from benchmarks import stateright, tlc
 from benchmarks.planted_bugs import from_the_beginning
+from benchmarks.public_rafts import BugTimes, summary, time_to_a_bug
 from benchmarks.running import ProcessResult, run
 from benchmarks.spaces import Counts, Measurement, TlaSpace, ToolUnavailable, known_counts
 from benchmarks.versus import verdict_on
@@ -101,3 +102,19 @@ def test_a_run_is_measured_from_outside(tmp_path: Path) -> None:
     assert (ended.exit_code, ended.output.strip()) == (4, "done")
     assert ended.seconds > 0
     assert ended.peak_bytes > 64 << 20
+
+
+def test_a_seed_that_finds_nothing_counts_as_the_slowest():
+    early, late, never = BugTimes(1.0, 9.0), BugTimes(2.0, 3.0), BugTimes()
+
+    assert summary([early, never, late], 30) == "2.0 s, 9.0 s (2 of 3)"
+    assert summary([early, never, never], 30) == "over 30 s (1 of 3)"
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="the time of other processes comes from /proc")
+@pytest.mark.parametrize("method", ["search", "plain"])
+def test_the_time_to_a_bug_ends_before_the_run_is_minimised(method):
+    times = time_to_a_bug("examples/small_raft.py:careless", method, seed=0, seconds=120)
+
+    assert 0 < times.found_s < times.reported_s < float("inf")

@@ -92,7 +92,7 @@ class Shrinker:
     """Minimises *suspect* until *stop* returns True. Plainer *variants* are preferred, if they fail too."""
 
     def __init__(self, suspect: Suspect, variants: Variants, stop: Callable[[], bool]) -> None:
-        self._suspect, self._variants, self._stop = suspect, variants, stop
+        self.suspect, self._variants, self._stop = suspect, variants, stop
         self._variant, self._best = suspect.variant, suspect.moves
         self._counts = MoveCounts()
         self._ending, self._is_hasty = suspect.ending, False
@@ -100,7 +100,7 @@ class Shrinker:
 
     def is_false_alarm(self) -> bool:
         """Check whether only the fast twin of the property objects to the run."""
-        if self._suspect.mode is not Mode.FAST or self._variant.make_watch is None or self._suspect.stuck:
+        if self.suspect.mode is not Mode.FAST or self._variant.make_watch is None or self.suspect.stuck:
             return False
         return self._replay(self._best, Mode.FAST)[1] is not None and self._replay(self._best, Mode.LIVE)[1] is None
 
@@ -110,7 +110,7 @@ class Shrinker:
 
     def finding(self) -> Finding:
         """Return the smallest run that is found. If `System.step` does not repeat it, return the run as it was."""
-        suspect = self._suspect
+        suspect = self.suspect
         for is_hasty in (True, False) if suspect.stuck else (False,):
             self._variant, self._best, self._is_hasty = suspect.variant, suspect.moves, is_hasty
             self._ending = suspect.ending
@@ -127,13 +127,13 @@ class Shrinker:
 
     def _is_misread(self) -> bool:
         """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
-        variant, name = self._variant, self._suspect.name
+        variant, name = self._variant, self.suspect.name
         own = {one.name for one in variant.guide.own_properties()}
         is_foreign = any(one.name == name and name not in own for one in every_property(variant.question.properties))
         return variant.is_live and is_foreign and self.repeats()
 
     def _finding(self, failure: _Failure) -> Finding:
-        suspect, run, stuck = self._suspect, failure.run, failure.stuck
+        suspect, run, stuck = self.suspect, failure.run, failure.stuck
         if stuck is not None:
             del run.moves[stuck.loop[1] :]
             stuck = evolve(stuck, loop=(len(run.actions(stuck.loop[0])), len(run.actions())))
@@ -150,7 +150,7 @@ class Shrinker:
     # Attempts
 
     def _is_over(self) -> bool:
-        return self._counts.moves > MOST_MOVES * (WARNING_SHARE if self._suspect.is_warning else 1) or self._stop()
+        return self._counts.moves > MOST_MOVES * (WARNING_SHARE if self.suspect.is_warning else 1) or self._stop()
 
     def _minimise(self) -> None:
         if self.repeats():
@@ -164,7 +164,7 @@ class Shrinker:
 
     def _shorten_recovery(self) -> None:
         """Make the moves between the faults and the loop a part of the run, so that needless ones can go too."""
-        failure = self._replay(self._best, self._suspect.mode)[1] if self._suspect.stuck else None
+        failure = self._replay(self._best, self.suspect.mode)[1] if self.suspect.stuck else None
         if failure is None or failure.stuck is None or self._is_over():
             return
         before, ending = self._best, self._ending
@@ -201,7 +201,7 @@ class Shrinker:
     def _idle_moves(self) -> list[int]:
         """Return the numbers of the moves that seem to change nothing, neither themselves nor by their messages."""
         changes: list[bool] = []
-        run = self._replay(self._best, self._suspect.mode, changes)[0]
+        run = self._replay(self._best, self.suspect.mode, changes)[0]
         steps, needed = [move for move in run.moves if move.verb not in (LOSS, CUT)], set()
         for move, has_changed in reversed([*zip(steps, [*changes, True], strict=False)]):
             if has_changed or move.number in needed:
@@ -230,7 +230,7 @@ class Shrinker:
 
     def _attempt(self, moves: Sequence[Move], *, may_grow: bool = False) -> tuple[Move, ...] | None:
         """Return the moves that took effect, if the run of *moves* fails. Keep the shortest such run."""
-        mode = self._suspect.mode
+        mode = self.suspect.mode
         failure = self._replay(moves, mode)[1]
         if failure is not None and mode is Mode.FAST and self._variant.make_watch and not failure.stuck:
             failure = self._replay(moves, Mode.LIVE)[1]
@@ -250,7 +250,7 @@ class Shrinker:
 
         If *changes* is given, the run is not judged. The list is told of each step whether it has a visible effect.
         """
-        suspect, variant = self._suspect, self._variant
+        suspect, variant = self.suspect, self._variant
         question = variant.question
         others = {NO_HANDLER_ERROR, *(one.name for one in every_property(question.properties))}
         muted = (others | {one.name for one in question.predicates.watched}) - {suspect.name}
@@ -275,7 +275,7 @@ class Shrinker:
             return run, None
 
     def _recovery(self, run: SampledRun) -> _Failure | None:
-        length, wanted = len(run.moves), self._suspect.stuck
+        length, wanted = len(run.moves), self.suspect.stuck
         stuck = self._variant.guide.recovery_problem(run, self._ending, is_hasty=self._is_hasty)
         if stuck is None or wanted is None or (stuck.demand, stuck.is_excused) != (wanted.demand, wanted.is_excused):
             return None
