@@ -69,6 +69,7 @@ from checker.model.system import (
     SupportsReference,
     System,
 )
+from checker.model.tracebacks import explanation_of
 
 Channel: TypeAlias = tuple[ActorId, ActorId]
 
@@ -411,7 +412,8 @@ def initial_state(system: System, actor: ActorId) -> State:
     try:
         state = system.initial(actor)
     except (Exception, SystemExit) as error:
-        raise UsageError(f"the system's initial({actor!r}) raised {describe_error(error)}") from error
+        raised = describe_error(error) + explanation_of(error)
+        raise UsageError(f"the system's initial({actor!r}) raised {raised}") from error
     try:
         hash(state)
     except (Exception, SystemExit) as error:

@@ -51,21 +51,41 @@ def explain(error: BaseException) -> tuple[str, ...]:
     """
     if error.args and isinstance(error.args[0], Detailed):
         return error.args[0].details
+    is_single = len(_frames_of(error)) <= 1 and len(_chain_of(error)) == 1 and not isinstance(error, BaseExceptionGroup)
+    return tuple(_remarks_on(error) if is_single else _story_of(error, "traceback, with the most recent call last:"))
+
+
+def explanation_of(error: BaseException) -> str:
+    """Return `explain(error)` as indented lines, to be added to the line of a message."""
+    return "".join(f"\n  {line}" for line in explain(error))
+
+
+def _story_of(error: BaseException, heading: str, depth: int = 0) -> Iterator[str]:
+    """Yield the lines of the causes of *error* and its own. A group, as of a `TaskGroup`, has those of its members."""
+    for place, one in enumerate(_chain_of(error)):
+        yield "which led to:" if place else heading
+        yield from _lines_of(_frames_of(one))
+        with suppress(Exception):  # the text of a foreign exception
+            yield from (f"  {text}" for text in traceback.format_exception_only(one)[0].splitlines()[:1])
+        yield from _remarks_on(one)
+        if isinstance(one, BaseExceptionGroup) and depth < MOST_CAUSES:  # a member may have its group as a cause
+            for member in one.exceptions[:MOST_CAUSES]:
+                yield from _story_of(member, "which contains:", depth + 1)
+
+
+def _remarks_on(error: BaseException) -> Iterator[str]:
+    if type(error).__module__.startswith("checker."):  # a deadlock has the stacks of its threads
+        yield from getattr(error, "details", ())
+    if type(error) is AssertionError and (frames := _frames_of(error)):
+        yield from _values_in_assert(frames)
+
+
+def _chain_of(error: BaseException) -> list[BaseException]:
+    """Return the causes of *error* in the user's code, the earliest first, and then *error*."""
     chain = [error]
     while len(chain) <= MOST_CAUSES and (cause := _cause_of(chain[0])) is not None and _frames_of(cause):
         chain.insert(0, cause)
-    frames, lines = _frames_of(error), list[str]()
-    if len(frames) > 1 or len(chain) > 1:
-        for one in chain:
-            lines += ["traceback, with the most recent call last:" if one is chain[0] else "which led to:"]
-            lines += _lines_of(_frames_of(one))
-            with suppress(Exception):  # the text of a foreign exception
-                lines += [f"  {text}" for text in traceback.format_exception_only(one)[0].splitlines()[:1]]
-    if type(error).__module__.startswith("checker."):  # a deadlock has the stacks of its threads
-        lines += getattr(error, "details", ())
-    if type(error) is AssertionError and frames:
-        lines += _values_in_assert(frames)
-    return tuple(lines)
+    return chain
 
 
 def _cause_of(error: BaseException) -> BaseException | None:
@@ -95,13 +115,17 @@ def _values_in_assert(frames: list[tuple[FrameType, int]]) -> Iterator[str]:
     """Yield a line such as `where node.term = 3 (s1)` for each value that the failed `assert` reads."""
     frame, line = frames[-1]
     space, states = {**frame.f_globals, **frame.f_locals}, _states_in(frames[0][0])
-    for source, code, variable in _parts_of_assert("".join(linecache.getlines(frame.f_code.co_filename)), line):
+    whole, parts = _parts_of_assert("".join(linecache.getlines(frame.f_code.co_filename)), line)
+    for source, code, variable in parts:
         with suppress(Exception):  # the `assert` has not evaluated this part either
             value = eval(code, space)
             if not isinstance(value, ModuleType) and not callable(value):
                 owners = [str(name) for name, state in states.items() if state is space.get(variable, space)]
                 owner = f" ({' or '.join(owners)})" if owners else ""
                 yield f"where {source} = {shorten(describe(value).text, _VALUE_WIDTH)}{owner}"
+    with suppress(Exception):
+        if whole is not None and eval(whole, space):  # a `finally` or another task has run since
+            yield "(later code has changed these values: the assert would hold now)"
 
 
 def _states_in(frame: FrameType) -> Mapping[Any, Any]:
@@ -112,15 +136,19 @@ def _states_in(frame: FrameType) -> Mapping[Any, Any]:
 
 
 @lru_cache(maxsize=64)  # a search can meet the same `assert` in thousands of states
-def _parts_of_assert(module: str, line: int) -> tuple[tuple[str, CodeType, str], ...]:
-    """Return the source, the code and the first variable of each value in the `assert` at a *line* of a *module*."""
+def _parts_of_assert(module: str, line: int) -> tuple[CodeType | None, tuple[tuple[str, CodeType, str], ...]]:
+    """Return the test of the `assert` at a *line* of a *module*, and the source, code and first variable of each value.
+
+    The test is None if it may have an effect.
+    """
     try:
         statements = [one for one in ast.walk(ast.parse(module)) if isinstance(one, ast.Assert)]
     except (SyntaxError, ValueError):  # the file has changed
-        return ()
+        return None, ()
     tests = [one.test for one in statements if one.lineno <= line <= (one.end_lineno or one.lineno)]
     parts = {ast.unparse(part): part for test in tests[:1] for part in _readable_parts(test)}
-    return tuple(
+    is_pure = bool(parts) and all(map(_has_no_effect, ast.walk(tests[0])))
+    return compile(ast.Expression(tests[0]), "<assert>", "eval") if is_pure else None, tuple(
         (source, compile(source, "<assert>", "eval"), _first_variable(part))
         for source, part in list(parts.items())[:MOST_VALUES]
     )

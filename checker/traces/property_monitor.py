@@ -17,7 +17,7 @@ from checker.model.properties import (
     PropertyMistake,
     StepRule,
     as_reason,
-    failed_assertion,
+    raised_by_property,
 )
 from checker.model.step_runner import StepViolation, advance_monitor, describe_error
 from checker.model.system import ActorId, Event, State, Step
@@ -119,5 +119,5 @@ def _guarded(check: object) -> str | None:
     try:
         answer = check()
     except (Exception, SystemExit) as error:
-        return failed_assertion(error) or PropertyMistake(f"the property raised {describe_error(error)}")
+        return raised_by_property(error, describe_error(error))
     return as_reason(answer)

@@ -23,6 +23,7 @@ from checker.model.description import show
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Local, Message
+from checker.model.tracebacks import explanation_of
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
@@ -155,7 +156,7 @@ class _Trial:
             if self.has_elected:
                 raise _RaftRaised from error
             what = event.kind if isinstance(event, Local) else self.stepper.reader.describe(event.message)
-            raise self.wrong(f"{name} raised {describe_error(error)} on {what}") from error
+            raise self.wrong(f"{name} raised {describe_error(error)} on {what}{explanation_of(error)}") from error
         for step in steps[:1]:
             self.servers[name] = server_of(step.state)
             self.has_elected |= self.view(name).role == LEADER

@@ -43,3 +43,34 @@ def test_a_cause_comes_first_and_frames_of_python_are_left_out(tmp_path):
 
 def test_an_endless_recursion_is_cut(tmp_path):
     assert len(explained(tmp_path, "def again():\n    again()\nagain()")) == MOST_FRAMES + 3
+
+
+def test_a_group_shows_the_traceback_and_the_values_of_each_member(tmp_path):
+    source = """import asyncio
+async def count(seats):
+    assert seats > 0
+async def main():
+    async with asyncio.TaskGroup() as group:
+        group.create_task(count(0))
+        group.create_task(count(-1))
+asyncio.run(main())
+"""
+
+    lines = explained(tmp_path, source)
+
+    assert lines[lines.index("which contains:") :] == (
+        *("which contains:", "  own.py:3 in count: assert seats > 0", "  AssertionError", "where seats = 0"),
+        *("which contains:", "  own.py:3 in count: assert seats > 0", "  AssertionError", "where seats = -1"),
+    )
+
+
+def test_an_assert_that_is_a_cause_shows_its_values(tmp_path):
+    lines = explained(tmp_path, "seats = 0\ntry:\n    assert seats\nexcept AssertionError:\n    raise ValueError")
+
+    assert lines[2:5] == ("  AssertionError", "where seats = 0", "which led to:")
+
+
+def test_values_that_would_pass_the_assert_are_called_changed(tmp_path):
+    lines = explained(tmp_path, "seats = 0\ntry:\n    assert seats > 0\nfinally:\n    seats = 1")
+
+    assert lines == ("where seats = 1", "(later code has changed these values: the assert would hold now)")
