@@ -112,7 +112,21 @@ def pytest_configure(config: pytest.Config) -> None:
             if report.failed and call.excinfo is not None and _is_ours("checker.traces.trace"):
                 _describe_failure(report, call.excinfo.value, config)
 
+    class DebuggedTests:
+        @pytest.hookimpl(hookwrapper=True)
+        def pytest_runtest_call(self) -> Generator[None, Any, None]:
+            if not _is_ours("checker.model.debugging"):
+                yield
+                return
+            from checker.model.debugging import DEBUGGING
+
+            before, DEBUGGING.pytest_config = DEBUGGING.pytest_config, config
+            yield
+            DEBUGGING.pytest_config = before
+
     config.pluginmanager.register(FailedTests(), "raftframe_failed_tests")
+    if config.getoption("usepdb", False) or config.getoption("capture", None) == "no":
+        config.pluginmanager.register(DebuggedTests(), "raftframe_debugged_tests")
 
 
 def _paths_in_suite(config: pytest.Config) -> list[str]:

@@ -9,10 +9,12 @@ from typing import TYPE_CHECKING, Final
 
 from checker.errors import UsageError
 from checker.liveness.endless_run import EndlessRun
+from checker.model.debugging import DEBUGGING
 from checker.model.properties import AnyProperty
 from checker.model.state_space import GlobalState
 from checker.model.system import Bounds, System
 from checker.model.temporal import Strength, TemporalProperty, split_properties
+from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.replay import replay_schedule
 from checker.traces.schedule import Schedule
 from checker.views.text import PRINTED_WIDTH, render_text
@@ -58,10 +60,16 @@ def check_schedule(
         _check_endless_run(one, parsed, network, bounds, fairness)
     if temporal and not properties:
         return
-    run = replay_schedule(system, parsed, properties=properties, network=network)
-    if run.violation is not None:
-        trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
-        raise AssertionError(render_text(trace, width=PRINTED_WIDTH))
+    with DEBUGGING.session_of_pytest() as stops:
+        run = replay_schedule(system, parsed, properties=properties, network=network)
+        if run.violation is not None:
+            trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
+            print_output_of(trace)
+            if stops:
+                stop_before_blamed_step(trace)
+            raise AssertionError(render_text(trace, width=PRINTED_WIDTH))
+        if DEBUGGING.is_on:
+            print_output_of(run.trace(""))
     done = len(run.transitions)
     if done == len(parsed.lines):
         return

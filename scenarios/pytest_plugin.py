@@ -76,8 +76,9 @@ class ScenarioItem(pytest.Item):
 
     def runtest(self) -> None:
         """Run the instance, and raise the exception that stands for its verdict in pytest."""
-        debugs, shows = self.config.getoption("usepdb", False), self.config.getoption("capture", None) == "no"
-        conclude(self._run_for_debugging(stops=debugs) if debugs or shows else self._run())
+        from scenarios.runner.files import run_in_pytest
+
+        conclude(run_in_pytest(self._run, self.instance, self._state_map))
 
     def _run(self) -> InstanceResult:
         from scenarios.runner.files import run_instance
@@ -89,27 +90,6 @@ class ScenarioItem(pytest.Item):
     def _state_map(self) -> str | None:
         header = self.instance.header
         return self.config.getoption("--scenario-state-map") if (header.state_map or header.system) is None else None
-
-    def _run_for_debugging(self, *, stops: bool) -> InstanceResult:
-        """Run the instance as `raftframe replay` does, on the real terminal. If it *stops*, that includes `--pdb`."""
-        from checker.model.debugging import DEBUGGING
-        from scenarios.runner.files import debug_instance
-
-        capture: Any = self.config.pluginmanager.getplugin("capturemanager")
-        if capture is not None:
-            capture.suspend_global_capture(in_=True)
-        try:
-            with DEBUGGING.session(stops_at_exceptions=stops):
-                result = self._run()
-                for number, step in enumerate(() if result.trace is None else result.trace.steps, start=1):
-                    for line in step.printed:
-                        print(f"{step.actor}, step {number}: {line}")
-                if stops and not result.ok and result.trace is not None:
-                    debug_instance(self.instance, result.trace, state_map=self._state_map)
-                return result
-        finally:
-            if capture is not None:
-                capture.resume_global_capture()
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """Return the diagnostics of a failed scenario. Any other exception is a bug of raftframe and keeps its

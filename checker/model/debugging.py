@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import io
 import logging
+import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
@@ -41,6 +42,8 @@ class Debugging:
 
     def __init__(self) -> None:
         self.is_on = self.stops_at_exceptions = False
+        self.is_interactive = True  # breakpoints stop
+        self.pytest_config: Any = None  # while pytest runs a test with -s or --pdb
         self.is_showing = False  # a step of the built-in Raft is being repeated for the user
         self.calls: list[HandlerCall] | None = None  # systems add to it
 
@@ -49,13 +52,30 @@ class Debugging:
         return silenced() if self.is_on and not self.is_showing else nullcontext()
 
     @contextmanager
-    def session(self, *, stops_at_exceptions: bool = False) -> Iterator[None]:
-        """Show the output of each recorded step, and let breakpoints stop it, until the context ends."""
-        self.is_on, self.stops_at_exceptions = True, stops_at_exceptions
+    def session(self, *, stops_at_exceptions: bool = False, is_interactive: bool = True) -> Iterator[None]:
+        """Keep the output of each recorded step until the context ends. If *is_interactive*, breakpoints stop it."""
+        self.is_on, self.stops_at_exceptions, self.is_interactive = True, stops_at_exceptions, is_interactive
         try:
             yield
         finally:
-            self.is_on = self.stops_at_exceptions = False
+            self.is_on, self.stops_at_exceptions, self.is_interactive = False, False, True
+
+    @contextmanager
+    def session_of_pytest(self) -> Iterator[bool]:
+        """Open a session on the real terminal if pytest has `-s` or `--pdb`. Yield whether it has `--pdb`."""
+        if self.pytest_config is None:
+            yield False
+            return
+        stops = bool(self.pytest_config.getoption("usepdb", False))
+        capture = self.pytest_config.pluginmanager.getplugin("capturemanager")
+        if capture is not None:
+            capture.suspend_global_capture(in_=True)
+        try:
+            with self.session(stops_at_exceptions=stops):
+                yield stops
+        finally:
+            if capture is not None:
+                capture.resume_global_capture()
 
     def calls_of(
         self, system: System, actor: ActorId, before: State, event: Event, result: Step | str
@@ -65,7 +85,7 @@ class Debugging:
         try:
             with PREEMPTION.only_if(isinstance(result, str) or holds_thread(result.choice)):  # each hold is a replay
                 system.step(actor, before, event)
-        except Exception:  # the last call has it
+        except (Exception, SystemExit):  # the last call has it
             calls = calls if isinstance(result, str) else []
         finally:
             self.calls = None
@@ -84,6 +104,18 @@ def silenced() -> Iterator[None]:
     finally:
         sys.stdout, sys.stderr, sys.breakpointhook = before
         logging.disable(level)
+
+
+@contextmanager
+def without_breakpoints() -> Iterator[None]:
+    """Ignore `breakpoint()` until the context ends, also in the processes that it starts."""
+    before = os.environ.get("PYTHONBREAKPOINT")
+    os.environ["PYTHONBREAKPOINT"] = "0"
+    try:
+        yield
+    finally:
+        os.environ.pop("PYTHONBREAKPOINT", None)
+        os.environ.update({} if before is None else {"PYTHONBREAKPOINT": before})
 
 
 def _path_to(result: Step | str, calls: list[HandlerCall]) -> list[HandlerCall]:

@@ -265,10 +265,14 @@ class ObjectSystem:
     def _step(self, record: Record, event: NodeEvent) -> Step | None:
         if record.conflicts and event in record.conflicts:
             raise NondeterminismError(record.conflicts[event])
-        outcome = self._take_step(record, event)
+        outcome: Result | SystemExit
+        try:
+            outcome = self._take_step(record, event)
+        except SystemExit as end:
+            outcome = end
         while self._to_compare:
             self._compare_histories(self._to_compare.pop(), record, event)
-        if isinstance(outcome, Exception):
+        if isinstance(outcome, Exception | SystemExit):
             if DEBUGGING.calls is not None and not isinstance(outcome, BlockingCallError):
                 self._note_call(DEBUGGING.calls, record, event, None)
             raise outcome

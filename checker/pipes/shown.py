@@ -33,12 +33,14 @@ class ShownProgram:
     ) -> list[str]:
         """Return what *actor* prints on *event*, at which it has failed if there is an *error*.
 
-        If *stops*, the user can attach a debugger first. Only a step that has hung before has a time limit.
+        If *stops*, the user can attach a debugger first. While she can, only a step that has hung before has a time
+        limit.
         """
         if error is not None and DEBUGGING.stops_at_exceptions:
             stops, DEBUGGING.stops_at_exceptions = True, False
         program = self._connection.program()
-        program.timeout_s = self._timeout_s if isinstance(error, ProgramTimeoutError) and not stops else math.inf
+        has_limit = not DEBUGGING.is_interactive or (isinstance(error, ProgramTimeoutError) and not stops)
+        program.timeout_s = self._timeout_s if has_limit else math.inf
         try:
             earlier = self._prepare(actor, state, history)
         except (ProgramError, NondeterminismError) as problem:

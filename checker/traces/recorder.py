@@ -162,6 +162,13 @@ def stop_before_blamed_step(trace: Trace, line: int | None = None) -> str:
     return ""
 
 
+def print_output_of(trace: Trace | None) -> None:
+    """Print what the nodes have printed in the steps of *trace*, each line with its node and its step."""
+    for number, step in enumerate(() if trace is None else trace.steps, start=1):
+        for line in step.printed:
+            print(f"{step.actor}, step {number}: {line}")
+
+
 class MessagesInFlight:
     """Numbers the messages of a run in which they are plain values. Of equal messages, the oldest leaves first."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -59,6 +60,7 @@ def command(
     """
     from checker.model.debugging import DEBUGGING
 
+    import_module("pdb")  # the first step then makes it stop in the right frame, also at a breakpoint of a property
     if debugs and as_json:
         raise UsageError("--pdb prints its prompt where --json prints its object: leave out one of them")
     click.get_current_context().with_resource(DEBUGGING.session(stops_at_exceptions=debugs))

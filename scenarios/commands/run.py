@@ -134,8 +134,10 @@ def command(
     raftframe run scenarios/library -m 'crash and not slow'
     raftframe run vote.scenario --mutant forgets_vote_on_restart
     """
-    from scenarios.commands.suite import SuitePrinter  # slow to import, and help is not
+    from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
+    from scenarios.commands.suite import SuitePrinter
 
+    click.get_current_context().with_resource(without_breakpoints())
     _check_mode(mode, check_determinism, event_logs)
     known = _known_failures(known_failures, record_failures, to_line)
     selections = load_all(paths, mode=mode, system=system, settings=settings)

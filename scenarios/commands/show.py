@@ -45,9 +45,11 @@ def command(
     """Draw SOURCE: a trace as JSON (from --trace), or a scenario, which is run first (file.scenario[N=3] for one
     instance).
     """
+    from checker.model.debugging import DEBUGGING, without_breakpoints  # slow to import, and help is not
+
     form = "json" if as_json else form or ("html" if output is not None and output.suffix == ".html" else "text")
     try:
-        with redirect_stdout(sys.stderr):  # for what the user's code prints
+        with redirect_stdout(sys.stderr), DEBUGGING.session(is_interactive=False), without_breakpoints():
             trace = trace_of(source, state_map=state_map, seed=seed, system=system)
     except KeyboardInterrupt as interrupt:
         from scenarios.runner.results import RunInterrupt

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from attrs import evolve
 
+from checker.model.debugging import DEBUGGING
 from checker.programs import programs_of
 from checker.traces.files import write_file
-from checker.traces.recorder import stop_before_blamed_step
+from checker.traces.recorder import print_output_of, stop_before_blamed_step
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import render_all
 from scenarios.language.files import read_text
@@ -144,6 +146,18 @@ def debug_instance(instance: Instance, trace: Trace, *, state_map: str | None = 
         return stop_before_blamed_step(trace, line)
 
 
+def run_in_pytest(
+    run: Callable[[], InstanceResult], instance: Instance, state_map: str | None = None
+) -> InstanceResult:
+    """Return the result of *run*, which runs *instance*. With `-s` or `--pdb`, do as `raftframe replay` does."""
+    with DEBUGGING.session_of_pytest() as stops:
+        result = run()
+        print_output_of(result.trace)
+        if stops and not result.ok and result.trace is not None:
+            debug_instance(instance, result.trace, state_map=state_map)
+    return result
+
+
 def check_scenario(text: str, *, beside: str | Path) -> None:
     """Run the scenario *text*, and raise AssertionError unless it passes.
 
@@ -153,8 +167,12 @@ def check_scenario(text: str, *, beside: str | Path) -> None:
     loaded = load_to_run(f"{beside} (scenario)", text=text)
     if loaded.errors:
         raise AssertionError(render_all(loaded.errors))
+
+    def run(instance: Instance) -> InstanceResult:
+        return execute_instance(instance, Sources({loaded.path: split_lines(text)}, is_on_disk=False), HANDLERS)[0]
+
     for instance in loaded.instances:
-        result, _ = execute_instance(instance, Sources({loaded.path: split_lines(text)}, is_on_disk=False), HANDLERS)
+        result = run_in_pytest(partial(run, instance), instance)
         if result.verdict not in (Verdict.PASS, Verdict.KNOWN_BUG):
             raise AssertionError("\n".join(result.failure_texts()) or f"{result.verdict}: {result.reason}")
 

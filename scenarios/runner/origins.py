@@ -40,7 +40,7 @@ def origins_of(setup: Setup, name: str, before: State, event: Event, step: Step)
         return []
     effects: dict[str, list[str]] = {}
     # The user has seen the output and the breakpoints of this step, and an exception has been reported.
-    with suppress(Exception), silenced():
+    with suppress(Exception, SystemExit), silenced():
         for system, state, own_event, own in _object_steps(
             lambda: setup.system.step(setup.actors[name], before, event)
         ):

@@ -20,7 +20,7 @@ def repeat(runner: ObjectRunner, before: History, event: NodeEvent, stops: bool)
         with shown:
             runner.driver.handle(node, event, unpack)
 
-    with suppress(Exception):  # the run has reported it
+    with suppress(Exception, SystemExit):  # the run has reported it
         if before.snapshot.can_put_back and not runner.always_replays:
             runner.read_node(before, act)
         else:

@@ -83,7 +83,9 @@ class StepDebugger(pdb.Pdb):
             self.set_trace(frame)
 
     def inspect(self, error: BaseException) -> None:
-        """Show the frames of *error*."""
+        """Show the frames of *error*, or of its first member if it is a group."""
+        while isinstance(error, BaseExceptionGroup) and error.exceptions[0].__traceback__ is not None:
+            error = error.exceptions[0]
         if not isinstance(error, bdb.BdbQuit):
             with outside():
                 self.reset()

@@ -57,7 +57,7 @@ class ShownStep:
             has_quit = self._debugger is not None and self._debugger.quitting and error is not None
             if has_quit:
                 raise KeyboardInterrupt
-            if isinstance(error, Exception) and DEBUGGING.stops_at_exceptions:
+            if isinstance(error, Exception | SystemExit) and DEBUGGING.stops_at_exceptions:
                 DEBUGGING.stops_at_exceptions = False  # the same bug tends to raise again in later steps
                 self._open_debugger().inspect(error)
         finally:
@@ -66,7 +66,8 @@ class ShownStep:
 
     def stop_in(self, frame: FrameType) -> None:
         """Open the debugger at the next line of the service."""
-        self._open_debugger().stop_in(frame)
+        if DEBUGGING.is_interactive:
+            self._open_debugger().stop_in(frame)
 
     def _open_debugger(self) -> Any:
         if self._debugger is None:
@@ -115,3 +116,13 @@ def install() -> None:
 def install_debugger(module: Any) -> None:
     """Redirect `pdb.set_trace`, or the method of pytest that has replaced it."""
     redirect(getattr(module.set_trace, "__func__", module.set_trace), _stop)
+    set_trace = module.Pdb.set_trace
+
+    def set_trace_in_caller(debugger: Any, frame: FrameType | None = None, **named: Any) -> None:
+        # Outside of a step, the frame of a redirection stands between a breakpoint and the code that has it.
+        frame = frame or sys._getframe(1)
+        while frame.f_back is not None and frame.f_code.co_filename in (redirect.__code__.co_filename, "<redirect>"):
+            frame = frame.f_back
+        set_trace(debugger, frame, **named)
+
+    module.Pdb.set_trace = set_trace_in_caller

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import logging
+import os
 import shlex
 import sys
-from contextlib import redirect_stdout
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
-from typing import Any
+from typing import Any, TextIO
 
 import click
 from attrs import evolve
@@ -53,22 +56,26 @@ def command(form: OutputFormat, **values: Any) -> None:
 
 def _check(options: CheckOptions, form: OutputFormat) -> str:
     """Search, write the files and print the report. Return the verdict."""
-    from scenarios.commands.check.files import validate_files, write_files  # these are slow to import, and help is not
+    from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
+    from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.printing import print_files, print_report, report_as_json
     from scenarios.commands.check.searching import search
     from scenarios.commands.check.subject import subject_of
 
     context = click.get_current_context()
     validate_files(options)
+    context.with_resource(without_breakpoints())
+    printed = sys.stderr if options.app is None else context.with_resource(_discarded_output())
     if options.reference is not None:
         from checker.objects.world.output import OUTPUT
 
         context.with_resource(OUTPUT.discarded())
     with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
         subject = context.with_resource(subject_of(options))
-        options, report = search(options, subject, on_progress, stop)
+        with redirect_stdout(printed):
+            options, report = search(options, subject, on_progress, stop)
     try:
-        with redirect_stdout(sys.stderr):
+        with redirect_stdout(printed):
             files = write_files(options, subject, report)
     finally:  # a file that cannot be written must not cost the counterexample
         if form.is_text:
@@ -83,6 +90,18 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
         headline = f"raftframe check: {report.verdict}, {report.summary(' '.join(options.bounds))}"
         form.annotate(report.verdict, headline, annotations_of_check(report, options, subject.references))
     return report.verdict
+
+
+@contextmanager
+def _discarded_output() -> Iterator[TextIO]:
+    """Discard all logs, and yield a stream that discards what an application prints in its thousands of calls."""
+    before = logging.root.manager.disable
+    logging.disable()
+    try:
+        with Path(os.devnull).open("w", encoding="utf-8", errors="replace") as nowhere:
+            yield nowhere
+    finally:
+        logging.disable(before)
 
 
 def read_command_line(line: str) -> CheckOptions:

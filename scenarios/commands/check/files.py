@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import click
 from attrs import evolve
 
-from checker.errors import UsageError
+from checker.errors import CheckerError, UsageError
+from checker.model.debugging import DEBUGGING
 from checker.model.temporal import TemporalProperty
 from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample, Report
 from checker.traces.files import write_file
 from checker.traces.pytest_file import render_scenario_test
+from checker.traces.replay import Properties, replay_in_space
+from checker.traces.trace import Trace
 from checker.traces.variants import TraceVariant
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.subject import Subject
@@ -64,6 +68,8 @@ def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexam
 
     command, written = options.command_line(), {}
     trace = evolve(failure.trace, about={**failure.trace.about, FOUND_BY: command})
+    if (options.html_file or options.trace_file) and (options.reference or options.app):
+        trace = _with_output(trace, failure)
     is_test = options.scenario_file is not None and options.scenario_file.suffix == ".py"
     texts: dict[str, tuple[Path | None, Callable[[Path], str]]] = {
         "test": (options.scenario_file if is_test else None, lambda path: _test(options, subject, failure, path)),
@@ -82,6 +88,16 @@ def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexam
         write_file(path, text)
         written[kind] = str(path)
     return written
+
+
+def _with_output(trace: Trace, failure: Counterexample) -> Trace:
+    """Return *trace* with what each step of *failure* prints and logs, unless its steps cannot be taken again."""
+    with suppress(CheckerError), DEBUGGING.session(is_interactive=False):
+        again = replay_in_space(failure.space, Properties(), failure.schedule, stop_at_first=False).trace("")
+        if again.schedule == trace.schedule:
+            pairs = zip(trace.steps, again.steps, strict=True)
+            return evolve(trace, steps=tuple(evolve(step, printed=shown.printed) for step, shown in pairs))
+    return trace
 
 
 def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path: Path) -> str:

@@ -57,6 +57,17 @@ class Counter:
 
         self.count = Amount(1).value
 
+    def leave(self):
+        code = 3
+        raise SystemExit(code)
+
+    async def gather(self):
+        async def part(parts):
+            self.share(parts)
+
+        async with asyncio.TaskGroup() as group:
+            group.create_task(part(0))
+
 
 @dataclass
 class Amount:
@@ -69,7 +80,7 @@ def small(nodes):
         assert node.count < limit or node.count >= 10
 
 
-events = {name: getattr(Counter, name) for name in ("add", "wait", "stop", "fail", "load")}
+events = {name: getattr(Counter, name) for name in ("add", "wait", "stop", "fail", "load", "leave", "gather")}
 system = ObjectSystem(["ann", "bob"], lambda name, node: Counter(), events=events)
 """
 NUMBERS = itertools.count()
@@ -161,6 +172,14 @@ def test_pdb_opens_at_an_exception(replay):
     assert "(1, 'up')" in output
 
 
+@pytest.mark.parametrize(("line", "name", "value"), [("leave ann", "code", 3), ("gather ann", "parts", 0)])
+def test_pdb_opens_at_an_exit_and_in_the_member_of_a_group(line, name, value, replay):
+    code, output = replay(line, "--pdb", typed=[f"p {name}, 'here'", "continue"])
+
+    assert code == 1
+    assert f"({value}, 'here')" in output
+
+
 @pytest.mark.parametrize(
     ("lines", "flags"), [("add bob\nadd ann\nadd ann", ()), ("add ann\nwait ann\nwait bob", ("--to", "5"))]
 )
@@ -247,6 +266,107 @@ def test_a_search_keeps_the_details_in_its_trace_and_page(replay, call):
 
     assert all("in fail: return self.share" in text for text in (*outputs, Path("t.html").read_text()))
     assert "│ count is 1" in call("replay", "t.json")[1]
+
+
+def test_a_trace_in_which_a_node_exits_is_replayed(replay, call):
+    replay("add ann")
+    (module,) = Path().glob("counters*.py")
+    call("check", "--system", f"{module}:system", "--bound", "leave=1", "--trace", "t.json")
+
+    code, output, _ = call("replay", "t.json")
+
+    assert (code, "raised SystemExit: 3" in output) == (1, True)
+
+
+def test_the_files_of_a_search_have_the_output_of_each_step(replay, call):
+    replay("add ann")
+    (module,) = Path().glob("counters*.py")
+    module.write_text(NODES.replace('log.debug("added")', "breakpoint()"))
+    searched = ["--system", f"{module}:system", "--invariant", f"{module}:small", "--bound", "add=2"]
+
+    _, output, errors = call("check", *searched, "--trace", "t.json", "--html", "t.html")
+
+    steps = json.loads(Path("t.json").read_text())["steps"]
+    assert [step["printed"][0] for step in steps] == ["count is 1", "count is 2"]
+    assert "count is 2" in Path("t.html").read_text()
+    assert "(Pdb)" not in output + errors
+
+
+def test_show_draws_the_output_of_each_step_and_stops_nowhere(replay):
+    _, output = replay("add ann\nstop ann", "-o", "a.html", command="show")
+
+    assert output == "wrote a.html\n"
+    assert "count is 1" in Path("a.html").read_text()
+
+
+FAULTY = """
+from checker import ObjectSystem
+
+
+def last(items):
+    return items[-1]
+
+
+def has_items(nodes):
+    return last(nodes["ann"])
+
+
+def stops(nodes):
+    breakpoint()
+    return None
+
+
+lists = ObjectSystem(["ann"], lambda name, node: [], events={"add": lambda items: items.append(1)})
+unmade = ObjectSystem(["ann"], lambda name, node: last([]), events={"add": lambda items: items.append(1)})
+"""
+
+
+@pytest.mark.parametrize(
+    ("headers", "caller"),
+    [("system: {0}:lists\ninvariant: {0}:has_items", ":10 in has_items"), ("system: {0}:unmade", ":19 in <lambda>")],
+)
+def test_an_exception_of_a_property_or_of_make_has_its_traceback(headers, caller, call):
+    module = f"faulty{next(NUMBERS)}.py"
+    Path(module).write_text(FAULTY)
+    Path("a.scenario").write_text(f"scenario: a\n{headers.format(module)}\nadd ann\n")
+
+    assert caller in "".join(call("run", "a.scenario")[1:])
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("call")
+def test_a_breakpoint_outside_of_a_node_stops_in_the_code_of_the_user():
+    Path("stopping.py").write_text(FAULTY)
+    Path("a.scenario").write_text("scenario: a\nsystem: stopping.py:lists\ninvariant: stopping.py:stops\nadd ann\n")
+    command = [sys.executable, "-c", "import raftframe_entry; raftframe_entry.main()", "replay", "a.scenario"]
+
+    output = subprocess.run(command, input="c\nc\n", capture_output=True, text=True, check=True).stdout
+
+    assert set(re.findall(r"> \S*?(\w+\.py)", output)) == {"stopping.py"}
+
+
+REGRESSION_TESTS = {
+    "schedule": "from checker import check_schedule\nfrom {0} import system\n"
+    "def test_it():\n    check_schedule(system, 'add ann\\nstop bob\\nfail ann')",
+    "scenario": "from pathlib import Path\nfrom scenarios import check_scenario\n"
+    "def test_it():\n    check_scenario(Path('a.scenario').read_text(), beside=__file__)",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", REGRESSION_TESTS)
+def test_pytest_debugs_a_written_test_like_a_scenario(kind, replay):
+    replay("add ann\nstop bob\nfail ann", command="run")
+    (module,) = Path().glob("counters*.py")
+    Path("test_it.py").write_text(REGRESSION_TESTS[kind].format(module.stem))
+    command = [sys.executable, "-m", "pytest", "-q", "--pdb", "--tb=no", "-p", "no:cacheprovider", "test_it.py"]
+    typed = "p self.count, 'stop'\nc\np parts, 'here'\nc\nc\n"
+
+    done = subprocess.run(command, input=typed, capture_output=True, text=True, check=False)
+
+    assert "(0, 'stop')" in done.stdout
+    assert "(0, 'here')" in done.stdout
+    assert done.stdout.count("ann, step 1: count is 1") == 1
 
 
 @pytest.mark.slow
@@ -354,3 +474,20 @@ def test_pdb_stops_in_the_application_at_a_line(replay_application):
     _, output = replay_application("client c1 4 => ok 0", "--pdb", "--to", "5", typed=["p command * 3", "continue"])
 
     assert "'444'" in output
+
+
+def test_a_run_ignores_a_breakpoint_in_an_application(replay_application, call):
+    replay_application("client c1 7 => ok 0", typed=["continue"])
+
+    code, output, _ = call("run", "a.scenario")
+
+    assert (code, "(Pdb)" in output) == (0, False)
+
+
+def test_a_search_ignores_the_breakpoints_and_the_output_of_an_application(call, caplog):
+    Path("quiet_total.py").write_text(APPLICATION)
+    bounds = ["--servers", "1", "--bound", "timeouts=1", "--bound", "commands=1"]
+
+    code, output, errors = call("check", "--app", "quiet_total.py:Total", "--command", "7", *bounds)
+
+    assert (code, "adds" in output + errors, caplog.messages) == (0, False, [])
