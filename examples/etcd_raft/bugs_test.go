@@ -115,3 +115,100 @@ func TestAWaitingChangeUndoesALaterSnapshot(t *testing.T) {
 		t.Errorf("at index %d, the voters are %v", commit, members.Voters)
 	}
 }
+
+// exchange gives the node messages of server 2, stores and applies all that follows, and returns what the node sends.
+func exchange(node *raft.RawNode, store *raft.MemoryStorage, messages ...raftpb.Message) (sent []raftpb.Message) {
+	for {
+		for node.HasReady() {
+			ready := node.Ready()
+			must(store.Append(ready.Entries))
+			for _, entry := range ready.CommittedEntries {
+				if entry.Type != raftpb.EntryNormal {
+					node.ApplyConfChange(changeIn(entry))
+				}
+			}
+			sent = append(sent, ready.Messages...)
+			node.Advance(ready)
+		}
+		if len(messages) == 0 {
+			return sent
+		}
+		messages[0].From, messages[0].To = 2, 1
+		must(node.Step(messages[0]))
+		messages = messages[1:]
+	}
+}
+
+// The leader applies the joint change at index 3 during a transfer to server 3, which never answers.
+func TestAJointConfigurationStaysAfterAFailedTransfer(t *testing.T) {
+	node, store := newNode(raft.Config{})
+	acknowledgement := func(index uint64) raftpb.Message {
+		return raftpb.Message{Type: raftpb.MsgAppResp, Term: 2, Index: index}
+	}
+	must(node.Campaign())
+	exchange(node, store, raftpb.Message{Type: raftpb.MsgVoteResp, Term: 2}, acknowledgement(2))
+	learner := []raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddLearnerNode, NodeID: 4}}
+	change := raftpb.ConfChangeV2{Transition: raftpb.ConfChangeTransitionJointImplicit, Changes: learner}
+	must(node.ProposeConfChange(change))
+	node.TransferLeader(3)
+	exchange(node, store, acknowledgement(3))
+
+	for range 100 {
+		node.Tick()
+		exchange(node, store, raftpb.Message{Type: raftpb.MsgHeartbeatResp, Term: 2})
+	}
+
+	status := node.Status()
+	last, _ := store.LastIndex()
+	if last != 3 || len(status.Config.Voters[1]) == 0 || status.LeadTransferee != raft.None {
+		t.Errorf("the last index is %d, and the members are %v", last, status.Config)
+	}
+}
+
+// Only its own election would tell the leader of term 2 the later term, and a learner never stands.
+func TestALearnerWithALaterTermIgnoresItsLeaderForEver(t *testing.T) {
+	node, store := newNode(raft.Config{})
+	node.ApplyConfChange(raftpb.ConfChange{Type: raftpb.ConfChangeAddLearnerNode, NodeID: 1})
+	must(node.Step(raftpb.Message{Type: raftpb.MsgVote, From: 3, To: 1, Term: 5}))
+	exchange(node, store)
+	entries := []raftpb.Entry{{Term: 2, Index: 2}}
+	request := raftpb.Message{Type: raftpb.MsgApp, Term: 2, Index: 1, LogTerm: 1, Entries: entries}
+
+	var sent []raftpb.Message
+	for range 100 {
+		node.Tick()
+		sent = append(sent, exchange(node, store, raftpb.Message{Type: raftpb.MsgHeartbeat, Term: 2}, request)...)
+	}
+
+	if last, _ := store.LastIndex(); last != 1 || len(sent) != 0 {
+		t.Errorf("the last index is %d, and the learner has sent %v", last, sent)
+	}
+}
+
+// A leader sends its last snapshot to a new member, although that is older than the member.
+func TestASnapshotThatDoesNotListItsReceiverIsIgnored(t *testing.T) {
+	node, store := newNode(raft.Config{})
+	older := raftpb.SnapshotMetadata{Index: 5, Term: 1, ConfState: raftpb.ConfState{Voters: []uint64{2, 3}}}
+	message := raftpb.Message{Type: raftpb.MsgSnap, Term: 1, Snapshot: &raftpb.Snapshot{Metadata: older}}
+
+	sent := exchange(node, store, message)
+
+	if len(sent) != 1 || sent[0].Index != 1 {
+		t.Errorf("the server has sent %v", sent)
+	}
+}
+
+// The library's README lets a server send the messages of such a batch while it writes the entries.
+func TestABatchWithoutAHardStateAcknowledgesItsOwnEntries(t *testing.T) {
+	node, _ := newNode(raft.Config{})
+	entries := []raftpb.Entry{{Term: 1, Index: 2}}
+	request := raftpb.Message{Type: raftpb.MsgApp, From: 2, To: 1, Term: 1, Index: 1, LogTerm: 1, Entries: entries}
+
+	must(node.Step(request))
+
+	ready := node.Ready()
+	isAcknowledged := len(ready.Messages) == 1 && ready.Messages[0].Index == 2 && !ready.Messages[0].Reject
+	if !isAcknowledged || len(ready.Entries) != 1 || !raft.IsEmptyHardState(ready.HardState) {
+		t.Errorf("the batch is %v", ready)
+	}
+}

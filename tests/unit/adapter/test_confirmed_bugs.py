@@ -1,6 +1,8 @@
-"""The failures of the portable suite on PySyncObj happen without raftframe too. This file imports none of it."""
+"""Bugs of PySyncObj 0.3.17, without raftframe. Each test passes while its bug is there."""
 
 from __future__ import annotations
+
+import pickle
 
 import pytest
 
@@ -127,3 +129,41 @@ def test_pysyncobj_applies_a_stale_entry_while_a_snapshot_arrives(monkeypatch):
     cluster.deliver(1, 0, 1)
 
     assert cluster.servers[0].values == ["stale"]
+
+
+def test_pysyncobj_removes_two_members_at_once(monkeypatch):
+    cluster = PySyncObjCluster(monkeypatch, 3, dynamicMembershipChange=True)
+    cluster.round(0, 1, 2)
+    for peer in (1, 2):
+        cluster.servers[0].removeNodeFromCluster(cluster.node(peer))
+    cluster.put(0, "a")
+    cluster.round(0)
+
+    cluster.round(1, 2), cluster.put(1, "b"), cluster.round(1, 2)
+
+    assert [server.values for server in cluster.servers] == [["a"], ["b"], ["b"]]
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")  # the library leaves a file open
+def test_pysyncobj_applies_nothing_from_a_compacted_journal(monkeypatch, tmp_path):
+    before = PySyncObjCluster(monkeypatch, 1, journalFile=str(tmp_path / "journal"))
+    before.round(0), before.put(0, "a", "b"), before.round(0)
+    before.servers[0].forceLogCompaction()
+    before.round(0)
+    before.servers[0].destroy()
+
+    after = PySyncObjCluster(monkeypatch, 1, journalFile=str(tmp_path / "journal"))
+    after.round(0), after.put(0, "c"), after.round(0, times=50)
+    after.servers[0].destroy()
+
+    assert (before.servers[0].values, after.servers[0].values) == (["a", "b"], [])
+    assert after.servers[0].raftCommitIndex > before.servers[0].raftCommitIndex
+
+
+def test_pysyncobj_reads_half_of_a_large_command(monkeypatch):
+    cluster = PySyncObjCluster(monkeypatch, 2)
+    cluster.round(0, 1)
+    cluster.put(0, "x" * (2 * 2**16 - 30))  # it fits into two parts of 64 KiB, and its packed entry needs three
+
+    with pytest.raises((EOFError, pickle.UnpicklingError)):
+        cluster.round(0, 1)
