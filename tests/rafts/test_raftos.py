@@ -147,7 +147,9 @@ def test_raftos_commits_nothing_behind_an_open_entry_of_an_earlier_term(raftos_s
 
 def test_raftos_sends_entries_in_the_term_that_has_deposed_it(raftos_server):
     state, do, sent = leader_of_term_2(raftos_server, 2)
+    request = {"type": "request_vote", "sender": ("peer0", 0), "term": 3, "candidate_id": "a", **ASKS}
 
-    do("append_entries_response", term=3, success=False, request_id=1), do(lambda: None)
+    do(lambda: (state.state.heartbeat(), state.request_handler(request)))  # its task starts after the request
+    do(lambda: None)
 
     assert (type(state.state).__name__, sent[-1]["type"], sent[-1]["term"]) == ("Follower", "append_entries", 3)
