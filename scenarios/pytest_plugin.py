@@ -76,9 +76,11 @@ class ScenarioItem(pytest.Item):
 
     def runtest(self) -> None:
         """Run the instance, and raise the exception that stands for its verdict in pytest."""
-        from scenarios.runner.files import run_in_pytest
+        from scenarios.adapted.portable import is_in_suite
+        from scenarios.runner.files import run_in_pytest, with_output
 
-        conclude(run_in_pytest(self._run, self.instance, self._state_map))
+        result = run_in_pytest(self._run, self.instance, self._state_map)
+        conclude(result if is_in_suite(result.id) else with_output(result, self.instance, self._run))
 
     def _run(self) -> InstanceResult:
         from scenarios.runner.files import run_instance

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import Final
 
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from checker.model.debugging import HandlerCall
 
@@ -211,6 +211,13 @@ class Trace:
     def applied(self) -> tuple[tuple[int, AppliedCommand], ...]:
         """Return the commands of the application in the order of the log, each behind the number of its step."""
         return tuple((number, one) for number, step in enumerate(self.steps, 1) for one in step.applied)
+
+    def with_output_of(self, other: Trace) -> Trace:
+        """Return this trace with the printed lines of *other*, if that has the same steps."""
+        if [step.name for step in self.steps] != [step.name for step in other.steps]:
+            return self
+        pairs = zip(self.steps, other.steps, strict=True)
+        return evolve(self, steps=tuple(evolve(step, printed=shown.printed) for step, shown in pairs))
 
     def violations_at(self, step: int) -> tuple[Violation, ...]:
         """Return the violations in *step*; 0 is the initial state."""

@@ -6,13 +6,13 @@ import gc
 import re
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.errors import UsageError
 from checker.traces.files import write_file
@@ -189,11 +189,29 @@ def _run_all(
                 flags = files.choice.flags_for(instance, system)
                 printer.add(ran, files.write(ran, instance), files.page_of(ran), flags)
             printer.show_progress(len(results))
+        results = _add_output(results, instances, files)
     except KeyboardInterrupt:
         return results, True
     finally:
         printer.show_progress(None)
     return results, False
+
+
+def _add_output(results: Sequence[FileResult], instances: Mapping[str, Instance], files: _Files) -> list[FileResult]:
+    """Return *results* with the printed lines of failures, and write their pages again.
+
+    One bug can fail a hundred files of the suite, so only the shortest file of each cause is repeated for that.
+    """
+    from scenarios.adapted.portable import is_in_suite
+    from scenarios.commands.suite import groups_of
+
+    of_suite = (one for result in results for one in result.instances if is_in_suite(one.id))
+    repeats = {one.id for group in groups_of(of_suite) for one in group.instances[1:]}
+
+    def shown(ran: InstanceResult) -> InstanceResult:
+        return ran if ran.id in repeats else files.add_output(ran, instances[ran.id])
+
+    return [evolve(result, instances=tuple(map(shown, result.instances))) for result in results]
 
 
 def _check_mode(mode: str, check_determinism: bool, event_logs: Path | None) -> None:
@@ -414,6 +432,20 @@ class _Files:
         if self.examples is not None:
             lines += _write_counterexample(result, self.choice, instance, self.examples)
         return lines
+
+    def add_output(self, result: InstanceResult, instance: Instance) -> InstanceResult:
+        """Return *result* with the lines that its steps print, if it has failed. Its page gets them too."""
+        from checker.views.pages import write_page
+        from scenarios.runner.files import run_instance, with_output
+
+        choice, page = self.choice, self.page_of(result)
+        again = partial(
+            run_instance, instance, seed=choice.seed, state_map=choice.state_map_of(instance), to_line=choice.to_line
+        )
+        shown = with_output(result, instance, again)
+        if page is not None and shown.trace is not None and shown.trace != result.trace:
+            write_page(page, shown.trace)
+        return shown
 
 
 def _write_counterexample(failed: InstanceResult, choice: _RunOptions, instance: Instance, folder: Path) -> list[str]:

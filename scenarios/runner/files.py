@@ -10,7 +10,7 @@ from typing import Any
 
 from attrs import evolve
 
-from checker.model.debugging import DEBUGGING
+from checker.model.debugging import DEBUGGING, without_breakpoints
 from checker.programs import programs_of
 from checker.traces.files import write_file
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
@@ -138,6 +138,20 @@ def run_instance(
     sources = Sources({} if text is None else {instance.path: split_lines(text)})
     result, _ = execute_instance(instance, sources, HANDLERS, Overrides(seed, state_map), to_line=to_line)
     return result
+
+
+def with_output(result: InstanceResult, instance: Instance, run: Callable[[], InstanceResult]) -> InstanceResult:
+    """Return the failed *result* with the lines that its steps print. *run* runs its *instance* again.
+
+    A run keeps no output, because that takes each step twice. Real servers and searches are not run again.
+    """
+    has_code = (instance.header.system or instance.header.app) is not None
+    if result.ok or result.trace is None or result.explorations or instance.mode != "sim" or not has_code:
+        return result
+    with DEBUGGING.session(is_interactive=False), without_breakpoints():
+        again = run().trace
+    trace = result.trace if again is None else result.trace.with_output_of(again)
+    return evolve(result, make_trace=lambda: trace)
 
 
 def debug_instance(instance: Instance, trace: Trace, *, state_map: str | None = None, line: int | None = None) -> str:

@@ -94,9 +94,7 @@ def _with_output(trace: Trace, failure: Counterexample) -> Trace:
     """Return *trace* with what each step of *failure* prints and logs, unless its steps cannot be taken again."""
     with suppress(CheckerError), DEBUGGING.session(is_interactive=False):
         again = replay_in_space(failure.space, Properties(), failure.schedule, stop_at_first=False).trace("")
-        if again.schedule == trace.schedule:
-            pairs = zip(trace.steps, again.steps, strict=True)
-            return evolve(trace, steps=tuple(evolve(step, printed=shown.printed) for step, shown in pairs))
+        return trace.with_output_of(again)
     return trace
 
 

@@ -299,6 +299,52 @@ def test_show_draws_the_output_of_each_step_and_stops_nowhere(replay):
     assert "count is 1" in Path("a.html").read_text()
 
 
+def test_the_page_and_the_json_of_a_failed_run_have_the_output_of_each_step(replay):
+    code, output = replay("add ann\nstop bob\nadd ann", "--json", "--html", "index.html", command="run")
+
+    (instance,) = json.JSONDecoder().raw_decode(output)[0]["results"][0]["instances"]
+    firsts = [step.get("printed", [])[:1] for step in instance["trace"]["steps"]]
+    assert (code, firsts) == (1, [["count is 1"], [], ["count is 2"]])
+    assert "count is 2" in Path("reports/a.html").read_text()
+    assert "(Pdb)" not in output
+
+
+LOUD_RAFT = """
+from checker import RaftAdapter
+from examples.small_raft import Server, cluster, server
+
+
+class Loud(Server):
+    def is_up_to_date(self, index, log_term):
+        print("any log will do")
+        return True
+
+
+raft = RaftAdapter(lambda names: cluster(names, Loud), server=server)
+"""
+
+
+def test_the_suite_repeats_only_the_shortest_file_of_a_cause_for_its_output(call):
+    Path("loud_raft.py").write_text(LOUD_RAFT)
+    files = [f"portable/elections/{name}_loses" for name in ("missing_entry", "shorter_log_of_the_same_term")]
+
+    _, output, _ = call("run", *files, "--system", "loud_raft.py:raft")
+
+    pages = [page.as_posix() for page in Path("reports").rglob("*.html") if "any log will do" in page.read_text()]
+    assert "2 files fail" in output
+    assert pages == re.findall(r"picture: (\S+)", output)
+
+
+@pytest.mark.slow
+def test_the_page_of_a_scenario_that_fails_under_pytest_has_the_output(replay):
+    replay("add ann\nadd ann")
+    command = [sys.executable, "-m", "pytest", "-q", "--scenario-pages", "pages", "a.scenario"]
+
+    subprocess.run(command, capture_output=True, check=False)
+
+    assert ["count is 2" in page.read_text() for page in Path("pages").rglob("*.html")] == [True]
+
+
 FAULTY = """
 from checker import ObjectSystem
 
