@@ -2,8 +2,11 @@
 
 import asyncio
 import logging
+from types import SimpleNamespace
 
+import pytest
 from consensual.core.raft import node as library
+from consensual.raft import MessageKind
 from yarl import URL
 
 
@@ -22,3 +25,18 @@ def test_consensual_commits_an_entry_of_an_earlier_term_by_counting():
         return node._commit_length
 
     assert asyncio.run(commit_length()) == 1
+
+
+def test_consensual_cannot_stand_after_a_slow_response():
+    async def stand():
+        urls = {name: URL.build(scheme="raft", host=name) for name in "abc"}
+        members = library.DisjointCluster(library.ClusterId("all"), heartbeat=0.01, nodes_urls=urls, stable=True)
+        sender = SimpleNamespace(send=lambda **_: asyncio.sleep(0.02))
+        settings = {"logger": logging.getLogger(), "loop": asyncio.get_running_loop(), "sender": sender}
+        history, role = library.RegularHistory([]), library.Follower(term=0)
+        node = library.Node("a", history, role, members, processors={}, **settings)
+        await node._send_json("b", MessageKind.VOTE, {})
+        node._restart_election_timer()
+
+    with pytest.raises(AssertionError, match="broadcast time"):
+        asyncio.run(stand())

@@ -42,6 +42,14 @@ def test_a_follower_with_an_empty_log_acknowledges_entry_2(ask):
     assert ask("b", ["append_entry", 11, 11, 1, 0, "0.0", 0, "set", "x", "2"]) == "ack 2"
 
 
+def test_a_follower_raises_on_the_third_entry_with_one_index(ask):
+    entries = [["append_entry", 11, 0, 0, 0, "0.0", 0, "set", "x", value] for value in "123"]
+    assert [ask("b", entry) for entry in entries[:2]] == ["ack 1", "ack 1"]
+
+    with pytest.raises(AttributeError, match="'NoneType' object has no attribute 'index'"):
+        ask("b", entries[2])
+
+
 @pytest.fixture
 def caller(tmp_path, monkeypatch):
     """Return a server, and the other end of its connection to the only peer that it reaches."""
