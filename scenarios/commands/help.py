@@ -84,7 +84,8 @@ def command(word: str | None, as_json: bool) -> None:
 def _hint(word: str, known: tuple[str, ...], vocabulary: Vocabulary) -> str:
     from scenarios.language.hints import suggest_word
 
-    return suggest_word("verb", word, (*known, "verbs"), vocabulary) or "`raftframe help` lists the verbs and the pages"
+    hint = suggest_word("verb", word, (*known, "verbs"), vocabulary).replace("`", "'")  # as other commands quote words
+    return hint or "`raftframe help` lists the verbs and the pages"
 
 
 def _all_words() -> tuple[Vocabulary, Vocabulary]:

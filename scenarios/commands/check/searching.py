@@ -126,6 +126,9 @@ def bounds_and_limits(options: CheckOptions, subject: Subject) -> tuple[Bounds, 
         budgets.setdefault("restarts", numbers["crashes"])
     spent = list(dict.fromkeys((*own, *FAULTS[subject.network])))
     for name in options.without:
+        if name not in spent and "," in name:
+            flags = " ".join(f"--without {one.strip()}" for one in name.split(","))
+            raise UsageError(f"--without takes one name: write {flags}, or list them as `without` in the settings")
         if name not in spent:
             raise UsageError(f"--without {name}: no event has this budget; {did_you_mean(name, spent)}")
     ruled_out = (*options.ruled_out, *subject.ruled_out) if _kind_of(options, subject) is SearchKind.SAMPLED else ()

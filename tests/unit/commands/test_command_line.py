@@ -260,6 +260,7 @@ def test_the_planted_bug_of_a_file_can_be_taken_out(call: Call) -> None:
     [
         (["show", "bad.json"], "bad.json: not a trace"),
         (["check", "--bound", "timeouts=1", "--graph", "x.png"], "must end in"),
+        (["check", "--without", "drops,crashes"], "write --without drops --without crashes"),
         (["help", "delive"], "did you mean 'deliver'"),
         (["run", "unknown_map.scenario"], "did you mean 'votes_for_everybody'"),
         (["check", "--system", "own.py:x", "--write", "y.txt"], "a test for pytest: test_NAME.py"),
