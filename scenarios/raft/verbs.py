@@ -6,6 +6,7 @@ from collections.abc import Hashable
 from contextlib import suppress
 from typing import TypeAlias
 
+from checker.model.debugging import DEBUGGING
 from checker.model.step_runner import describe_error
 from raftframe.effects import Timer
 from scenarios.language import tree
@@ -94,7 +95,7 @@ def client(run: RaftRun, statement: raft.Client) -> None:
 def _problem_with(run: RaftRun, operation: Hashable) -> str | None:
     """Return why the application refuses *operation*, or None."""
     application = run.cluster.setup.application
-    with suppress(Exception, SystemExit):  # the step of the leader reports it
+    with suppress(Exception, SystemExit), DEBUGGING.quietly():  # the step of the leader reports it
         return None if application is None else application.problem_with(operation)
     return None
 

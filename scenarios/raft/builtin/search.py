@@ -14,6 +14,7 @@ from typing import Any, Final, cast
 from attrs import define, evolve, field, frozen
 
 from checker.engine.watchdog import ProgressCallback, never_stop
+from checker.model.debugging import DEBUGGING
 from checker.model.properties import Predicate
 from checker.model.state_space import GlobalState
 from checker.model.system import ActorId, State
@@ -187,7 +188,7 @@ def _accepted(
     """Return the first *most* of *texts* that are commands of the application, with their operations."""
     found = {}
     for text in texts:
-        with suppress(Exception):  # the user's parser refuses it in a way of its own
+        with suppress(Exception), DEBUGGING.quietly():  # the user's parser refuses it in a way of its own
             if states.app.problem_with(operation := parse(text)) is None:
                 found[text] = operation
     return dict([*found.items()][:most])

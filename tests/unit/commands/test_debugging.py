@@ -537,3 +537,14 @@ def test_a_search_ignores_the_breakpoints_and_the_output_of_an_application(call,
     code, output, errors = call("check", "--app", "quiet_total.py:Total", "--command", "7", *bounds)
 
     assert (code, "adds" in output + errors, caplog.messages) == (0, False, [])
+
+
+def test_replay_prints_nothing_of_an_application_outside_of_its_steps(call):
+    Path("asking_total.py").write_text(APPLICATION.replace("return None", 'print("asked")'))
+    Path("a.scenario").write_text("scenario: a\nservers: 1\napp: asking_total.py:Total\nelect s1\nclient c1 4\n")
+    bounds = ["--servers", "1", "--bound", "timeouts=1", "--bound", "commands=1"]
+    call("check", "--app", "asking_total.py:Total", "--command", "0", *bounds, "--trace", "t.json")
+
+    texts = ["".join(call("replay", file)[1:]) for file in ("a.scenario", "t.json")]
+
+    assert [re.findall(r"(│ )?asked", text) for text in texts] == [["│ "], ["│ "]]
