@@ -336,7 +336,7 @@ class Calm:
         if self._send(key, leader, demand, leader):
             self._settle()
         if not self._answer(key):
-            return Lack(COMMAND, f"{self._name(leader)} leads, and `{demand}` gets no answer but refusals", [leader])
+            return Lack(COMMAND, f"{self._name(leader)} leads, and `{demand}` is never confirmed", [leader])
         self._served = self._requests[key].term if demand == self._guide.demands[0] else self._served
         return None
 
