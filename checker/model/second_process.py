@@ -6,8 +6,8 @@ and iterates over it gives the same result as long as the process lives, and ano
 
 The other process starts when the first check begins, and imports the user's code while the search runs. It serves all
 checks of this process. If a file that it may have imported changes, it is replaced. A difference can have other causes:
-a test that patched the code, or a global variable. So a difference counts only if processes with different seeds also
-disagree with each other.
+a test that patched the code, a global variable, or a cache that an object fills when it is read. So a difference counts
+only if new processes, which have done the same work, also disagree with each other.
 """
 
 from __future__ import annotations
@@ -170,19 +170,21 @@ def find_difference(system: System, steps: Sequence[RecordedStep], patience_s: f
 
 
 def _confirm(system: System, steps: Sequence[RecordedStep], until: float) -> int:
-    """Return the index of a step on which processes with different seeds disagree.
+    """Return the index of a step on which new processes with different seeds disagree.
 
     Raise CannotCompare if there is none.
     """
-    for seed in _seeds()[1:]:
+    for number, seed in enumerate(_seeds()):
         other = SecondProcess(seed)
         try:
             other.prepare(system)
             disagreeing = other.compare(system, steps, max(0.0, until - time.perf_counter()))
         finally:
             other.end()
-        if disagreeing:
+        if number and disagreeing:
             return disagreeing[0].place
+        results = {one.place: one.there for one in disagreeing}  # the others are compared with the first
+        steps = [(*step[:3], results.get(place, step[3])) for place, step in enumerate(steps)]
     raise CannotCompare("steps come to something else in any other process: they depend on a global, or were patched")
 
 

@@ -21,7 +21,7 @@ from checker.model.second_process import (
 )
 from checker.model.step_differences import describe_result, explain_differences
 from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
-from checker.model.system import ActorId, Event, State, Step
+from checker.model.system import System
 from checker.search.confirm import FOUND_BY_COMPARING, CounterexampleReplay
 from checker.search.problem import SearchProblem
 from checker.search.report import Report
@@ -88,6 +88,18 @@ def _time_left(problem: SearchProblem) -> float:
     return TIMEOUT_S if limit is None else min(TIMEOUT_S, limit - watch.elapsed_s)
 
 
+def rule_against(system: System, taken: RecordedStep, difference: Difference) -> tuple[StepRule, str]:
+    """Return a rule that the step *taken* violates, and the reason to report if no run violates it."""
+    actor, _, event, here = taken
+    reason = (
+        f"{actor} answers {describe_event(event)} differently in a process with another hash seed: "
+        f"{explain_differences(describe_result(system, here), difference.description, '{} here and {} there')}; "
+        f"likely cause: iteration over a set, or hash() of text"
+    )
+    rule = StepRule(DETERMINISTIC_STEP, lambda *step: reason if step[:3] == taken[:3] else None)
+    return rule, f"{reason}; no run to this step was found again, so the trace has no events"
+
+
 def _report_difference(
     report: Report,
     problem: SearchProblem,
@@ -96,18 +108,7 @@ def _report_difference(
     difference: Difference,
 ) -> Report:
     """Return a report that fails because of the step *taken*. If no run to it is found, the trace has no events."""
-    actor, state, event, here = taken
-    known = describe_result(problem.space.system, here)
-    reason = (
-        f"{actor} answers {describe_event(event)} differently in a process with another hash seed: "
-        f"{explain_differences(known, difference.description, '{} here and {} there')}; "
-        f"likely cause: iteration over a set, or hash() of text"
-    )
-
-    def is_taken(who: ActorId, before: State, what: Event, _step: Step) -> str | None:
-        return reason if (who, before, what) == (actor, state, event) else None
-
-    rule = StepRule(DETERMINISTIC_STEP, is_taken)
+    rule, reason = rule_against(problem.space.system, taken, difference)
     space = evolve(problem.space, step_rules=(*problem.space.step_rules, rule))
     properties = evolve(problem.properties, step_rules=(*problem.properties.step_rules, rule))
     again = explore(
@@ -128,4 +129,4 @@ def _report_difference(
     return evolve(report, verdict="fail", violations=(*report.violations, failure))
 
 
-__all__ = ["compared"]
+__all__ = ["compared", "rule_against"]

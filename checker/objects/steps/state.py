@@ -118,10 +118,11 @@ class NodeState(ObjectState):
     Two states of one node are equal only if they are the same object: `ObjectSystem` makes one for each distinct state.
     """
 
-    __slots__ = ("__record",)
+    __slots__ = ("__foreign", "__record")
 
-    def __init__(self, record: Record) -> None:
-        self.__record = record
+    def __init__(self, record: Record, foreign: bytes = b"") -> None:
+        """*foreign* is the fingerprint of a state from another process, if it has other contents than here."""
+        self.__record, self.__foreign = record, foreign
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") and name.endswith("__"):
@@ -175,7 +176,8 @@ class NodeState(ObjectState):
 
     def __reduce__(self) -> Any:
         record = self.__record
-        return restore_state, (record.system, record.actor, record.histories[0].events, _fingerprint(self))
+        fingerprint = self.__foreign or _fingerprint(self)
+        return restore_state, (record.system, record.actor, record.histories[0].events, fingerprint)
 
     def __repr__(self) -> str:
         text: str = self.__record.system.read(self, lambda thing: describe(thing, opened=True).text)
@@ -199,7 +201,7 @@ def restore_state(system: StateReader, actor: ActorId, events: tuple[NodeEvent, 
     If the object has other contents there than in the process that it comes from, the state equals no other one.
     """
     state = system.state_after(actor, events)
-    return state if _fingerprint(state) == fingerprint else NodeState(record_of(state))
+    return state if _fingerprint(state) == fingerprint else NodeState(record_of(state), fingerprint)
 
 
 def _fingerprint(state: NodeState) -> bytes:

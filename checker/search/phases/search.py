@@ -18,8 +18,6 @@ from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import TIMEOUT_S, CannotCompare, begin, find_difference
 from checker.model.state_space import FAULTS, validate_system
-from checker.model.step_differences import describe_result, explain_differences
-from checker.model.step_runner import DETERMINISTIC_STEP, describe_event
 from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Shortfall
@@ -34,6 +32,7 @@ from checker.search.phases.variants import Question
 from checker.search.phases.workers import SamplerPool
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
+from checker.search.step_comparison import rule_against
 from checker.search.strategy import Unbounded
 
 DEFAULT_TIME_S: Final = 30.0
@@ -240,14 +239,7 @@ class _UnboundedSearch:
             return
         self._comparison = {"steps_compared": self._comparison.get("steps_compared", 0) + len(steps)}
         if difference is not None:
-            actor, state, event, here = steps[difference.place]
-            results = describe_result(self._system, here), difference.description
-            reason = (
-                f"{actor} answers {describe_event(event)} differently in a process with another hash seed: "
-                f"{explain_differences(*results, '{} here and {} there')}; "
-                f"likely cause: iteration over a set, or hash() of text"
-            )
-            rule = StepRule(DETERMINISTIC_STEP, lambda *step: reason if step[:3] == (actor, state, event) else None)
+            rule, reason = rule_against(self._system, steps[difference.place], difference)
             self._allow_minimising()
             self._differing = [Finding(name=rule.name, reason=reason, actions=(), seed=self._strategy.seed)]
             self._differing = self._run_to(rule) or self._differing

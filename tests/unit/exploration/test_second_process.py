@@ -16,6 +16,7 @@ from checker.model.second_process import SWITCH
 from checker.model.step_runner import DETERMINISTIC_STEP
 from checker.model.system import Bounds, Step
 from checker.raft.mutants import MUTANTS
+from checker.search.strategy import Unbounded
 
 from .toys import Counters, Hashing, Steps
 
@@ -128,3 +129,12 @@ def test_a_script_is_imported_only_if_it_says_what_not_to_run_again(guard: str, 
     done = subprocess.run([sys.executable, str(script)], capture_output=True, text=True, check=True, env=environment)
 
     assert done.stdout.startswith(told)
+
+
+def test_a_difference_says_so_if_no_run_to_its_step_is_found(monkeypatch):
+    monkeypatch.setattr("checker.search.phases.search._UnboundedSearch._run_to", lambda *_: [])
+
+    (failure,) = check(Hashing(), strategy=Unbounded(runs=20, workers=1)).violations
+
+    assert (failure.property, len(failure.schedule)) == (DETERMINISTIC_STEP, 0)
+    assert failure.reason.endswith("no run to this step was found again, so the trace has no events")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import pickle
 import subprocess
 import sys
@@ -136,3 +137,35 @@ def test_a_path_is_the_same_in_every_process() -> None:
 
     assert report.verdict == "pass", report
     assert report.steps_compared > 0
+
+
+SHARED_ADDRESS = """
+from tests.unit.objects.toys import Toy, system_of
+
+class Address:
+    def __init__(self):
+        self.cache = {}
+
+    def __repr__(self):
+        return self.cache.setdefault("text", "address")
+
+ADDRESS = Address()
+
+class Addressed(Toy):
+    def go(self):
+        self.address = ADDRESS
+
+addressed = system_of(Addressed)
+"""
+
+
+def test_a_cache_that_only_this_process_has_filled_is_no_finding(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "shared_address.py").write_text(SHARED_ADDRESS)
+    module = importlib.import_module("shared_address")
+    module.ADDRESS.cache["host"] = "a"
+
+    reports = [check(module.addressed, bounds=Bounds({"go": 1})) for _ in range(2)]  # the first one describes it there
+
+    assert [report.violations for report in reports] == [(), ()]
+    assert all("depend on a global" in report.not_compared for report in reports)
