@@ -38,7 +38,6 @@ from scenarios.runner.importing import importing_from
 from scenarios.runner.user_code import folders_of_files, load_system
 
 METHODS: Final = ("search", "plain", "suite")
-OVERTIME: Final = 3  # a run of the plain simulator can be so long that minimising takes hours
 _LOOK_EVERY_S: Final = 0.2  # at the time of other processes, which is slow to read
 
 
@@ -59,9 +58,9 @@ class BugTimes(NamedTuple):
 
 
 def time_to_a_bug(reference: str, method: str, seed: int, seconds: float) -> BugTimes:
-    """Search until the first violation, or for *seconds*. Minimising may go on for `OVERTIME` times as long."""
+    """Search until the first violation, or for *seconds*. A run that was found in time is always minimised."""
     with _adapter(reference) as raft, plain_simulator() if method == "plain" else nullcontext():
-        begin_s, next_look_s, spent_s, found_s = processor_s(), 0.0, 0.0, math.inf
+        begin_s, next_look_s, is_over, found_s = processor_s(), 0.0, False, math.inf
         minimise = Shrinker.finding
 
         def timed_finding(shrinker: Shrinker) -> Finding:
@@ -71,10 +70,10 @@ def time_to_a_bug(reference: str, method: str, seed: int, seconds: float) -> Bug
             return minimise(shrinker)
 
         def stop() -> bool:
-            nonlocal next_look_s, spent_s
+            nonlocal next_look_s, is_over
             if time.monotonic() >= next_look_s:
-                next_look_s, spent_s = time.monotonic() + _LOOK_EVERY_S, processor_s() - begin_s
-            return spent_s > (seconds if found_s == math.inf else found_s + OVERTIME * seconds)
+                next_look_s, is_over = time.monotonic() + _LOOK_EVERY_S, processor_s() - begin_s > seconds
+            return is_over and found_s == math.inf
 
         strategy = Unbounded(seed=seed, runs=10**9, workers=1)
         with patch.object(Shrinker, "finding", timed_finding):
