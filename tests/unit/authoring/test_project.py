@@ -304,7 +304,7 @@ def test_help_explains_the_events_of_an_adapter_and_the_commands():
     assert invoke("help", "check") == invoke("check", "--help")
 
 
-@pytest.mark.parametrize(("word", "hint"), [("kill", "did you mean `crash`"), ("xyz", "lists the verbs and the pages")])
+@pytest.mark.parametrize(("word", "hint"), [("kill", "did you mean 'crash'"), ("xyz", "lists the verbs and the pages")])
 def test_help_names_a_way_out_of_an_unknown_word(word, hint):
     with pytest.raises(UsageError, match=hint):
         invoke("help", word)
