@@ -3,6 +3,7 @@ package microraft;
 import static microraft.Cluster.sender;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.microraft.MembershipChangeMode;
@@ -122,5 +123,25 @@ class BugsTest {
 
         assertFalse(cluster.runUntil(() -> cluster.commands("c").contains("z")));
         assertTrue(logged.get(0) instanceof NullPointerException);
+    }
+
+    @Test
+    void aTransferToARemovedServerNeverEnds() {
+        var cluster = new Cluster("a", "b", "c");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "c");
+        cluster.connect("a", "b");
+        var target = new Cluster.Name("c");
+        var transfer = cluster.node("a").transferLeadership(target);
+        var removal = cluster.node("a").changeMembership(target, MembershipChangeMode.REMOVE_MEMBER, 0);
+        assertTrue(cluster.runUntil(removal::isDone) && !removal.isCompletedExceptionally());
+
+        // The task that throws is the one that would give the transfer up. Without assertions, it meets a null.
+        var thrown = assertThrows(AssertionError.class, () -> cluster.runUntil(transfer::isDone));
+
+        assertTrue(thrown.getMessage().startsWith("Unknown follower"));
+        assertFalse(cluster.runUntil(transfer::isDone));
+        assertTrue(cluster.leads("a"));
+        assertFalse(cluster.confirms("a", "y"));
     }
 }
