@@ -11,6 +11,9 @@ leader keeps still, as a real one does: a forced election would hide a leader th
 out, each in its turn. A turn lasts until the server has stood in a term that is new to all, or gets no further. Nothing
 disturbs that election, which is the best case that random timeouts ever bring about. So a cluster that does not recover
 in this way does not recover by luck either.
+
+A follower that no leader serves deposes one leader after the other. Each of them appends entries, which looks like
+progress. So the servers lead in turn, and at last the followers wait for one leader as long as for a stuck one.
 """
 
 from __future__ import annotations
@@ -32,6 +35,7 @@ from checker.search.phases.run import ARRIVAL, LOCAL, Move, SampledRun
 DEMANDS: Final = 4
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
 MOST_IDLE_MOVES: Final = 200  # for each turn; messages that never cease make rounds long
+REIGNS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
 LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
     "leader",
@@ -89,7 +93,8 @@ class Calm:
         self._unrest: tuple[int, int] | None = None  # the first moves of messages that have not ceased since
         self._served = -1  # the term in which a command was answered
         self._requests: dict[object, _Request] = {}
-        self._lowest_tried: dict[tuple[int, int], int] = {}  # the index of AppendEntries, by leader and follower
+        self._lowest_tried: dict[tuple[int, int, int], int] = {}  # the index of AppendEntries, by link and term
+        self._reigns: set[int] = set()  # the terms of the last entries of leaders that have not met the present demand
         self._last_move = len(run.moves) + MOST_MOVES
 
     def _find_gone(self) -> list[int]:
@@ -158,7 +163,10 @@ class Calm:
         """Take rounds until a leader lacks nothing. Raise _IsStuck if they achieve nothing."""
         run, count = self._run, len(self._servers)
         rounds, progress, turns = [len(run.moves)], self._progress(), 0
+        self._reigns.clear()
         while self._lack(lacking) is not None:
+            if (leader := self._leader()) is not None:
+                self._reigns.add(self._view(leader).log.last_term)
             is_quiet = self._beat()
             if (lack := self._lack(lacking)) is None:
                 return
@@ -174,18 +182,19 @@ class Calm:
                     rounds, turns = [len(run.moves)], 0
                 elif not self._may_back_up_unseen(len(rounds) - 1):
                     raise _IsStuck(lack, rounds)
-            if len(run.moves) > self._last_move:
+            if len(run.moves) > self._last_move or len(self._reigns) > 2 * REIGNS * count:
                 raise Inconclusive
 
     def _backs_up(self, first: int) -> bool:
-        """Check whether a leader has tried a lower index than ever in the later half of the moves from *first* on.
+        """Check whether a leader has tried the lowest index of its term in the later half of the moves from *first* on.
 
         It may go back one entry with each heartbeat (Raft §5.3). No log changes until it has found the match.
         """
         moves, is_lower = self._run.moves, False
         for place, move in enumerate(moves[first:], first):
             if move.verb == ARRIVAL and type(move.subject.event) is Deliver:
-                message, link = self._guide.reader.message(move.subject.message), (move.subject.source, move.actor)
+                message = self._guide.reader.message(move.subject.message)
+                link = move.subject.source, move.actor, self._view(move.subject.source).term
                 if message.type == APPEND and message.index is not None:
                     lowest = self._lowest_tried.get(link, message.index)
                     is_lower |= message.index < lowest and 2 * place > first + len(moves)
@@ -271,7 +280,10 @@ class Calm:
         for removed in [one for one in self._servers if self._view(one).role == LEADER and one not in leaders]:
             if "restart" in run.rules.kinds and run.happen(removed, "crash"):  # its operator ends its reign
                 run.happen(removed, "restart")
-        silent = [one for one in self._members(self._leader()) if one not in self._heard and one not in leaders]
+        latest = self._leader()
+        silent = [one for one in self._members(latest) if one not in self._heard and one not in leaders]
+        if latest is not None and len(self._reigns) > REIGNS * len(self._servers):
+            silent = [one for one in silent if self._view(one).term != self._view(latest).term]
         for leader in leaders:
             guide.let_time_pass(run, leader, idle_rounds)
         for server in silent:
@@ -287,6 +299,8 @@ class Calm:
             is_quiet = is_waiting and self._fail_call(candidate) and self._settle()
         keeps_turn = terms[candidate] < min(max(terms.values()), self._view(candidate).term)
         self._turn = candidate if keeps_turn else candidate + 1
+        if latest is not None and self._leader() is None and len(self._reigns) > 1:
+            self._turn = latest + 1  # otherwise the server behind the candidate would win each time
         return keeps_turn
 
     # Demands

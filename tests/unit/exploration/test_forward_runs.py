@@ -26,6 +26,7 @@ from checker import (
 from checker.raft.adapter.builtin import adapt
 from checker.raft.unbounded.recovery import FaultEnding
 from checker.search.facts import Shortfall
+from checker.search.phases.guide import Inconclusive
 from checker.search.phases.run import Found
 from checker.search.phases.variants import Mode
 from examples import small_raft
@@ -404,9 +405,21 @@ def test_a_raft_on_blocking_calls_recovers_without_one_server(name):
     assert len(run.moves) < 200
 
 
+class ResignsOnce(Server):
+    """A leader may step down at any time. This one does when it has nearly found the match, and begins anew."""
+
+    has_resigned = False
+
+    def on_append_reply(self, sender, index, grant):
+        super().on_append_reply(sender, index, grant)
+        if not grant and index == 5 and not self.has_resigned:
+            self.role, self.has_resigned = "follower", True
+
+
+@pytest.mark.parametrize("program", [Server, ResignsOnce])
 @pytest.mark.parametrize("message", [None, without_index], ids=["index", "no index"])
-def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers(message):
-    variant = open_variant(adapted(servers=3, message=message))
+def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers(program, message):
+    variant = open_variant(adapted(program, servers=3, message=message))
     run = new_run(variant, 0)
 
     def lead(server, voter, commands):
@@ -419,12 +432,70 @@ def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers(message)
             run.happen(server, "command")
         run.lose_flight()
 
-    lead(0, 2, commands=60)
-    lead(1, 2, commands=60)
+    lead(0, 2, commands=80)
+    lead(1, 2, commands=80)
     run.happen(1, "restart")
     lead(1, 2, commands=1)
 
     assert variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=2, seed=0)) is None
+
+
+class NeglectsS3(Server):
+    def tell(self, peer, kind, **fields):
+        if (peer, kind) != ("s3", "append") or self.serves_s3():
+            super().tell(peer, kind, **fields)
+
+    def serves_s3(self):
+        return False
+
+
+class OnlyS2ServesS3(NeglectsS3):
+    def serves_s3(self):
+        return self.name == "s2"
+
+
+class ServesS3Late(NeglectsS3):
+    """It skips the first heartbeats of its term, which an election timeout may well outlast."""
+
+    skipped = ()
+
+    def serves_s3(self):
+        self.skipped = (*self.skipped, self.term)
+        return self.skipped.count(self.term) > 8
+
+
+class NeglectsS3AndResigns(NeglectsS3):
+    def tick(self):
+        if self.role == "leader" and self.term_at(self.commit) == self.term:
+            self.replicate()
+            self.role = "follower"
+        else:
+            super().tick()
+
+
+def recovery_of(program):
+    variant = open_variant(adapted(program, servers=3, trial=False))
+    run = new_run(variant, 0)
+    try:
+        return variant.guide.recovery_problem(run, FaultEnding(loses_messages=True, gone=None, seed=0))
+    finally:
+        assert len(run.moves) < 500
+
+
+def test_a_follower_that_deposes_each_leader_and_is_never_repaired_is_stuck():
+    stuck = recovery_of(NeglectsS3)
+
+    assert (stuck.demand, stuck.about["waiting"]) == ("logs", "s3")
+
+
+@pytest.mark.parametrize("program", [OnlyS2ServesS3, ServesS3Late])
+def test_a_follower_that_another_leader_or_more_time_repairs_is_not_stuck(program):
+    assert recovery_of(program) is None
+
+
+def test_a_recovery_whose_leaders_keep_resigning_ends_early_without_a_result():
+    with pytest.raises(Inconclusive):
+        recovery_of(NeglectsS3AndResigns)
 
 
 def test_an_adapter_whose_trial_takes_all_the_time_is_unknown():
