@@ -98,14 +98,11 @@ def _code(words: Iterable[str]) -> str:
 
 
 def transitions() -> Iterator[str]:
-    """The state diagram of `TRANSITIONS`."""
-    yield "```mermaid"
-    yield "stateDiagram-v2"
-    yield "  [*] --> follower"
+    """The table of `TRANSITIONS`."""
+    roles: dict[tuple[str, str], list[str]] = {}
     for (before, cause), after in TRANSITIONS.items():
-        yield f"  {before} --> {after}: {cause.value}"
-    yield "```"
-    yield ""
+        roles.setdefault((cause.value, str(after)), []).append(str(before))
+    yield from table(("role", "cause", "new role"), ((", ".join(before), *rest) for rest, before in roles.items()))
 
 
 # --- writing ----------------------------------------------------------------------------------------------------------
