@@ -15,8 +15,8 @@ from unittest.mock import patch
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import LEADER
+from checker.runs.run import SampledRun
 from checker.search.phases.phase import MOST_OLD, Style
-from checker.search.phases.run import SampledRun
 
 ALWAYS: Final = ("timeouts", "heartbeats", "commands")
 AT_LEADERS: Final = ("heartbeats", "commands", "transfers", "changes", "reports")
@@ -59,14 +59,14 @@ class PlainStyle(Style):
             self.change_links()
         elif name == OLD_MESSAGES:
             share = random.choice((0.1, 0.5, 1.0))
-            for parcel in (*run.flight, *([*run.arrived][-MOST_OLD:] if self._repeats else ())):
-                if random.random() < share and run.deliver(parcel):
-                    self.work(parcel.target)
+            for packet in (*run.flight, *([*run.arrived][-MOST_OLD:] if self._repeats else ())):
+                if random.random() < share and run.deliver(packet):
+                    self.work(packet.target)
         elif self.budgets[name]:
             is_aimed = leaders and (name in AT_LEADERS or random.random() < 0.25)
             self.begin_at(random.choice(leaders if is_aimed else self.actors), random.choice(self.budgets[name]))
         elif len(self.actors) > 1:
-            run.cut(*random.sample(self.actors, 2))
+            run.disconnect(*random.sample(self.actors, 2))
 
 
 @contextmanager

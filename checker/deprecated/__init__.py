@@ -33,7 +33,6 @@ TABLE = Deprecations(
         "checker.reductions.renaming": "checker.model.renaming",
         "checker.report": "checker.search.report",
         "checker.rising": "checker.explore",
-        "checker.runs": "checker.traces",
         "checker.runs.minimise": "checker.traces.minimise",
         "checker.runs.replay": "checker.traces.replay",
         "checker.runs.trace": "checker.traces.trace",

@@ -13,7 +13,7 @@ If a connection is lost, the messages on it are gone in both directions, and bot
 `Disconnected`. An actor is told when the notice arrives, before anything else from this peer. What it sends to the peer
 before that goes to the old connection and is lost. What it sends later goes to a new connection.
 
-The kernels and `checker/search/phases/run.py` compute the same faster, and `tests/differential` compares them.
+The kernels and `checker/runs/run.py` compute the same faster, and `tests/differential` compares them.
 """
 
 from __future__ import annotations

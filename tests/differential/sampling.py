@@ -3,8 +3,8 @@
 from random import Random
 
 from checker.model.state_space import StateSpace
-from checker.search.phases.checks import Sightings
-from checker.search.phases.run import MoveCounts
+from checker.runs.checks import Sightings
+from checker.runs.run import MoveCounts
 from checker.search.phases.search import without_bounds
 from checker.search.phases.variants import Mode, Question, Variant, Variation
 from checker.search.problem import Predicates

@@ -9,7 +9,8 @@ from checker.model.live import SteppedNodes
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.views import AdapterError, Reader
-from checker.search.phases.run import LOSS, Found
+from checker.runs.moves import DROP
+from checker.runs.run import Found
 from checker.search.phases.variants import Mode
 from examples import small_raft
 from raftframe import Options
@@ -36,7 +37,7 @@ def test_live_servers_take_the_steps_of_the_adapter(raft):
         live, _ = sampled(variant, seed, Mode.FAST, phases=6)
         stepped = new_run(variant, seed, Mode.STEPPED)
 
-        assert all(stepped.repeat(move) for move in live.moves if move.verb != LOSS)
+        assert all(stepped.apply(move) for move in live.moves if move.verb != DROP)
         assert [(one.view, one.is_up, one.support, one.ticks) for one in stepped.states] == [
             (one.view, one.is_up, one.support, one.ticks) for one in live.states
         ]

@@ -23,6 +23,7 @@ TESTS_OF = {
     "checker/proofs": _SEARCH,
     "checker/raft": f"{_SEARCH} unit/adapter unit/validation",
     "checker/reductions": _SEARCH,
+    "checker/runs": f"{_SEARCH} unit/adapter unit/runner",
     "checker/search": f"{_SEARCH} unit/commands",
     "checker/spilling": "unit/spilling differential",
     "checker/traces": "unit/views unit/commands releases",

@@ -17,10 +17,11 @@ from checker.raft.unbounded.recovery import LEADERLESS
 from checker.raft.unbounded.reigns import CHANGES, freshness
 from checker.raft.unbounded.watch import TWINS, RaftWatch
 from checker.raft.view import LEADER, ServerView, has_majority, view_of
-from checker.search.phases.checks import Watch
+from checker.runs.checks import Watch
+from checker.runs.moves import LOCAL
+from checker.runs.run import SampledRun
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.phase import COSTLY_RATE
-from checker.search.phases.run import LOCAL, SampledRun
 
 
 class AdapterGuide(RaftGuide):
@@ -129,7 +130,7 @@ class AdapterGuide(RaftGuide):
         """Check whether *run* asks for a server as a member after it has asked for its removal."""
         asked, removed = {*self._raft.stepper.reader.founders}, set[str]()
         for move in run.moves:
-            event = self.reader.events.get(move.subject.name) if move.verb == LOCAL else None
+            event = self.reader.events.get(move.kind) if move.verb == LOCAL else None
             if event is not None and event.name == "remove":
                 removed.update(asked.intersection(event.servers))
             elif event is not None and event.name in CHANGES:

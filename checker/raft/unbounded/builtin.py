@@ -14,7 +14,7 @@ from checker.raft.unbounded.cluster import ResizableCluster
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.marks import OPTIONS_OF_MARKS
 from checker.raft.view import LEADER, ServerView, has_majority
-from checker.search.phases.run import SampledRun
+from checker.runs.run import SampledRun
 from raftframe import Configuration
 from raftframe import effects as fx
 from raftframe.marks import Mark

@@ -8,9 +8,9 @@ from typing import Any
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.recovery import DEMANDS, Calm, FaultEnding
 from checker.raft.unbounded.reigns import Reigns
+from checker.runs.run import SampledRun
 from checker.search.phases.guide import Stuck
 from checker.search.phases.phase import Style
-from checker.search.phases.run import SampledRun
 
 
 class RaftGuide(RaftHints):

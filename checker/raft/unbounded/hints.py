@@ -10,8 +10,8 @@ from checker.model.state_space import StateSpace
 from checker.model.system import EventKind, State, Step, System
 from checker.raft.features import EXPIRE_LEADER, EXPIRIES, FAIL_CALL
 from checker.raft.view import LEADER, ServerView, has_majority, reader_of
+from checker.runs.run import SampledRun
 from checker.search.phases.guide import Guide
-from checker.search.phases.run import SampledRun
 
 WEIGHTS: Final = {
     "timeouts": 2.0,

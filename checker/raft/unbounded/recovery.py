@@ -28,9 +28,10 @@ from checker.model.system import Deliver
 from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import APPEND, CANDIDATE, LEADER, ServerView
+from checker.runs.moves import DELIVER, LOCAL, Move
+from checker.runs.run import SampledRun
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.phase import MOST_MESSAGES
-from checker.search.phases.run import ARRIVAL, LOCAL, Move, SampledRun
 
 DEMANDS: Final = 4
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
@@ -192,9 +193,9 @@ class Calm:
         """
         moves, is_lower = self._run.moves, False
         for place, move in enumerate(moves[first:], first):
-            if move.verb == ARRIVAL and type(move.subject.event) is Deliver:
-                message = self._guide.reader.message(move.subject.message)
-                link = move.subject.source, move.actor, self._view(move.subject.source).term
+            if move.verb == DELIVER and type(move.event) is Deliver:
+                message = self._guide.reader.message(move.message)
+                link = move.peer, move.actor, self._view(move.peer).term
                 if message.type == APPEND and message.index is not None:
                     lowest = self._lowest_tried.get(link, message.index)
                     is_lower |= message.index < lowest and 2 * place > first + len(moves)
@@ -222,11 +223,11 @@ class Calm:
             if not waiting and not self._work():
                 self._unrest = None
                 return True
-            parcel = waiting.pop(0) if waiting else None
-            if parcel is not None and parcel.target not in self._gone and run.deliver_in_turn(parcel):
-                sender = self._view(parcel.source)
-                if sender.role == LEADER and sender.term == self._view(parcel.target).term:
-                    self._heard |= {parcel.target} if self._guide.is_serving(parcel.source, sender) else set()
+            packet = waiting.pop(0) if waiting else None
+            if packet is not None and packet.target not in self._gone and run.deliver_in_turn(packet):
+                sender = self._view(packet.source)
+                if sender.role == LEADER and sender.term == self._view(packet.target).term:
+                    self._heard |= {packet.target} if self._guide.is_serving(packet.source, sender) else set()
         self._unrest = self._unrest or (first, len(run.moves))
         return False
 
@@ -452,5 +453,5 @@ class Calm:
 
     def _sign(self, move: Move) -> tuple[object, ...]:
         if move.verb == LOCAL:
-            return move.actor, move.subject.name
-        return move.actor, move.subject.source, self._run.rules.label(move.subject)
+            return move.actor, move.kind
+        return move.actor, move.peer, self._run.rules.label(move)

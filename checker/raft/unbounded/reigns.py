@@ -14,8 +14,8 @@ from checker.model.system import EventKind
 from checker.raft.features import EXPIRE_LEADER
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView, has_majority
+from checker.runs.run import SampledRun
 from checker.search.phases.phase import MOST_MESSAGES, TRIES, Links, Style
-from checker.search.phases.run import SampledRun
 
 REIGN_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10), (8, 16, 32))
 """In phases. Logs diverge in short reigns, and a follower falls far behind only in long ones."""
@@ -95,7 +95,7 @@ class Reigns(Style):
                 holders = [names[one] for one in self.actors if self.view(one).log.has(*end)]
                 awaited = {*holders}.intersection(self.guide.reader.voters(view).members)
                 is_waiting = any(
-                    parcel.target == leader and names[parcel.source] in awaited for parcel in self.run.flight
+                    packet.target == leader and names[packet.source] in awaited for packet in self.run.flight
                 )
                 return not is_waiting and has_majority(holders, self.guide.reader.voters(view))
         return False
@@ -157,7 +157,7 @@ class Reigns(Style):
         for _ in range(TRIES if self.names else 0):
             kind = self.draw_kind()
             if kind is None:
-                if len(self.actors) > 1 and self.run.cut(*random.sample(self.actors, 2)):
+                if len(self.actors) > 1 and self.run.disconnect(*random.sample(self.actors, 2)):
                     return True
                 continue
             meaning = self.guide.meaning(kind.name)
@@ -201,7 +201,7 @@ class Reigns(Style):
         term = self.view(deposed).term
         for _ in range(random.choice((1, 1, 2))):
             self._ask(deposed)
-            self.old_messages(deposed, lambda parcel: guide.view(parcel.sender).term <= term)
+            self.old_messages(deposed, lambda packet: guide.view(packet.sender).term <= term)
         if random.random() < 0.5:
             behind = [one for one in self.actors if self.view(one).term <= term]
             self._settle(random.choice((behind, [deposed, random.choice(self.actors)])))

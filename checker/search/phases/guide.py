@@ -12,11 +12,11 @@ from attrs import field, frozen
 from checker.model.properties import Property, StepRule
 from checker.model.state_space import EventFilter, StateSpace
 from checker.model.system import State, System
+from checker.runs.checks import Watch
+from checker.runs.run import SampledRun
 from checker.search.phases import NO_BOUND
-from checker.search.phases.checks import Watch
 from checker.search.phases.hints import Hints
 from checker.search.phases.phase import Style
-from checker.search.phases.run import SampledRun
 
 
 class Inconclusive(Exception):

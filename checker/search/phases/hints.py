@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from random import Random
 
 from checker.model.system import EventKind, State, Step, System
-from checker.search.phases.checks import Histories
+from checker.runs.checks import Histories
 
 
 class Hints(Histories):

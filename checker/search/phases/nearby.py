@@ -26,12 +26,13 @@ from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT, Outcomes, run_step
 from checker.model.system import Bounds, Event, Local, State, Step
+from checker.runs.checks import Sightings
+from checker.runs.moves import LOCAL, Move
+from checker.runs.nodes import StepFailed, SteppedActors, StepSample
+from checker.runs.run import Found, MoveCounts, Packet, RunEnds, SampledRun
 from checker.search.phases import NO_BOUND
-from checker.search.phases.actors import StepFailed, SteppedActors, StepSample
-from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import guide_of
 from checker.search.phases.phase import Style
-from checker.search.phases.run import LOCAL, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun
 from checker.search.phases.variants import Mode, Question, Variant, Variation, every_property
 from checker.search.problem import Predicates
 from checker.traces.matching import (
@@ -86,11 +87,11 @@ class _CachedActors(SteppedActors):
                 self._outcomes[key] = state, run_step(self._system, self._names[actor], state, event, self._observers)
         return self._outcomes[key][1]
 
-    def step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
+    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
         outcomes = self.outcomes(actor, state, event, may_hold=holds_thread(choice))
         if outcomes and outcomes[0].violations:
             raise StepFailed(outcomes[0].violations[-1])
-        return self._choose([outcome.step for outcome in outcomes], dice, choice) if outcomes else None
+        return self._choose([outcome.step for outcome in outcomes], seed, choice) if outcomes else None
 
 
 @frozen(kw_only=True)
@@ -205,8 +206,8 @@ class _Follower:
         self._named = {step.kind for step in steps if step.verb in MESSAGE_VERBS}
         self._readings: dict[str, str] = {}
         self._order = run.random.choice(("closest", "closest", "newest", "oldest"))
-        self._dropped: set[Parcel] = set()
-        self._copies: Counter[Parcel] = Counter()
+        self._dropped: set[Packet] = set()
+        self._copies: Counter[Packet] = Counter()
         self._last_events: dict[int, str] = {}
         kinds, background = run.rules.kinds.values(), (*run.rules.guide.background, HEARTBEAT)
         self._free = [kind.name for kind in kinds if kind.budget is None or kind.name in background]
@@ -223,7 +224,7 @@ class _Follower:
             if step.verb == EVENT:
                 self._reserved[self._run.rules.kinds[step.kind].budget] -= 1
             for _ in range(MOST_DETOURS):
-                if not self._deliver_any(parcel for parcel in self._in_flight() if self._reading(parcel) == "new"):
+                if not self._deliver_any(packet for packet in self._in_flight() if self._reading(packet) == "new"):
                     break
         return not skipped
 
@@ -253,8 +254,8 @@ class _Follower:
     def _detour(self, step: SavedStep) -> bool:
         """Take a move that may enable *step*: between its two actors if possible, and else anywhere."""
         source, target = self._places[step.source], self._places[step.target]
-        flight = [parcel for parcel in self._in_flight() if self._detour_rate or self._reading(parcel) != "named"]
-        near = [parcel for parcel in flight if parcel.target == source or _ends(parcel) == (source, target)]
+        flight = [packet for packet in self._in_flight() if self._detour_rate or self._reading(packet) != "named"]
+        near = [packet for packet in flight if packet.target == source or _ends(packet) == (source, target)]
         is_near = self._try_any([partial(self._deliver_any, near), partial(self._work, source)])
         return is_near or self._deliver_any(flight)
 
@@ -272,18 +273,18 @@ class _Follower:
     def _take(self, step: SavedStep) -> bool:
         run, source, target = self._run, self._places[step.source], self._places[step.target]
         if step.verb == DISCONNECT:
-            return run.cut(source, target)
+            return run.disconnect(source, target)
         if step.verb == EVENT:
             kind = run.rules.kinds[step.kind]
             event = Local(kind.name, run.used.get(kind.budget, 0) if kind.numbered else 0)
             self._last_events[target] = kind.name
             return run.happen(target, kind.name, self._outcome(step, event))
-        for parcel in self._candidates(step):
+        for packet in self._candidates(step):
             if step.verb == DROP:
-                self._dropped.add(parcel)
+                self._dropped.add(packet)
             elif step.verb == DUPLICATE:
-                self._copies[parcel] += 1
-            elif not self._deliver(parcel, step):
+                self._copies[packet] += 1
+            elif not self._deliver(packet, step):
                 continue
             return True
         return False
@@ -299,49 +300,49 @@ class _Follower:
         if not ranked:
             return None
         choice = ranked[0] if self._order == "closest" and ranked is not choices else self._random.choice(ranked)
-        return Move(LOCAL, actor, None, len(run.moves) + 1, choice=choice)
+        return Move(LOCAL, actor, len(run.moves) + 1, choice=choice)
 
     # Messages
 
-    def _in_flight(self) -> list[Parcel]:
-        return [parcel for parcel in self._run.flight if parcel not in self._dropped]
+    def _in_flight(self) -> list[Packet]:
+        return [packet for packet in self._run.flight if packet not in self._dropped]
 
-    def _reading(self, parcel: Parcel) -> str:
-        kind = self._matcher.type_of(parcel.message)
+    def _reading(self, packet: Packet) -> str:
+        kind = self._matcher.type_of(packet.message)
         if kind not in self._readings:
             self._readings[kind] = "named" if kind in self._named else self._random.choice(("new", "renamed", "left"))
         return self._readings[kind]
 
-    def _candidates(self, step: SavedStep) -> list[Parcel]:
+    def _candidates(self, step: SavedStep) -> list[Packet]:
         """Return the messages that *step* can mean, in the order in which this run tries them."""
         run, ends = self._run, (self._places[step.source], self._places[step.target])
         keeps = run.rules.space.network_rules.keeps_messages or step.verb == DUPLICATE
-        again = [parcel for parcel in run.arrived if keeps or self._copies[parcel] > 0]
-        channel = [parcel for parcel in (*self._in_flight(), *again) if _ends(parcel) == ends]
-        ranked = self._matcher.rank(step, [parcel.message for parcel in channel])
+        again = [packet for packet in run.arrived if keeps or self._copies[packet] > 0]
+        channel = [packet for packet in (*self._in_flight(), *again) if _ends(packet) == ends]
+        ranked = self._matcher.rank(step, [packet.message for packet in channel])
         if not ranked:
-            channel = [parcel for parcel in channel if self._reading(parcel) == "renamed"]
-            ranked = self._matcher.rank(evolve(step, kind=""), [parcel.message for parcel in channel])
+            channel = [packet for packet in channel if self._reading(packet) == "renamed"]
+            ranked = self._matcher.rank(evolve(step, kind=""), [packet.message for packet in channel])
         if self._deviates():
             self._random.shuffle(ranked)
         elif self._order != "closest":
             ranked.sort(key=lambda index: (channel[index].cause, index), reverse=self._order == "newest")
         return [channel[index] for index in ranked]
 
-    def _deliver(self, parcel: Parcel, step: SavedStep | None = None) -> bool:
-        """Deliver *parcel*, after the messages that are ahead of it in its queue."""
-        run, is_copy = self._run, parcel not in self._run.flight
-        ahead = [] if is_copy else [other for other in run.ahead_of(parcel) if other not in self._dropped]
+    def _deliver(self, packet: Packet, step: SavedStep | None = None) -> bool:
+        """Deliver *packet*, after the messages that are ahead of it in its queue."""
+        run, is_copy = self._run, packet not in self._run.flight
+        ahead = [] if is_copy else [other for other in run.ahead_of(packet) if other not in self._dropped]
         if not all(map(run.deliver, ahead)):
             return False
-        if not run.deliver(parcel, None if step is None else self._outcome(step, parcel.event)):
+        if not run.deliver(packet, None if step is None else self._outcome(step, packet.event)):
             return False
-        self._copies[parcel] -= is_copy
+        self._copies[packet] -= is_copy
         return True
 
-    def _deliver_any(self, parcels: Iterable[Parcel]) -> bool:
-        return self._try_any([partial(self._deliver, parcel) for parcel in parcels])
+    def _deliver_any(self, packets: Iterable[Packet]) -> bool:
+        return self._try_any([partial(self._deliver, packet) for packet in packets])
 
 
-def _ends(parcel: Parcel) -> tuple[int, int]:
-    return parcel.source, parcel.target
+def _ends(packet: Packet) -> tuple[int, int]:
+    return packet.source, packet.target

@@ -15,8 +15,8 @@ from typing import Final, TypeAlias, TypeVar
 from checker.model.preemption import holds_thread
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
+from checker.runs.run import Packet, SampledRun
 from checker.search.phases.hints import Hints
-from checker.search.phases.run import Parcel, SampledRun
 
 T = TypeVar("T")
 Links: TypeAlias = Collection[tuple[int, int]]
@@ -154,7 +154,7 @@ class Style:
         for _ in range(TRIES if self.names else 0):
             kind = self.draw_kind()
             if kind is None:
-                if len(self.actors) > 1 and self.run.cut(*self.random.sample(self.actors, 2)):
+                if len(self.actors) > 1 and self.run.disconnect(*self.random.sample(self.actors, 2)):
                     return True
             elif any(self.begin_at(actor, kind) for actor in self.places_for(kind)):
                 return True
@@ -231,7 +231,7 @@ class Style:
         """Return the actor whose links are to change."""
         return self.random.choice(self.actors)
 
-    def old_messages(self, target: int, fits: Callable[[Parcel], bool] | None = None) -> None:
+    def old_messages(self, target: int, fits: Callable[[Packet], bool] | None = None) -> None:
         """Deliver messages to *target* that are late, or have arrived before: one, or a stretch in their old order.
 
         A stretch repeats a whole exchange, such as a request and the answers to it. Single messages hardly ever do.
@@ -248,8 +248,8 @@ class Style:
         pool.sort(key=lambda one: one.cause)
         count = min(len(pool), random.choice((1, 1, 2, 4, MOST_OLD, MOST_OLD)))
         first = random.choice((len(pool) - count, random.randint(0, len(pool) - count)))
-        for parcel in pool[first : first + count]:
-            if run.deliver(parcel) or run.deliver_in_turn(parcel):
+        for packet in pool[first : first + count]:
+            if run.deliver(packet) or run.deliver_in_turn(packet):
                 self.work(target)
 
     def spread(self) -> None:
@@ -266,19 +266,19 @@ class Style:
         delay_rate, is_ordered = 0.0 if is_sure else self.delay_rate, run.rules.is_ordered
         disorder_rate, repeat_rate, has_work = self.disorder_rate, self.repeat_rate, bool(self.guide.background)
         while waiting and most:
-            parcel = waiting.pop(int(chance() * len(waiting)) if disorder_rate and chance() < disorder_rate else 0)
-            if (parcel.source, parcel.target) in closed or (delay_rate and chance() < delay_rate):
+            packet = waiting.pop(int(chance() * len(waiting)) if disorder_rate and chance() < disorder_rate else 0)
+            if (packet.source, packet.target) in closed or (delay_rate and chance() < delay_rate):
                 continue
-            if parcel not in run.flight or not (self._leave_queue(parcel) if is_ordered else run.deliver(parcel)):
+            if packet not in run.flight or not (self._leave_queue(packet) if is_ordered else run.deliver(packet)):
                 continue
             most -= 1
             if repeat_rate and chance() < repeat_rate:
-                run.deliver(parcel)
+                run.deliver(packet)
             if has_work:
-                self.work(parcel.target)
+                self.work(packet.target)
             if until is not None and until():
                 return
 
-    def _leave_queue(self, parcel: Parcel) -> bool:
-        """Deliver *parcel*. Older messages of its queue are lost, or arrive before it."""
-        return (self.random.random() < 0.5 and self.run.deliver(parcel)) or self.run.deliver_in_turn(parcel)
+    def _leave_queue(self, packet: Packet) -> bool:
+        """Deliver *packet*. Older messages of its queue are lost, or arrive before it."""
+        return (self.random.random() < 0.5 and self.run.deliver(packet)) or self.run.deliver_in_turn(packet)

@@ -17,11 +17,12 @@ from checker.model.lanes import Lanes
 from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
+from checker.runs.checks import Sightings
+from checker.runs.moves import DELIVER, Move
+from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import RECOVERS
-from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import Guide, Inconclusive
-from checker.search.phases.run import ARRIVAL, Found, Move, MoveCounts, RunEnds, SampledRun
 from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect, check_rules
 from checker.search.phases.variants import Mode, Question, Variant, Variants, Variation
 
@@ -250,10 +251,10 @@ class Sampler:
         if not run.rules.is_ordered and run.may_spend("drops"):
             events[FAULT_EVENTS["drops"]] += len(run.flight)  # a message that never arrives is lost
         for move in run.moves if has_types else ():
-            if move.verb == ARRIVAL and move.subject.message is move.subject.event:
+            if move.verb == DELIVER and move.message is move.event:
                 events["disconnected"] += 1
-            elif move.verb == ARRIVAL:
-                self._own.delivered[run.rules.label(move.subject)] += 1
+            elif move.verb == DELIVER:
+                self._own.delivered[run.rules.label(move)] += 1
 
     def _watch_warnings(self, variant: Variant, run: SampledRun, mode: Mode) -> None:
         guide, given = variant.guide, {rule.name for rule in variant.question.properties.step_rules}
@@ -301,7 +302,7 @@ class Sampler:
             with suppress(RunEnds):
                 run.begin()
                 for move in moves:
-                    run.repeat(move)
+                    run.apply(move)
         except Found as found:
             suspect = Suspect(variant=variant, name=found.name, reason=found.reason, moves=tuple(run.moves))
             self._suspects.append(evolve(suspect, mode=Mode.STEPPED))

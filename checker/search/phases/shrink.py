@@ -14,11 +14,12 @@ from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import StepRule, as_reason
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
-from checker.model.system import Event, State, Step
+from checker.model.system import Event, Local, State, Step
+from checker.runs.checks import Sightings
+from checker.runs.moves import DROP, LOCAL, Move
+from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
 from checker.search.phases import RECOVERS
-from checker.search.phases.checks import Sightings
 from checker.search.phases.guide import Inconclusive, Stuck
-from checker.search.phases.run import CUT, LOCAL, LOSS, Found, Move, MoveCounts, Parcel, RunEnds, SampledRun
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
 from checker.traces.minimise import minimise, remove_large_chunks
 
@@ -168,7 +169,7 @@ class Shrinker:
             return
         before, ending = self._best, self._ending
         self._ending, self._most_moves = self._variant.guide.plainest(ending), failure.stuck.loop[1]
-        whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != LOSS)
+        whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != DROP)
         if self._attempt(whole, may_grow=True) is None:
             self._best, self._ending = before, ending
         else:
@@ -201,11 +202,11 @@ class Shrinker:
         """Return the numbers of the moves that seem to change nothing, neither themselves nor by their messages."""
         changes: list[bool] = []
         run = self._replay(self._best, self.suspect.mode, changes)[0]
-        steps, needed = [move for move in run.moves if move.verb not in (LOSS, CUT)], set()
+        steps, needed = [move for move in run.moves if move.is_step], set()
         for move, has_changed in reversed([*zip(steps, [*changes, True], strict=False)]):
             if has_changed or move.number in needed:
-                needed |= {move.number, *([move.subject.cause] if isinstance(move.subject, Parcel) else [])}
-        return [move.number for move in self._best if move.number not in needed and move.verb != CUT]
+                needed |= {move.number, *([move.cause] if move.has_message else [])}
+        return [move.number for move in self._best if move.number not in needed and move.is_step]
 
     def _use_plainer_variant(self) -> None:
         for variation in () if self._is_over() else self._variant.variation.plainer():
@@ -217,14 +218,14 @@ class Shrinker:
 
     def _use_plainer_moves(self) -> None:
         """Use the guide's plainer events, and the first option of each choice, wherever the run fails so too."""
-        guide, kinds = self._variant.guide, self._variant.rules.kinds
+        guide = self._variant.guide
         for at in reversed(range(len(self._best))):
             if at >= len(self._best) or self._is_over():
                 continue
             moves, move = self._best, self._best[at]
-            sequences = guide.plainer(move.subject.name) if move.verb == LOCAL else ()
-            options = [[move._replace(subject=kinds[name]) for name in names] for names in sequences]
-            options += [[move._replace(dice=0, choice=None)]] if move.choice else []
+            sequences = guide.plainer(move.kind) if move.verb == LOCAL else ()
+            options = [[move._replace(event=Local(name)) for name in names] for names in sequences]
+            options += [[move._replace(seed=0, choice=None)]] if move.choice else []
             any(self._attempt((*moves[:at], *plain, *moves[at + 1 :]), may_grow=True) for plain in options)
 
     def _attempt(self, moves: Sequence[Move], *, may_grow: bool = False) -> tuple[Move, ...] | None:
@@ -237,7 +238,7 @@ class Shrinker:
             return None
         if failure.stuck is not None and self._most_moves < math.inf:
             self._most_moves = failure.stuck.loop[1]
-        taken = tuple(move for move in failure.run.moves[: failure.length] if move.verb != LOSS)
+        taken = tuple(move for move in failure.run.moves[: failure.length] if move.verb != DROP)
         if may_grow or len(taken) <= len(self._best):
             self._best = taken
         return taken
@@ -266,7 +267,7 @@ class Shrinker:
         try:
             run.begin()
             for move in moves:
-                run.repeat(move)
+                run.apply(move)
             return run, None if suspect.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
             return run, _Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
@@ -285,7 +286,7 @@ def _without_effects(moves: Sequence[Move], numbers: Collection[int]) -> list[Mo
     """Return *moves* without those of *numbers*, and without the arrivals of all messages that go back to them."""
     gone = set(numbers)
     for move in moves:
-        if isinstance(move.subject, Parcel) and move.subject.cause in gone:
+        if move.has_message and move.cause in gone:
             gone.add(move.number)
     return [move for move in moves if move.number not in gone]
 

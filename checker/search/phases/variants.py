@@ -14,10 +14,10 @@ from checker.model.lanes import shared_nodes
 from checker.model.live import LiveNodes, SteppedNodes, SupportsSettings, SupportsSizes
 from checker.model.properties import Property
 from checker.model.state_space import EventFilter, StateSpace
-from checker.search.phases.actors import LiveActors, SteppedActors, StepSample
-from checker.search.phases.checks import Checklist, Sightings
+from checker.runs.checks import Checklist, Sightings
+from checker.runs.nodes import LiveActors, SteppedActors, StepSample
+from checker.runs.run import MoveCounts, RunRules, SampledRun
 from checker.search.phases.guide import guide_of
-from checker.search.phases.run import MoveCounts, RunRules, SampledRun
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 

@@ -24,9 +24,9 @@ from checker import (
 )
 from checker.raft.adapter.builtin import adapt
 from checker.raft.unbounded.recovery import FaultEnding
+from checker.runs.run import Found
 from checker.search.facts import Shortfall
 from checker.search.phases.guide import Inconclusive
-from checker.search.phases.run import Found
 from checker.search.phases.variants import Mode
 from examples import small_raft
 from examples.small_raft import Server, server
@@ -243,8 +243,8 @@ def test_the_only_server_that_can_win_stands_until_its_term_has_caught_up(lead):
     run = new_run(variant, 0)
     for event in "timeout", "command":
         run.happen(0, event)
-        while parcel := next((one for one in run.flight if one.target != 2), None):
-            run.deliver(parcel)
+        while packet := next((one for one in run.flight if one.target != 2), None):
+            run.deliver(packet)
     for _ in range(1 + lead):
         run.happen(2, "timeout")
 
@@ -429,8 +429,8 @@ def test_a_leader_that_goes_back_one_entry_with_each_heartbeat_recovers(program,
         while run.states[server].role != "leader":
             run.happen(server, "timeout")
             for target in voter, server:
-                for parcel in [one for one in run.flight if one.target == target]:
-                    run.deliver(parcel)
+                for packet in [one for one in run.flight if one.target == target]:
+                    run.deliver(packet)
         for _ in range(commands):
             run.happen(server, "command")
         run.lose_flight()

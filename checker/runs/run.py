@@ -6,7 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.model.live import TimeIsUp
@@ -23,20 +23,20 @@ from checker.model.state_space import (
     StateSpace,
 )
 from checker.model.step_runner import StepViolation
-from checker.model.system import Deliver, Disconnected, Event, EventKind, Local, State, Step
+from checker.model.system import Deliver, Disconnected, Event, Local, State, Step
+from checker.runs.checks import Checklist, Checks, StepRefused, Violated
+from checker.runs.moves import CUT, DELIVER, DISCONNECT, DROP, DUPLICATE, HEAL, HOLD, LOCAL, RELEASE, Move
+from checker.runs.nodes import Actors, StepFailed
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import NO_BOUND
-from checker.search.phases.actors import Actors, StepFailed
-from checker.search.phases.checks import Checklist, Checks, StepRefused, Violated
 from checker.search.phases.hints import Hints
 from checker.traces.lines import kind_of
 from checker.traces.recording import describe_message
 
-LOCAL, ARRIVAL, REPEAT, LOSS, CUT = range(5)
-DICE_BITS: Final = 60
+SEED_BITS: Final = 60
 
 
-class Parcel:
+class Packet:
     """A message between the actors at two places. The move numbered `cause` has sent it, in the state `sender`.
 
     `position` is its place among the messages of that move.
@@ -56,19 +56,9 @@ class Parcel:
         """The message, or the notice of a lost connection."""
         return self.event.message if isinstance(self.event, Deliver) else self.event
 
-
-class Move(NamedTuple):
-    """One action at the actor at a place. `subject` is a kind of event, a parcel, or for `CUT` the other actor.
-
-    `number` stays the same when the move is repeated in a shorter run. `dice` have decided on `choice`.
-    """
-
-    verb: int
-    actor: int
-    subject: Any
-    number: int
-    dice: int = 0
-    choice: str | None = None
+    def move(self, verb: int, number: int, seed: int = 0, choice: str | None = None) -> Move:
+        """Return the move that does *verb* to this message."""
+        return Move(verb, self.target, number, self.event, self.source, self.cause, self.position, seed, choice)
 
 
 class Found(Exception):
@@ -116,16 +106,18 @@ class RunRules:
             for target in self.actors
             if not space.allow.deliver or (source, target) in space.blocked
         )
-        self.is_open = not self.blocked and not self.is_ordered  # any message in flight can arrive
 
-    def label(self, parcel: Parcel) -> str:
-        """Return the type of the message in *parcel*, as a trace shows it."""
-        if parcel.label is None:
-            message = parcel.message
-            is_notice = isinstance(message, Disconnected)
-            word = "" if is_notice else kind_of(describe_message(self.space.system, message))
-            parcel.label = word or type(message).__name__
-        return parcel.label
+    def label(self, packet: Packet | Move) -> str:
+        """Return the type of the message of *packet*, as a trace shows it."""
+        if isinstance(packet, Move):
+            return self._type_of(packet.message)
+        if packet.label is None:
+            packet.label = self._type_of(packet.message)
+        return packet.label
+
+    def _type_of(self, message: Any) -> str:
+        word = "" if isinstance(message, Disconnected) else kind_of(describe_message(self.space.system, message))
+        return word or type(message).__name__
 
 
 class SampledRun:
@@ -134,6 +126,8 @@ class SampledRun:
     flight: the messages in flight, oldest first.
     arrived: the messages that can arrive once more, in the order of their first arrival.
     sent: the messages that were sent since somebody last took them out of this list.
+    cut: the links on which nothing arrives, as (source, target). Their messages stay in flight.
+    held: the messages that cannot arrive, and the local events that cannot happen, as (actor, name).
     choice_rate: the chance that a step draws its outcome. Otherwise it takes the plain one.
     on_step: is told of each step, with the place of its actor, the state before, and the event.
     """
@@ -146,9 +140,11 @@ class SampledRun:
         self.states = actors.begin()
         self.checks = Checks(checklist, self.states, {} if rules.start is None else dict(rules.start.monitors))
         self.used = dict(rules.used)
-        self.flight: dict[Parcel, None] = {}
-        self.arrived: dict[Parcel, None] = {}
-        self.sent: list[Parcel] = []
+        self.flight: dict[Packet, None] = {}
+        self.arrived: dict[Packet, None] = {}
+        self.sent: list[Packet] = []
+        self.cut = set(rules.blocked)
+        self.held: set[Packet | tuple[int, str]] = set()
         self.moves: list[Move] = []
         self.outputs: list[object] = []
         self.on_step: Callable[[int, State, Event, Step], None] | None = None
@@ -158,7 +154,7 @@ class SampledRun:
             for message in content.messages():
                 event = message if isinstance(message, Disconnected) else Deliver(source, message)
                 place = rules.places[source]
-                self._post(Parcel(place, rules.places[target], event, -1 - len(self.flight), self.states[place]))
+                self._post(Packet(place, rules.places[target], event, -1 - len(self.flight), self.states[place]))
 
     def begin(self) -> None:
         """Check the initial state."""
@@ -178,6 +174,7 @@ class SampledRun:
         vars(other).update(vars(self))
         other.states, other.used, other.moves = [*self.states], {**self.used}, [*self.moves]
         other.flight, other.arrived, other.sent, other.outputs = {**self.flight}, {**self.arrived}, [], []
+        other.cut, other.held = {*self.cut}, {*self.held}
         other.checks = self.checks.fork(other.states)
         return other
 
@@ -196,6 +193,8 @@ class SampledRun:
         kind = rules.kinds.get(name)
         if kind is None or not self.may_spend(kind.budget) or not rules.space.allow.allows(name, rules.actors[actor]):
             return False
+        if self.held and (actor, name) in self.held:
+            return False
         if kind.budget in rules.guide.sampled_only:
             if not rules.guide.permits(self.states, kind, actor):
                 return False
@@ -205,38 +204,51 @@ class SampledRun:
 
     # Messages
 
-    def can_arrive(self, parcel: Parcel) -> bool:
-        """Check whether *parcel*, which is in flight or has arrived before, can arrive next."""
+    def can_arrive(self, packet: Packet) -> bool:
+        """Check whether *packet*, which is in flight or has arrived before, can arrive next."""
         rules = self.rules
-        if rules.blocked and (parcel.source, parcel.target) in rules.blocked and type(parcel.event) is Deliver:
+        if (packet.source, packet.target) in self.cut and type(packet.event) is Deliver:
             return False
-        if parcel not in self.flight:
-            return parcel in self.arrived and self.may_spend(DUPLICATES)
-        return not rules.is_ordered or self.used.get(DROPS, 0) + len(self.ahead_of(parcel)) <= rules.allowed[DROPS]
+        if self.held and not self.held.isdisjoint((packet, *self.ahead_of(packet))):
+            return False
+        if packet not in self.flight:
+            return packet in self.arrived and self.may_spend(DUPLICATES)
+        return not rules.is_ordered or self.used.get(DROPS, 0) + len(self.ahead_of(packet)) <= rules.allowed[DROPS]
 
-    def ahead_of(self, parcel: Parcel) -> list[Parcel]:
-        """Return the messages that are ahead of *parcel* in its queue."""
+    def ahead_of(self, packet: Packet) -> list[Packet]:
+        """Return the messages that are ahead of *packet* in its queue."""
         ahead = []
         for other in self.flight if self.rules.is_ordered else ():
-            if other is parcel:
+            if other is packet:
                 break
-            if other.source == parcel.source and other.target == parcel.target:
+            if other.source == packet.source and other.target == packet.target:
                 ahead.append(other)
         return ahead
 
-    def deliver(self, parcel: Parcel, like: Move | None = None) -> bool:
-        """Let *parcel* arrive, for the first time or again. Those ahead of it in a queue are lost."""
-        verb = ARRIVAL if parcel in self.flight else REPEAT
-        is_possible = (verb == ARRIVAL and self.rules.is_open) or self.can_arrive(parcel)
-        return is_possible and self._take(verb, parcel.target, parcel, parcel.event, like)
+    def deliver(self, packet: Packet, like: Move | None = None) -> bool:
+        """Let *packet* arrive, for the first time or again. Those ahead of it in a queue are lost."""
+        verb = DELIVER if packet in self.flight else DUPLICATE
+        is_possible = (verb == DELIVER and not (self.cut or self.held or self.rules.is_ordered)) or self.can_arrive(
+            packet
+        )
+        return is_possible and self._take(verb, packet.target, packet, packet.event, like)
 
-    def deliver_in_turn(self, parcel: Parcel) -> bool:
-        """Deliver *parcel* if it is in flight, after those that are ahead of it in its queue."""
-        if self.rules.is_ordered and parcel in self.flight:
-            for other in self.ahead_of(parcel):
+    def deliver_in_turn(self, packet: Packet) -> bool:
+        """Deliver *packet* if it is in flight, after those that are ahead of it in its queue."""
+        if self.rules.is_ordered and packet in self.flight:
+            for other in self.ahead_of(packet):
                 if other in self.flight and not self.deliver(other):
                     break
-        return parcel in self.flight and self.deliver(parcel)
+        return packet in self.flight and self.deliver(packet)
+
+    def drop(self, packet: Packet) -> bool:
+        """Lose *packet*, and those ahead of it in its queue. Return False if the network or the budget forbids that."""
+        lost = [*self.ahead_of(packet), packet]
+        if packet not in self.flight or self.used.get(DROPS, 0) + len(lost) > self.rules.allowed[DROPS]:
+            return False
+        for other in lost:
+            self._lose(other)
+        return True
 
     def lose_all(self) -> None:
         """Make sure that no message that was sent so far arrives, as far as messages can be lost."""
@@ -252,47 +264,78 @@ class SampledRun:
             self.counts.events[FAULT_EVENTS[DROPS]] += len(self.flight)
             self.flight.clear()
 
-    def _arrive(self, parcel: Parcel) -> None:
+    def _arrive(self, packet: Packet) -> None:
         if self.rules.is_ordered:
-            for other in self.ahead_of(parcel):
+            for other in self.ahead_of(packet):
                 self._lose(other)
-            self._forget_arrivals(parcel)
-        del self.flight[parcel]
-        self.arrived[parcel] = None
+            self._forget_arrivals(packet)
+        del self.flight[packet]
+        self.arrived[packet] = None
 
-    def _lose(self, parcel: Parcel) -> None:
-        del self.flight[parcel]
+    def _lose(self, packet: Packet) -> None:
+        del self.flight[packet]
         self._spend(DROPS)
-        self._forget_arrivals(parcel)
-        self.moves.append(Move(LOSS, parcel.target, parcel, -1))
+        if self.rules.is_ordered:
+            self._forget_arrivals(packet)
+        self.moves.append(packet.move(DROP, -1))
 
-    def _forget_arrivals(self, parcel: Parcel) -> None:
+    def _forget_arrivals(self, packet: Packet) -> None:
         """Let no earlier message of a queue come again: a copy stands directly behind its original."""
-        ends = parcel.source, parcel.target
+        ends = packet.source, packet.target
         self.arrived = {other: None for other in self.arrived if (other.source, other.target) != ends}
 
-    def _post(self, parcel: Parcel) -> None:
-        self.flight[parcel] = None
-        self.sent.append(parcel)
+    def _post(self, packet: Packet) -> None:
+        self.flight[packet] = None
+        self.sent.append(packet)
 
-    # Connections
+    # Links and holds
 
-    def cut(self, one: int, other: int, *, like: Move | None = None) -> bool:
+    def set_link(self, source: int, target: int, *, is_cut: bool, like: Move | None = None) -> bool:
+        """Cut or heal the link from *source* to *target*. Return False if it is so already, or blocked for good."""
+        link = source, target
+        if (link in self.cut) == is_cut or link in self.rules.blocked:
+            return False
+        self.cut ^= {link}
+        self.moves.append(Move(CUT if is_cut else HEAL, target, self._number(like), None, source))
+        return True
+
+    def set_hold(self, subject: Packet | tuple[int, str], *, is_held: bool, like: Move | None = None) -> bool:
+        """Hold or release a message, or the local event (actor, name). Return False if it is so already."""
+        if (subject in self.held) == is_held:
+            return False
+        self.held ^= {subject}
+        verb, number = HOLD if is_held else RELEASE, self._number(like)
+        if isinstance(subject, Packet):
+            self.moves.append(subject.move(verb, number))
+        else:
+            self.moves.append(Move(verb, subject[0], number, Local(subject[1])))
+        return True
+
+    def heal(self) -> None:
+        """Heal every link that a move has cut, and release all that is held."""
+        for source, target in sorted(self.cut):
+            self.set_link(source, target, is_cut=False)
+        events = sorted(subject for subject in self.held if isinstance(subject, tuple))
+        subjects: list[Packet | tuple[int, str]] = [*events, *self.flight, *self.arrived]
+        for subject in subjects:
+            self.set_hold(subject, is_held=False)
+
+    def disconnect(self, one: int, other: int, *, like: Move | None = None) -> bool:
         """Lose the connection between two actors. Return False if that is impossible."""
         if self.checks.is_pruned or not self.rules.is_tcp or not self.may_spend(DISCONNECTS):
             return False
         self._spend(DISCONNECTS)
         number = self._number(like)
-        self.moves.append(Move(CUT, min(one, other), max(one, other), number))
+        self.moves.append(Move(DISCONNECT, min(one, other), number, None, max(one, other)))
         self._break(one, other, number)
-        self._post(Parcel(other, one, Disconnected(self.rules.actors[other]), number, self.states[other]))
+        self._post(Packet(other, one, Disconnected(self.rules.actors[other]), number, self.states[other]))
         return True
 
     def _break(self, actor: int, peer: int, cause: int) -> None:
         """Empty both channels between *actor* and *peer*, and tell the peer."""
         ends = {actor, peer}
         self.flight = {one: None for one in self.flight if {one.source, one.target} != ends}
-        self._post(Parcel(actor, peer, Disconnected(self.rules.actors[actor]), cause, self.states[actor]))
+        self._post(Packet(actor, peer, Disconnected(self.rules.actors[actor]), cause, self.states[actor]))
 
     def _dead_connections(self, actor: int, step: Step, cause: int) -> set[int]:
         """Break the connections that *step* loses. Return the peers whose loss *actor* has yet to hear of."""
@@ -311,16 +354,16 @@ class SampledRun:
         return number
 
     def _take(self, verb: int, actor: int, subject: Any, event: Event, like: Move | None) -> bool:
-        """Let *actor* take *event*, with the dice of the move *like* or with new ones."""
+        """Let *actor* take *event*, with the seed of the move *like* or with new ones."""
         if self.checks.is_pruned:
             return False
         if self.counts.clock.wall() > self.counts.end_s:
             raise TimeIsUp
         before, violation = self.states[actor], None
         is_drawn = like is None and self.random.random() < self.choice_rate
-        dice = self.random.getrandbits(DICE_BITS) if is_drawn else 0 if like is None else like.dice
+        seed = self.random.getrandbits(SEED_BITS) if is_drawn else 0 if like is None else like.seed
         try:
-            step = self._actors.step(actor, before, event, dice, None if like is None else like.choice)
+            step = self._actors.step(actor, before, event, seed, None if like is None else like.choice)
         except StepFailed as failed:
             step, violation = Step(before), failed.violation
         if step is None:
@@ -336,19 +379,21 @@ class SampledRun:
             if self.can_fork:
                 return False
             raise RunEnds from None
-        self._commit(Move(verb, actor, subject, self._number(like), dice, step.choice), step)
+        number, choice = self._number(like), step.choice
+        ends = (-1, 0, 0) if verb == LOCAL else (subject.source, subject.cause, subject.position)
+        self._commit(Move(verb, actor, number, event, *ends, seed, choice), subject, step)
         if violation is not None:
             self._report(violation)
         if self.on_step is not None:
             self.on_step(actor, before, event, step)
         return True
 
-    def _commit(self, move: Move, step: Step) -> None:
-        verb, actor, subject, number = move[:4]
+    def _commit(self, move: Move, subject: Any, step: Step) -> None:
+        verb, actor, number = move[:3]
         counts, rules = self.counts, self.rules
-        if verb == ARRIVAL:
+        if verb == DELIVER:
             self._arrive(subject)
-        elif verb == REPEAT:
+        elif verb == DUPLICATE:
             self._spend(DUPLICATES)
         else:
             self._spend(subject.budget)
@@ -360,7 +405,7 @@ class SampledRun:
         for position, send in enumerate(step.sends):
             target = rules.places[send.target]
             if target not in dead:
-                self._post(Parcel(actor, target, Deliver(rules.actors[actor], send.message), number, state, position))
+                self._post(Packet(actor, target, Deliver(rules.actors[actor], send.message), number, state, position))
         for mark in step.marks:
             counts.marks[mark] += 1
         self.outputs += step.outputs
@@ -373,48 +418,71 @@ class SampledRun:
 
     # Replays
 
-    def repeat(self, move: Move) -> bool:
+    def apply(self, move: Move) -> bool:
         """Make *move* of another run, or the most similar one. Return False if there is none."""
-        if max(move.actor, move.subject if move.verb == CUT else 0) >= len(self.states):
+        verb, actor, peer = move.verb, move.actor, move.peer
+        if max(actor, peer) >= len(self.states):
             return False  # the other run had more actors
-        if move.verb == CUT:
-            return self.cut(move.actor, move.subject, like=move)
-        if move.verb == LOCAL:
-            return self.happen(move.actor, move.subject.name, move)
-        if move.verb == LOSS:
-            return False  # the arrival of a later message implies it
-        return any(self.deliver(parcel, move) for parcel in self._alike(move))
+        if verb == LOCAL:
+            return self.happen(actor, move.kind, move)
+        if verb in (DELIVER, DUPLICATE):
+            return any(self.deliver(packet, move) for packet in self._alike(move))
+        if verb == DISCONNECT:
+            return self.disconnect(actor, peer, like=move)
+        if verb in (CUT, HEAL):
+            return self.set_link(peer, actor, is_cut=verb == CUT, like=move)
+        if not move.has_message:
+            return self.set_hold((actor, move.kind), is_held=verb == HOLD, like=move)
+        packet = _find(self.flight, move)
+        if packet is None:
+            return False
+        return self.drop(packet) if verb == DROP else self.set_hold(packet, is_held=verb == HOLD, like=move)
 
-    def _alike(self, move: Move) -> Iterator[Parcel]:
+    def _alike(self, move: Move) -> Iterator[Packet]:
         """Yield the messages between the same actors as that of *move*, the most similar first."""
-        wanted, label = move.subject, self.rules.label
-        ends = wanted.source, wanted.target
-        pools = [[one for one in pool if (one.source, one.target) == ends] for pool in (self.flight, self.arrived)]
-        pools = pools if move.verb == ARRIVAL else pools[::-1]
-        siblings = [one for pool in pools for one in pool if one.cause == wanted.cause and label(one) == label(wanted)]
+        both = (self.flight, self.arrived) if move.verb == DELIVER else (self.arrived, self.flight)
+        same = _find(both[0], move)
+        if same is not None and type(move.message) is dict and same.message == move.message:
+            yield same
+        pools = [[one for one in pool if one.source == move.peer and one.target == move.actor] for pool in both]
+        label, wanted = self.rules.label, self.rules.label(move)
+        siblings = [one for pool in pools for one in pool if one.cause == move.cause and label(one) == wanted]
         if len(siblings) > 1:
-            text = describe_message(self.rules.space.system, wanted.message)
+            text = describe_message(self.rules.space.system, move.message)
             # Messages that read alike may differ in what is not shown, such as the number of a call.
-            siblings.sort(key=lambda one: (one not in pools[0], one.position != wanted.position))
+            siblings.sort(key=lambda one: (one not in pools[0], one.position != move.position))
             siblings.sort(key=lambda one: describe_message(self.rules.space.system, one.message) != text)
         yield from siblings
-        yield from (one for one in reversed(pools[0]) if label(one) == label(wanted))
-        yield from (one for pool in pools for one in pool if one.cause == wanted.cause)  # its type has changed
+        yield from (one for one in reversed(pools[0]) if label(one) == wanted)
+        yield from (one for pool in pools for one in pool if one.cause == move.cause)  # its type has changed
 
     def actions(self, count: int | None = None) -> list[Action]:
-        """Return the first *count* moves, or all, as actions of the state space. The actors must keep their states."""
+        """Return the first *count* moves, or all, as actions of the state space. The actors must keep their states.
+
+        Cut links and holds only restrict the choice of moves, so they have no action.
+        """
         moves = self.moves
         return [action for at, move in enumerate(moves[:count]) for action in self._actions(move, moves[at + 1 :])]
 
     def _actions(self, move: Move, later: Sequence[Move]) -> Iterator[Action]:
-        names = self.rules.actors
-        if move.verb == CUT:
-            yield Disconnect(names[move.actor], names[move.subject])
-        elif isinstance(move.subject, EventKind):
-            yield LocalEvent(names[move.actor], move.subject.name, move.choice or "")
-        else:
-            ends = names[move.subject.source], names[move.actor], move.subject.message
-            comes_again = any(one.subject is move.subject for one in later)
-            if comes_again and not self.rules.space.network_rules.keeps_messages:
+        names, keeps_messages = self.rules.actors, self.rules.space.network_rules.keeps_messages
+        if move.verb == DISCONNECT:
+            yield Disconnect(names[move.actor], names[move.peer])
+        elif move.verb == LOCAL:
+            yield LocalEvent(names[move.actor], move.kind, move.choice or "")
+        elif move.verb == DROP and not keeps_messages:
+            yield Drop(names[move.peer], names[move.actor], move.message)
+        elif move.is_step:
+            ends = names[move.peer], names[move.actor], move.message
+            if not keeps_messages and any(other.verb == DUPLICATE and other.event is move.event for other in later):
                 yield Duplication(*ends)
-            yield Drop(*ends) if move.verb == LOSS else Delivery(*ends, move.choice or "")
+            yield Delivery(*ends, move.choice or "")
+
+
+def _find(pool: dict[Packet, None], move: Move) -> Packet | None:
+    """Return the packet in *pool* that *move* names, or None. It is mostly among the latest."""
+    cause, rest = move.cause, (move.position, move.peer, move.actor)
+    for packet in reversed(pool):
+        if packet.cause == cause and (packet.position, packet.source, packet.target) == rest:
+            return packet
+    return None

@@ -29,7 +29,7 @@ RECORDED_STEPS: Final = 2_000  # that another process takes again, at a time
 RECORDED_ALIKE: Final = 150  # of these with the same event and marks, so that rare steps get their share
 
 
-class Dice(Random):
+class StepRandom(Random):
     """Decides the choices of one step by a single number, which a move keeps."""
 
     number = 0
@@ -63,10 +63,10 @@ class Actors(Protocol):
     def begin(self) -> list[State]:
         """Return the state in which each actor begins."""
 
-    def step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
+    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
         """Return the reaction of the actor at a place, or None if *event* is impossible. Raise StepFailed.
 
-        The outcome is that with *choice* if there is one, and otherwise that of *dice*. The dice 0 take
+        The outcome is that with *choice* if there is one, and otherwise that of *seed*. The seed 0 takes
         the plain outcome: the first option, no pause and no loss.
         """
 
@@ -77,17 +77,17 @@ class LiveActors:
     keep_states = False
 
     def __init__(self, space: StateSpace, nodes: LiveNodes, number: int) -> None:
-        self._names, self._nodes, self._number, self._dice = space.system.actors, nodes, number, Dice(0)
+        self._names, self._nodes, self._number, self._random = space.system.actors, nodes, number, StepRandom(0)
 
     def begin(self) -> list[State]:
         """Make new nodes."""
         states = self._nodes.begin(self._number)
         return [states[actor] for actor in self._names]
 
-    def step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
-        """Let the node take *event*. The same dice make the same choice."""
-        self._dice.number = dice
-        (answer,) = self._nodes.take(((self._number, self._names[actor], event, self._dice if dice else ""),))
+    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
+        """Let the node take *event*. The same seed makes the same choice."""
+        self._random.number = seed
+        (answer,) = self._nodes.take(((self._number, self._names[actor], event, self._random if seed else ""),))
         if isinstance(answer, Exception):
             self._fail(actor, event, answer)
         if answer is not None:
@@ -133,7 +133,7 @@ class SteppedActors:
         self._space, self._system, self._sample = space, space.system, sample
         self._names, self._known = space.system.actors, frozenset(space.system.actors)
         self._observers = StepObservers(state_constraint=space.state_constraint)
-        self._dice = Dice(0)
+        self._random = StepRandom(0)
         self._recorded: dict[tuple[Hashable, ...], RecordedStep] = {}
         self._sorts: Counter[Hashable] = Counter()
 
@@ -141,12 +141,12 @@ class SteppedActors:
         """Return the initial states."""
         return list(self._space.initial().states)
 
-    def step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
+    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
         """Return one outcome of `System.step`. Those that hold a thread are computed only if one may be taken."""
-        with PREEMPTION.only_if(bool(dice) if choice is None else holds_thread(choice)):
-            return self._step(actor, state, event, dice, choice)
+        with PREEMPTION.only_if(bool(seed) if choice is None else holds_thread(choice)):
+            return self._step(actor, state, event, seed, choice)
 
-    def _step(self, actor: int, state: State, event: Event, dice: int, choice: str | None) -> Step | None:
+    def _step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
         name = self._names[actor]
         sort = event.kind if type(event) is Local else type(event.message if type(event) is Deliver else event).__name__
         if self._sample.is_due(sort):
@@ -161,7 +161,7 @@ class SteppedActors:
             return None
         if outcomes[0].violations:
             raise StepFailed(outcomes[0].violations[-1])
-        return self._choose([outcome.step for outcome in outcomes], dice, choice)
+        return self._choose([outcome.step for outcome in outcomes], seed, choice)
 
     def _plain_step(self, name: Hashable, state: State, event: Event) -> Any:
         """Return the only step, or None if the event is impossible. Return False if the careful runner has to look."""
@@ -174,9 +174,9 @@ class SteppedActors:
             return False
         return step if is_plain else False
 
-    def _choose(self, steps: Sequence[Step], dice: int, choice: str | None) -> Step:
-        self._dice.number, wanted = dice, "" if choice is None and not dice else choice
-        return next((step for step in steps if step.choice == wanted), None) or self._dice.choice(steps)
+    def _choose(self, steps: Sequence[Step], seed: int, choice: str | None) -> Step:
+        self._random.number, wanted = seed, "" if choice is None and not seed else choice
+        return next((step for step in steps if step.choice == wanted), None) or self._random.choice(steps)
 
     def _record(self, sort: str, given: tuple[Hashable, State, Event], outcomes: Outcomes) -> None:
         if not outcomes or outcomes[0].violations or self._observers.state_constraint is not None:

@@ -1,0 +1,53 @@
+"""The moves of a run. They are plain data, so another run, on other nodes or in another process, can apply them."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+from checker.model.system import Deliver, Event, Local
+
+LOCAL, DELIVER, DUPLICATE, DROP, DISCONNECT, CUT, HEAL, HOLD, RELEASE = range(9)
+
+
+class Move(NamedTuple):
+    """One action of a run. `actor` and `peer` are indexes into the system's actors.
+
+    LOCAL: `actor` takes the local `event`. Passing time is such an event.
+    DELIVER, DUPLICATE, DROP: a message from `peer` to `actor` arrives, arrives again, or is lost.
+    DISCONNECT: the two lose their connection.
+    CUT, HEAL: the link from `peer` to `actor` stops or resumes delivering.
+    HOLD, RELEASE: one message, or the local `event` of `actor`, is held back or set free.
+
+    A message is named by `cause`, the `number` of the move that sent it, and its `position` among that move's messages.
+    A move keeps its `number` when it is applied to another run. `seed` has selected the outcome `choice`.
+    """
+
+    verb: int
+    actor: int
+    number: int
+    event: Event | None = None
+    peer: int = -1
+    cause: int = 0
+    position: int = 0
+    seed: int = 0
+    choice: str | None = None
+
+    @property
+    def is_step(self) -> bool:
+        """True if the code of `actor` runs in this move."""
+        return self.verb <= DUPLICATE
+
+    @property
+    def has_message(self) -> bool:
+        """True if the move is about a message, or the notice of a lost connection."""
+        return self.event is not None and self.peer >= 0
+
+    @property
+    def kind(self) -> str:
+        """The name of the local event, or an empty string."""
+        return self.event.kind if isinstance(self.event, Local) else ""
+
+    @property
+    def message(self) -> Any:
+        """The message, or the notice of a lost connection."""
+        return self.event.message if isinstance(self.event, Deliver) else self.event
