@@ -25,7 +25,8 @@ SHARED_NAMES = ("scenarios", "checker")
 SCENARIO_HEADER = rb"(?m)^(\xef\xbb\xbf)?[ \t]*(scenario|servers)[ \t]*:"
 """Tells our scenario files from those of other programs, as `scenarios/language/project.py` does."""
 SYSTEM_PROPERTIES = ("raftframe_system", "raftframe_fault_model")
-"""The names of the `user_properties` of a test that has run a scenario."""
+"""The names of the `user_properties` of a test that has run a system."""
+MOST_SUMMARY_LINES = 10  # two for each system; `pytest -v` prints all
 EMPTY_PASS = "raftframe: this pass says little"
 """The beginning of each `checker.EmptyPassWarning`."""
 
@@ -107,9 +108,12 @@ def pytest_configure(config: pytest.Config) -> None:
     if not any("EmptyPassWarning" in line for line in config.getini("filterwarnings")):
         config.addinivalue_line("filterwarnings", f"always:{EMPTY_PASS.replace(':', '.')}:UserWarning")
 
-    class FailedTests:
+    class TestReports:
         @pytest.hookimpl(hookwrapper=True)
-        def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+        def pytest_runtest_makereport(
+            self, item: pytest.Item, call: pytest.CallInfo[None]
+        ) -> Generator[None, Any, None]:
+            _name_systems(item)
             outcome = yield
             report = outcome.get_result()
             if report.failed and call.excinfo is not None and _is_ours("checker.traces.trace"):
@@ -127,7 +131,7 @@ def pytest_configure(config: pytest.Config) -> None:
             yield
             DEBUGGING.pytest_config = before
 
-    config.pluginmanager.register(FailedTests(), "raftframe_failed_tests")
+    config.pluginmanager.register(TestReports(), "raftframe_failed_tests")
     if config.getoption("usepdb", False) or config.getoption("capture", None) == "no":
         config.pluginmanager.register(DebuggedTests(), "raftframe_debugged_tests")
     if os.environ.get("GITHUB_ACTIONS") == "true":
@@ -172,15 +176,26 @@ def _escape_workflow_commands(config: pytest.Config) -> None:
     config.pluginmanager.register(Inside(), "raftframe_escaping_off")
 
 
+def _name_systems(item: pytest.Item) -> None:
+    """Add the systems that *item* has run to its report."""
+    module = sys.modules.get("checker.model.system_info")
+    if module is not None and hasattr(module, "take_recorded_systems"):  # a project may have its own `checker`
+        for info in module.take_recorded_systems():
+            item.user_properties += zip(SYSTEM_PROPERTIES, info, strict=True)
+
+
 def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 does not export its class
-    """Name the systems that scenarios ran on. The reports carry them, also from the workers of pytest-xdist."""
+    """Name the systems that tests ran on. The reports carry them, also from the workers of pytest-xdist."""
     reports = (report for group in terminalreporter.stats.values() for report in group)
     properties = [pair for report in reports for pair in getattr(report, "user_properties", ())]
     systems, fault_models = ([value for name, value in properties if name == key] for key in SYSTEM_PROPERTIES)
     if systems and find_hiding_package([]) is None:
         from checker.model.system_info import SystemInfo, summarize_systems
 
-        for line in summarize_systems(sorted(map(SystemInfo, systems, fault_models))):
+        lines = summarize_systems(sorted(map(SystemInfo, systems, fault_models)))
+        if len(lines) > MOST_SUMMARY_LINES and terminalreporter.verbosity < 1:
+            lines[MOST_SUMMARY_LINES:] = [f"systems: {(len(lines) - MOST_SUMMARY_LINES) // 2} more; -v lists them"]
+        for line in lines:
             terminalreporter.write_line(f"raftframe {line}")
 
 

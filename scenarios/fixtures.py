@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 import pytest
 from attrs import frozen
 
+from checker.model.system_info import record_for_pytest
 from checker.traces.trace import Trace
 
 if TYPE_CHECKING:
@@ -116,7 +117,6 @@ def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioS
     `simulated_cluster(servers=5, app="bank", requires="prevote")`. Files that they name are found beside the test.
     """
     from scenarios.language.diagnostics import render_all
-    from scenarios.pytest_plugin import record_system
     from scenarios.runner.files import load_to_run
     from scenarios.session import UNTITLED, LineError, ScenarioSession
 
@@ -129,7 +129,6 @@ def simulated_cluster(request: pytest.FixtureRequest) -> Callable[..., ScenarioS
         if loaded.errors:
             raise LineError(render_all(loaded.errors), loaded.errors[0])
         session = ScenarioSession(loaded.instances[0], text)
-        record_system(request.node, session.setup.system_info())
 
         result = cache(session.result)  # it is first called when the test has ended
         runs.append(
@@ -157,6 +156,7 @@ def pausing_cluster(request: pytest.FixtureRequest) -> Iterator[Callable[..., Wa
     def make(servers: int | Sequence[str] = 3, states: StandardStateMap | None = None, **others: Any) -> WatchedCluster:
         cluster = WatchedCluster(servers, states or StandardStateMap(RecordingApp()), **others)
         clusters.append(cluster)
+        record_for_pytest(cluster.system_info())
         runs.append(_WatchedRun(partial(_problems_on_threads, cluster, "properties" not in others), cluster.trace))
         return cluster
 

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from checker.model.system_info import SystemInfo
     from checker.traces.trace import Trace
     from scenarios.language.loaded import Instance, LoadedFile
     from scenarios.runner import InstanceResult
@@ -86,7 +85,6 @@ class ScenarioItem(pytest.Item):
         from scenarios.runner.files import run_in_pytest, with_output
 
         result = run_in_pytest(lambda: self._judge(self._run()), self.instance, self._state_map)
-        record_system(self, result.system_info)
         conclude(result if is_in_suite(result.id) else with_output(result, self.instance, self._run))
 
     def _judge(self, result: InstanceResult) -> InstanceResult:
@@ -134,12 +132,6 @@ class ScenarioItem(pytest.Item):
     def reportinfo(self) -> tuple[Path, int, str]:
         """Return the path and the title of the scenario."""
         return self.path, 0, f"{self.name}: {self.instance.header.title}"
-
-
-def record_system(item: pytest.Item, info: SystemInfo) -> None:
-    """Add the system that *item* ran to its report, for the terminal summary and for --junitxml."""
-    if info.system:
-        item.user_properties += [("raftframe_system", info.system), ("raftframe_fault_model", info.fault_model)]
 
 
 def conclude(result: InstanceResult) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple, Protocol, runtime_checkable
@@ -46,6 +47,22 @@ class SystemInfo(NamedTuple):
     def lines(self) -> list[str]:
         """Return the lines that go with a verdict."""
         return [f"{label}: {text}" for label, text in self.labelled().items()]
+
+
+_IN_CURRENT_TEST: Final[dict[SystemInfo, None]] = {}
+
+
+def record_for_pytest(info: SystemInfo) -> None:
+    """Name a system in the report of the running test, for pytest's summary and for --junitxml."""
+    if "PYTEST_CURRENT_TEST" in os.environ:
+        _IN_CURRENT_TEST[info] = None
+
+
+def take_recorded_systems() -> list[SystemInfo]:
+    """Return the systems that were recorded since the previous call."""
+    infos = list(_IN_CURRENT_TEST)
+    _IN_CURRENT_TEST.clear()
+    return infos
 
 
 def summarize_systems(infos: Iterable[SystemInfo]) -> list[str]:

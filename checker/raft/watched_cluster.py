@@ -19,6 +19,7 @@ from checker.linearizability.calls import ClientCall
 from checker.model.properties import Property
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
+from checker.model.system_info import KEEPS_UNSYNCED, SystemInfo
 from checker.raft.properties import RAFT_PROPERTIES
 from checker.raft.system import RaftServer, RaftSystem, ServerDisk
 from checker.traces.property_monitor import PropertyMonitor
@@ -68,6 +69,11 @@ class WatchedCluster(PausingCluster):
         self._calls: dict[Future[Outcome], tuple[Command, int]] = {}
         self._returns: dict[Future[Outcome], int] = {}
         self._has_other_inputs = False  # than those of `submit`, so that its calls do not explain the answers
+
+    def system_info(self) -> SystemInfo:
+        """Return the name of the system and its fault model."""
+        name = RaftSystem(self.states).name_in_reports().replace("(", "(PausingCluster, ", 1)
+        return SystemInfo(name, f"only the test's own faults; a crash {KEEPS_UNSYNCED}, except with `losing_unsynced`")
 
     def submit(self, name: ServerId, operation: Hashable, *, client: ClientId, serial: int) -> Future[Outcome]:
         called = next(self._moments)

@@ -16,7 +16,7 @@ from checker.model.properties import Property
 from checker.model.reachable_code import origin_of
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
 from checker.model.system import EventKind, Feature
-from checker.model.system_info import describe_fault_model, system_name
+from checker.model.system_info import describe_fault_model, record_for_pytest, system_name
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.facts import Gap, GapKind, Missed, Why
 from checker.search.problem import SearchProblem
@@ -119,15 +119,17 @@ def _places_left_out(space: StateSpace) -> Iterator[Missed]:
 
 
 def warn_in_tests(report: Report) -> None:
-    """Issue the warnings of a pass as `EmptyPassWarning`s, if a user's code has called `check` under pytest.
+    """Name the system and issue the warnings of a pass, if a user's code has called `check` under pytest.
 
     A test that only asserts the verdict shows no report.
     """
-    if report.verdict != "pass" or "PYTEST_CURRENT_TEST" not in os.environ or "pytest" not in sys.modules:
+    if "PYTEST_CURRENT_TEST" not in os.environ or "pytest" not in sys.modules:
         return
     modules = [str(frame.f_globals.get("__name__")) for frame, _line in traceback.walk_stack(sys._getframe())]
     level, caller = next(pair for pair in enumerate(modules, 1) if not pair[1].startswith(("checker.", "raftframe.")))
     # A scenario shows the warnings of its searches itself, and nobody has chosen the bounds of a regression test.
     if origin_of(caller) != "shipped" and "checker.regression" not in modules:
-        for text in report.warnings:
-            warnings.warn(f"raftframe: this pass says little: {text}", EmptyPassWarning, stacklevel=level)
+        record_for_pytest(report.system_info)
+        if report.verdict == "pass":
+            for text in report.warnings:
+                warnings.warn(f"raftframe: this pass says little: {text}", EmptyPassWarning, stacklevel=level)

@@ -48,7 +48,6 @@ class RaftDialect(RaftSetup, Dialect):
         warn_of_unstarted(run, self.operations_in)
 
     def operations_in(self, atom: Condition) -> Iterator[tuple[str, bool]]:
-        """Yield each operation that *atom* names, and whether *atom* holds if that operation never starts."""
         if isinstance(atom, OutcomeIs):
             yield atom.operation, atom.negated
         elif isinstance(atom, Contains) and isinstance(atom.value, Word):

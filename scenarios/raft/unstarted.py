@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 
 from scenarios.language import terms, tree
@@ -10,6 +10,7 @@ from scenarios.raft.clients import Operation
 from scenarios.raft.cluster import RaftCluster
 from scenarios.raft.tree import Await, Client, OutcomeIs
 from scenarios.runner.run import Run
+from scenarios.runner.vacuity import atoms_of
 
 _REFUSALS: Final = ("refused", "redirected", "failed")
 
@@ -33,7 +34,7 @@ def warn_of_unstarted(
     nodes = list(tree.walk_all(run.instance.statements))
     names = {node.name for node in nodes if isinstance(node, Client)} - set(map(_expected_refusal, nodes))
     for statement in run.checks:
-        for atom, must_hold in _atoms(statement, must_hold=not isinstance(statement, tree.Never)):
+        for atom, must_hold in atoms_of(statement):
             for name, holds_unstarted in operations_in(atom):
                 problem = why_not_started(name, run.cluster.clients.operations)
                 if name in names and holds_unstarted == must_hold and problem:
@@ -47,22 +48,3 @@ def _expected_refusal(node: object) -> str | None:
     if isinstance(node, Client | Await) and node.outcome is not None and node.outcome.word in _REFUSALS:
         return node.name if isinstance(node, Client) else node.operation
     return None
-
-
-def _atoms(node: tree.Statement | terms.Condition, *, must_hold: bool) -> Iterator[tuple[terms.Condition, bool]]:
-    """Yield each atom of a check, and whether the check wants it to be true."""
-    match node:
-        case tree.Expect(condition=part) | tree.Eventually(condition=part):
-            yield from _atoms(part, must_hold=must_hold)
-        case (
-            tree.Always(conditions=parts)
-            | tree.Never(conditions=parts)
-            | terms.And(parts=parts)
-            | terms.Or(parts=parts)
-        ):
-            for part in parts:
-                yield from _atoms(part, must_hold=must_hold)
-        case terms.Not(part=part):
-            yield from _atoms(part, must_hold=not must_hold)
-        case terms.Condition():
-            yield node, must_hold

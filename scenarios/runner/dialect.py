@@ -20,6 +20,7 @@ from checker.model.system_info import SystemInfo, describe_fault_model, system_n
 from checker.traces.recording import describe_state
 from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language import tree
+from scenarios.language.terms import Condition
 from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
 from scenarios.runner.cluster.controlled import Cluster, describe_envelope
 from scenarios.runner.cluster.setup import Setup
@@ -87,6 +88,14 @@ class Dialect(Setup):
         reference = None if self.header.system in NAMED_SYSTEMS else dict(self.references).get("system")
         name = reported_name(reference, self.header.replaced_settings) if reference else system_name(self.system)
         return SystemInfo(name, describe_fault_model(self.system, self.network))
+
+    def operations_in(self, atom: Condition) -> Iterator[tuple[str, bool]]:
+        """Yield each client operation that *atom* names, and whether *atom* holds if that operation never starts."""
+        yield from ()
+
+    def may_shrink(self) -> bool:
+        """Check whether any event of a counterexample may go. Without the expiry of a lease, correct code fails too."""
+        return True
 
     def problem_in(self, mode: str) -> str | None:
         """Return why the scenario cannot run on this system in *mode*, or None if it can. It is then skipped."""

@@ -14,6 +14,7 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.model.system_info import record_for_pytest
 from checker.programs import programs_of
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
@@ -33,10 +34,12 @@ from scenarios.runner.setting_up import (
     code_folders,
     diagnostic_of,
     dialect_of,
+    named_system,
     title_of,
     with_other_settings,
 )
 from scenarios.runner.typos import typos_in
+from scenarios.runner.vacuity import warn_of_vacuous_checks
 
 _CHECKS_OF_LINES: Final = ("action", "expect", "eventually", "hold")  # a violated property is a bug in any run
 
@@ -100,6 +103,7 @@ def begin_run(
     handlers = with_matcher(instance, {**handlers, **dialect.handlers})
     run = Run(instance, dialect, cluster, reporter, handlers, to_line=to_line)
     dialect.begin(run)
+    record_for_pytest(dialect.system_info(cluster.mode))
     return run
 
 
@@ -122,7 +126,10 @@ def _execute(
         setup_error = error if isinstance(error, SetupError) else SetupError.about(key, explanation_of(error))
         diagnostic = diagnostic_of(setup_error, instance, Severity.FAILED)
         failure = Failure("setup", diagnostic.span.line, 0, diagnostic)
-        return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=(failure,)), None
+        system, faults = named_system(instance), "unknown, since the setup failed"
+        return InstanceResult(
+            id=instance.id, verdict=Verdict.FAIL, failures=(failure,), system=system, fault_model=faults
+        ), None
     folders = code_folders(instance, overrides.state_map)
     with closing(run.cluster):
         try:
@@ -145,6 +152,8 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     for typo in typos_in(run.instance, run.cluster, run.misfits, folders) if run.to_line is None else ():
         if typo.statement not in outdated:
             run.report_typo(typo)
+    if run.to_line is None:
+        warn_of_vacuous_checks(run)
     if run.has_stopped and run.instance.header.known_bug and run.current and run.to_line is None:
         last = max(one.span.line for one in walk_all(run.instance.statements) if one.span.path == run.instance.path)
         if run.failures and run.failures[-1].line < last:

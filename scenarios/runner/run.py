@@ -99,6 +99,7 @@ class Run(Generic[ClusterT]):
     unmet_premise: UnmetPremise | None = None  # the first one
     handled_at_premise: int | None = None  # the number of handled messages at the latest `premise`
     checks: list[tree.Statement] = field(factory=list)  # each `expect`, `eventually`, `always` and `never` that ran
+    tries: dict[Span, tuple[tree.Statement, str | None]] = field(factory=dict)  # each `try`, and why it never applied
     has_stopped: bool = False  # before its last statement
     divergence: tuple[tree.Statement, str] | None = None  # the first saved step that has not applied, and why
     has_checked_temporal: bool = False  # the properties of the header `eventually:`

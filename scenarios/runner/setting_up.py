@@ -33,7 +33,7 @@ from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
 from scenarios.runner.importing import Folders, folders_of, importing_from
 from scenarios.runner.own_code import check_reference, folder_above
-from scenarios.runner.user_code import folders_of_files, load_name, load_system, located
+from scenarios.runner.user_code import folders_of_files, load_name, load_system, located, reported_name
 
 NO_OVERRIDES: Final = Overrides()
 
@@ -44,6 +44,12 @@ def _system_of(header: Header, path: str) -> str:
     if header.system in NAMED_SYSTEMS:
         return NAMED_SYSTEMS[header.system][1]
     return located(header.system, "" if header.is_system_replaced else path)
+
+
+def named_system(instance: Instance) -> str:
+    """Return the name of the system of *instance* without importing it."""
+    header = instance.header
+    return "built-in Raft" if header.system is None else reported_name(_system_of(header, instance.path))
 
 
 def _references(header: Header, path: str) -> list[tuple[str, str]]:

@@ -73,6 +73,9 @@ def try_(run: AnyRun, statement: tree.Try) -> None:
         run.handlers[type(statement.statement)](run, statement.statement)
     except NothingToActOn as error:
         run.cluster.note(f"had no effect: {error}")
+        run.tries.setdefault(statement.span, (statement.statement, str(error)))
+    else:
+        run.tries[statement.span] = statement.statement, None
 
 
 HANDLERS: Handlers = {

@@ -4,12 +4,14 @@ import json
 import subprocess
 import sys
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 
 from checker import Bounds, ObjectSystem, RaftAdapter, Unbounded, check
 from checker.model.system_info import SystemInfo, describe_crashes, summarize_systems
 from examples import small_raft
+from scenarios.runner import run_file
 
 pytestmark = pytest.mark.filterwarnings("ignore::checker.EmptyPassWarning")
 
@@ -150,3 +152,61 @@ def test_pytest_names_the_system_in_its_summary_and_in_junit(project, test):
 
     assert f"raftframe system: {NAME}\nraftframe fault model: {RESTARTS}" in output
     assert f'name="raftframe_system" value="{NAME}"' in Path("j.xml").read_text()
+
+
+PASSING_TESTS = """
+from hypothesis import settings
+from checker import Bounds, check
+from checker.regression import check_schedule
+from mine import counters, is_small
+from scenarios import ClusterMachine, check_scenario, pausing_cluster
+
+def test_check():
+    assert check(counters, properties=[is_small], bounds=Bounds({"add": 1})).verdict == "pass"
+
+def test_unrelated():
+    pass
+
+def test_schedule():
+    check_schedule(counters, "")
+
+def test_text():
+    check_scenario("scenario: a\\n\\nadd a\\n", beside=__file__)
+
+def test_threads(pausing_cluster):
+    pausing_cluster()
+
+class Machine(ClusterMachine):
+    pass
+
+TestMachine = Machine.TestCase
+TestMachine.settings = settings(TestMachine.settings, max_examples=1, stateful_step_count=1)
+"""
+
+
+@pytest.mark.extended
+def test_every_kind_of_passing_test_names_its_own_system(project):
+    Path("test_all.py").write_text(PASSING_TESTS)
+
+    subprocess.check_call([sys.executable, "-m", "pytest", "-q", "test_all.py", "--junitxml=j.xml"])
+
+    systems = {
+        case.get("name"): [named.get("value") for named in case.iterfind(".//*[@name='raftframe_system']")]
+        for case in ElementTree.parse("j.xml").iter("testcase")
+    }
+    assert systems == {
+        "test_check": ["mine:counters"],
+        "test_unrelated": [],
+        "test_schedule": ["mine:counters"],
+        "test_text": [NAME],
+        "test_threads": ["built-in Raft (PausingCluster, app RecordingApp)"],
+        "runTest": [NAME],
+    }
+
+
+def test_a_failed_setup_names_the_system(project):
+    Path("tests/good.scenario").write_text("scenario: a\ninvariant: mine.py:absent\n\nadd a\n")
+
+    (result,) = run_file("tests/good.scenario").instances
+
+    assert (result.failures[0].check, result.system) == ("setup", NAME)

@@ -133,6 +133,33 @@ def test_a_negative_check_on_an_operation_that_never_started_warns(result_of, ch
     )
 
 
+DISPATCHER = "system: tests.unit.runner.systems:dispatcher\n"
+TO_SEVEN = 'hand out at "to" (to 7)\nsettle\n'
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (f'{DISPATCHER}never "10.0.0.1:80".phase == BUSY\n{TO_SEVEN}', "10.0.0.1:80 took no step"),
+        (f"{DISPATCHER}expect count(Job) == 0", "10.0.0.1:80, 7, to took no step"),
+        (f"{DISPATCHER}try deliver Job\n{TO_SEVEN}expect not all.done contains 2", "line 3 had no effect"),
+        (f"{DISPATCHER}{TO_SEVEN}expect not all.done contains 2\ntry deliver Job", None),
+        ("elect s1\ncrash s2\ntry timeout s2\nexpect s2 is not leader", "line 4 had no effect"),
+        ("elect s1\ncrash s2\ntry timeout s2\nexpect s3 is not leader", None),
+        ("elect s1\ncrash s2\ntry timeout s2\nexpect s2 is crashed", None),
+        ("elect s1\ncrash s2\ntry timeout s2\npremise s2 is crashed\nexpect s2 is not leader", None),
+        ("timeout s1\nrepeat 3\n  try deliver RequestVote\nexpect no leader", None),
+        ("isolate s3\nelect s1\nexpect s3.term == 0", None),
+        ("settle\nexpect no leader", "s1, s2, s3 took no step"),
+    ],
+)
+def test_a_negative_check_warns_if_its_subject_never_started(result_of, text, reason):
+    result = result_of(text)
+
+    assert result.verdict == "pass"
+    assert [f"vacuous, since {reason}" in warning.message for warning in result.warnings] == [True] * bool(reason)
+
+
 @pytest.mark.parametrize(
     ("form", "text"),
     [
