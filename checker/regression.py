@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Final
@@ -16,6 +17,7 @@ from checker.model.properties import AnyProperty
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import Bounds, System
+from checker.model.system_info import SystemInfo, describe_fault_model, record_for_pytest, system_name
 from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.traces.matching import StepMatcher
 from checker.traces.recorder import print_output_of, stop_before_blamed_step
@@ -55,13 +57,16 @@ def check_schedule(
     shows a step which is not deterministic, or changes its arguments.
     """
     __tracebackhide__ = True  # pytest then shows the test, not this function
+    record_for_pytest(SystemInfo(system_name(system), describe_fault_model(system, network)))
     properties, temporal = split_properties(properties)
     try:
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:
         raise AssertionError(error) from None
     if test_every_step:
-        _check_every_step(parsed, properties, network)
+        report = search_every_step(parsed, properties, network, bounds)
+        if report.violations or {*report.limits_hit} - {"max_depth"}:
+            raise AssertionError(str(report))
         return
     for one in temporal:
         _check_endless_run(one, parsed, network, bounds, fairness)
@@ -148,21 +153,34 @@ def search_near(
     return again, f"{divergence or 'the violation no longer follows the last step'}; {found}"
 
 
-def _check_every_step(schedule: Schedule, properties: Iterable[AnyProperty], network: str) -> None:
-    __tracebackhide__ = True
+def search_every_step(
+    schedule: Schedule, properties: Iterable[AnyProperty], network: str, bounds: Mapping[str, int]
+) -> Report:
+    """Search every run with the events of *schedule* or within *bounds*, and take each step twice.
+
+    Runs may be one step longer than *schedule*, which lacks its last step if that step could not be repeated.
+    """
     from checker.explore import Full, Limits, check  # slow to import, and seldom needed
 
-    report = check(
+    return check(
         schedule.system,
         properties=properties,
-        bounds=Bounds(schedule.budgets()),
+        bounds=Bounds(dict(Counter(schedule.budgets()) | Counter(bounds))),
         network=network,
-        limits=Limits(depth=len(schedule.lines), time_s=SEARCH_TIME_S),
+        limits=Limits(depth=len(schedule.lines) + 1, time_s=SEARCH_TIME_S),
         strategy=Full(),
         test_every_step=True,
     )
-    if report.violations or {*report.limits_hit} - {"max_depth"}:
-        raise AssertionError(str(report))
+
+
+def search_endless_runs(
+    system: System, given: TemporalProperty, network: str, bounds: Mapping[str, int], fairness: Mapping[str, Strength]
+) -> Report:
+    """Search every run within *bounds* for a violation of *given*."""
+    from checker.explore import Limits, check  # slow to import, and not needed while the bug is there
+
+    limits = Limits(time_s=SEARCH_TIME_S)
+    return check(system, properties=[given], bounds=Bounds(bounds), network=network, fairness=fairness, limits=limits)
 
 
 def _check_endless_run(
@@ -178,16 +196,7 @@ def _check_endless_run(
     if run is not None and run.is_violation():
         trace = run.trace()  # pytest draws what is in a variable
         raise AssertionError(render_text(trace, width=PRINTED_WIDTH))
-    from checker.explore import Limits, check  # slow to import, and not needed while the bug is there
-
-    report = check(
-        schedule.system,
-        properties=[given],
-        bounds=Bounds(bounds),
-        network=network,
-        fairness=fairness,
-        limits=Limits(time_s=SEARCH_TIME_S),
-    )
+    report = search_endless_runs(schedule.system, given, network, bounds, fairness)
     if report.violations:
         found = report.violations[0]
         text = render_text(found.trace, width=PRINTED_WIDTH)

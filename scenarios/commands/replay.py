@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,10 +25,11 @@ from scenarios.commands.common import (
 from scenarios.commands.loading import is_scenario_name, one_instance
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from checker.model.properties import AnyProperty
     from checker.model.system import System
+    from checker.model.temporal import TemporalProperty
     from checker.traces.replay import Execution
     from checker.traces.schedule import Schedule
     from checker.traces.trace import Trace
@@ -99,7 +101,6 @@ def _replay_trace(
     source: str, state_map: str | None, reference: str | None, settings: Binding, as_json: bool, debugs: bool
 ) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
-    from checker.liveness.endless_run import EndlessRun
     from checker.model.temporal import split_properties
     from checker.search.phases import RECOVERS
     from checker.traces.replay import replay_schedule
@@ -139,16 +140,10 @@ def _replay_trace(
         again = run.trace(reason or trace.title, trace.about)
         if run.violation is not None and run.violation.property == RECOVERS:
             again = evolve(again, loop=trace.loop)
-        for one in temporal if verdict == "pass" else ():
-            about: dict[str, Any] = {
-                "network": network,
-                "bounds": bounds.budgets,
-                "fairness": pairs(options.fairness, "--fairness", ""),
-            }
-            endless = EndlessRun.replay(one, schedule, **about)
-            if endless is not None and endless.is_violation():
-                again = evolve(endless.trace(), about=trace.about)
-                verdict, reason = "fail", again.title
+        about = {"network": network, "bounds": bounds.budgets, "fairness": pairs(options.fairness, "--fairness", "")}
+        if verdict != "fail" and (searched := _search_again(trace, schedule, temporal, about)) is not None:
+            verdict, outcome, found = searched
+            again, reason = evolve(found or again, about=trace.about), "; ".join(filter(None, (outcome, reason)))
         info = SystemInfo(subject.name, describe_fault_model(system, network))
         again = evolve(again, about={**again.about, **info.labelled()})
         _end_with(
@@ -178,6 +173,36 @@ def _judge(
         line = schedule.lines[done]
         return run, "unknown", f"the trace no longer fits the code: step {done + 1} is impossible now: {line}"
     return run, "pass", note
+
+
+def _search_again(
+    trace: Trace, schedule: Schedule, temporal: Sequence[TemporalProperty], about: Mapping[str, Any]
+) -> tuple[str, str, Trace | None] | None:
+    """Judge what one finite run cannot show: liveness and determinism. Return None for a trace about neither.
+
+    Otherwise return the verdict, its reason and the failing run. The searches are those of a written pytest file.
+    """
+    from checker.liveness.endless_run import EndlessRun
+    from checker.regression import search_endless_runs, search_every_step
+    from checker.search.confirm import FOUND_BY_COMPARING
+
+    for given in temporal:
+        if (endless := EndlessRun.replay(given, schedule, **about)) is not None and endless.is_violation():
+            return "fail", endless.trace().title, endless.trace()
+    name = "" if trace.violation is None else trace.violation.property
+    if violated := next((given for given in temporal if given.name == name), None):
+        report = search_endless_runs(schedule.system, violated, **about)
+    elif name not in FOUND_BY_COMPARING:
+        return None
+    else:
+        saved = re.findall(r"(?:^|, )(.+?)=(\d+)", trace.about.get("bounds", ""))
+        report = search_every_step(schedule, (), about["network"], {budget: int(count) for budget, count in saved})
+    if report.violations:
+        found = report.violations[0]
+        return "fail", f"{found.property}: {found.reason}", found.trace
+    if limits := sorted({*report.limits_hit} - {"max_depth"}):
+        return "unknown", f"an exhaustive search for {name} was stopped by {', '.join(limits)}", None
+    return "pass", f"an exhaustive search has found no violation of {name}", None
 
 
 def _recovery_after(run: Execution, trace: Trace, subject: Subject, source: str) -> tuple[str, str]:

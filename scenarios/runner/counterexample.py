@@ -205,6 +205,8 @@ def counterexample_of(
     attempt = replay_attempt(setup, property_name, checked_properties)
     numbered = [evolve(event, serial=0) for event in events]  # a file's clients number their own
     if property_name in ONLY_IN_SEARCHES:
+        if not numbered:
+            raise ValueError("not even the first step of the run can be repeated")
         compared = ComparingFile(
             setup=setup,
             events=tuple(numbered[:-1]),
@@ -215,10 +217,12 @@ def counterexample_of(
         verify(compared, property_name, place, handlers)
         return compared
     replayed: list[int] = []
+    injections, is_minimal = sum(event.verb == "inject" for event in numbered), is_minimal or not setup.may_shrink()
 
     def counted(fewer: Sequence[ReplayableEvent]) -> tuple[ReplayableEvent, ...] | None:
         replayed.append(len(fewer))
-        return attempt(fewer)
+        # Without one of its `given` lines, the state may be one that no run reaches, and correct code may fail too.
+        return attempt(fewer) if sum(event.verb == "inject" for event in fewer) == injections else None
 
     minimised = minimise(numbered, counted, lambda: is_minimal or sum(replayed) > MOST_REPLAYED)
     shortest = _with_plain_crashes(minimised.events, attempt)

@@ -17,7 +17,7 @@ from checker.traces.schedule import Schedule
 from checker.traces.trace import Violation
 from scenarios.language.text import name_in_line
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import CounterexampleFile, headers_of, in_a_line, verify
+from scenarios.runner.counterexample import ONLY_IN_SEARCHES, CounterexampleFile, headers_of, in_a_line, verify
 from scenarios.runner.dialect import Dialect, Handlers
 
 _CERTAIN: Final = frozenset({"crash", "restart", "start", "inject"})
@@ -74,7 +74,7 @@ def endless_counterexample(
 
 @frozen(kw_only=True)
 class SearchingFile(CounterexampleFile):
-    """A search for a run that violates a temporal property, with the run that was found as comments.
+    """A search for a run that violates liveness or determinism, with the run that was found as comments.
 
     Only a search knows whether a run of mended code is fair. *bounds* are the budgets that the run has spent.
     """
@@ -94,17 +94,23 @@ class SearchingFile(CounterexampleFile):
 def searching_counterexample(
     setup: Dialect, found: Counterexample, name: str, *, handlers: Handlers, headers: Mapping[str, str], place: Path
 ) -> SearchingFile:
-    """Return the file of a run that violates the temporal property *name*. Raise ValueError if it does not fail."""
+    """Return the file that searches for a violation of *name* again. Raise ValueError if it does not fail."""
     lines, loop = list(found.trace.schedule), found.trace.loop
     if loop is not None and loop < len(lines):
         lines[loop:] = ["repeat forever", *(f"  {line}" for line in lines[loop:])]
+    # The trace of a nondeterministic run ends where its replay diverged, so it may lack events.
+    spent = (
+        found.space.bounds.budgets
+        if name in ONLY_IN_SEARCHES
+        else Schedule(setup.system, found.trace.schedule).budgets()
+    )
     example = SearchingFile(
         setup=setup,
         events=(),
         violation=Violation(name, found.reason, len(found.schedule)),
         headers={**headers, **headers_of(setup, place)},
         run=tuple(lines),
-        bounds=Schedule(setup.system, found.trace.schedule).budgets(),
+        bounds={budget: count for budget, count in spent.items() if count},
     )
     verify(example, name, place, handlers)
     return example

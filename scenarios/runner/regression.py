@@ -24,6 +24,7 @@ from scenarios.runner.run import AnyRun, StopRun
 from scenarios.runner.saved_steps import (
     ScenarioMatcher,
     expected_property,
+    is_watched,
     saved_lines,
     saved_step,
     with_matcher,
@@ -82,12 +83,15 @@ class _ScenarioSearch:
         run.handlers = with_matcher(evolve(run.instance, statements=tuple(self.lines)), run.handlers)
         run.execute_all(self.lines[:first])
         run.current, run.cluster.recorder.line = statement, statement.span.line
-        search = _search_of(plan_of(run, (), ()), self.lines[first:])
-        name = self.name or ""
+        plan = plan_of(run, (), ())
+        search = _search_of(plan, self.lines[first:])
+        wanted = plan.lines if is_watched(self.lines) and self.name is None else [self.name or ""]
+        names = [name for name in wanted if name == NO_HANDLER_ERROR or search.properties.named(name)]
         # Correct code may fail after a `given` state, so only the saved steps themselves can judge it.
         is_reachable = not any(event.verb == "inject" for event in run.cluster.recorder.replayable_events)
-        if is_reachable and (name == NO_HANDLER_ERROR or search.properties.named(name)):
-            self.result = search.find_violation([name], run.instance.header.title, has_diverged=self.has_diverged)
+        if is_reachable and names:
+            self.name = names[0]
+            self.result = search.find_violation(names, run.instance.header.title, has_diverged=self.has_diverged)
         elif self.has_diverged:
             self.name, self.result = None, search.find_whole_run()
         if self.result is None or self.result.actions is None:
@@ -99,7 +103,8 @@ def _search_of(plan: Plan, lines: Sequence[tree.Statement]) -> NearbySearch:
     setup, (_, steps) = plan.run.setup, _steps_of(plan, lines)
     plan.temporal.clear()
     plan.local = {(step.kind, step.target) for step in steps if step.verb == EVENT}
-    plan.properties = [checked for checked in setup.properties if checked.name not in plan.run.cluster.ignored]
+    plan.properties = [checked for checked in plan.properties if checked.name in plan.lines]
+    plan.properties += [checked for checked in setup.properties if checked.name not in plan.run.cluster.ignored]
     given = plan.arguments()
     space = StateSpace(system=given["system"], network=setup.network, start=given["initial"], blocked=given["blocked"])
     properties = Properties.by_shape(given["properties"])

@@ -7,7 +7,7 @@ Lines that a user has added, and all other files, mean exactly what they say.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import takewhile
@@ -72,6 +72,11 @@ def expected_property(statement: tree.Statement) -> str | None:
     return None
 
 
+def is_watched(lines: Sequence[tree.Statement]) -> bool:
+    """Check whether the saved *lines* begin with their check, an `always` or a `never`."""
+    return isinstance(lines[0], tree.Always | tree.Never)
+
+
 def needs_search(run: AnyRun) -> bool:
     """Check whether the finished *run* is that of a saved counterexample, and may have missed its bug."""
     lines = saved_lines(run.instance)
@@ -79,7 +84,7 @@ def needs_search(run: AnyRun) -> bool:
         return False
     name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
     if name is None:
-        return run.divergence is not None and not run.failures
+        return (run.divergence is not None or is_watched(lines)) and not run.failures
     return all(failure.check != name for failure in run.failures)  # a baseline may excuse the other failures
 
 

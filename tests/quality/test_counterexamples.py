@@ -10,7 +10,6 @@ from attrs import evolve, fields, frozen
 
 from checker.explore import Full, check
 from checker.raft.mutants import MUTANTS, Mutant, find_mutant
-from checker.traces.minimise import minimise
 from raftframe import Options
 from scenarios.language.loader import load
 from scenarios.raft.builtin.dialect import BuiltInRaft
@@ -113,9 +112,21 @@ def test_a_counterexample_is_a_scenario_that_fails_for_the_same_reason(mutant: M
     assert loaded.errors == ()
     (result,) = run_loaded(loaded).instances
     assert mutant.breaks in [failure.check for failure in result.failures], str(example)
-    again = minimise(example.events, replay_attempt(found.setup, mutant.breaks, mutant.properties))
-    assert len(again.events) == len(example.events)
     assert example.trace().violation is not None
+    if found.setup.may_shrink():
+        attempt, events = replay_attempt(found.setup, mutant.breaks, mutant.properties), example.events
+        removable = (index for index, event in enumerate(events) if event.verb != "inject")
+        assert not any(attempt((*events[:index], *events[index + 1 :])) for index in removable)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["acknowledges_own_last_index", "renews_its_lease_by_late_answers"])
+def test_shrinking_keeps_the_given_state_and_the_lease_expiries_that_correct_rules_need(name):
+    text = str(_found(find_mutant(name)).example()).replace(f"state_map: {name}\n", "")
+
+    (result,) = run_loaded(load(text=text)).instances
+
+    assert result.verdict == "pass", text
 
 
 @pytest.mark.parametrize("mutant", UNTOLD, ids=lambda mutant: mutant.name)

@@ -23,7 +23,7 @@ from scenarios.raft.builtin.recovery_file import recovery_file
 from scenarios.raft.builtin.setup import find_application, plain_parts
 from scenarios.raft.recovery_scenario import recovery_scenario
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
-from scenarios.runner.counterexample import counterexample_of, replayable_events_of
+from scenarios.runner.counterexample import ONLY_IN_SEARCHES, counterexample_of, replayable_events_of
 from scenarios.runner.dialect import Dialect
 from scenarios.runner.endless_file import searching_counterexample
 from scenarios.runner.setting_up import own_dialect, text_of_setting
@@ -47,7 +47,12 @@ def scenario_of_system(failure: Counterexample, header: Header, place: Path, gen
     name = _name_in_header(setup, failure.property)
     if (failure.trace.loop is not None and name != RECOVERS) or name in (one.name for one in setup.temporal_properties):
         return str(searching_counterexample(setup, failure, name, **where))
-    return scenario_of_run(setup, failure, name, place, generated)
+    try:
+        return scenario_of_run(setup, failure, name, place, generated)
+    except ValueError:
+        if name not in ONLY_IN_SEARCHES:
+            raise
+        return str(searching_counterexample(setup, failure, name, **where))  # the run itself does not repeat
 
 
 def scenario_of_run(

@@ -67,6 +67,9 @@ class BuiltInRaft(RaftDialect):
             f"{crashes}; {describe_network(self.network)}",
         )
 
+    def may_shrink(self) -> bool:
+        return not self.system.states.options.lease_reads
+
     def problem_in(self, mode: str) -> str | None:
         return self.parts.problem_in(mode)
 

@@ -115,6 +115,54 @@ def test_a_trace_fails_after_a_harmless_edit_and_passes_after_the_fix(call):
     assert "step 2 is impossible now" in fixed["reason"]
 
 
+@pytest.mark.parametrize("edit", ["round trip", "later violation"])
+@pytest.mark.parametrize(("fix", "checks"), [((), ["never"]), ((FIX,), [])])
+def test_a_counterexample_of_a_never_line_gets_the_same_search(edit, fix, checks):
+    lines = SAVED.replace("expect one_holder\n", "").replace("\n\n", "\n\nnever all.state == holds\n")
+    Path("never.scenario").write_text(f"scenario: saved\nsystem: {program(EDITS[edit], *fix)}:system\n{lines}")
+
+    (result,) = run_file("never.scenario").instances
+
+    assert ([failure.check for failure in result.failures], result.ok) == (checks, not checks)
+
+
+@pytest.mark.extended
+def test_a_liveness_trace_fails_after_a_harmless_edit_and_passes_after_the_fix(call):
+    file = program(("def one_holder", "from checker import EventuallyAlways\n@EventuallyAlways\ndef one_holder"))
+    call("check", f"--system={file}:system", f"--eventually={file}:one_holder", "--bound=gifts=1", "--trace=t.json")
+
+    edited, fixed = (
+        json.loads(call("replay", "t.json", "--json", "--system", f"{program(EDITS['round trip'], *fix)}:system")[1])
+        for fix in ((), (FIX,))
+    )
+
+    assert (edited["verdict"], fixed["verdict"]) == ("fail", "pass")
+    assert "step 2 is impossible now" in fixed["reason"]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "bug",
+    [
+        ('version=1"),))', 'version=1"),), choice=str(random.random())), Step(state, choice=str(random.random()))'),
+        ('Step("holds", ())', "Step(str(random.random()))"),
+        ('"bob", "lock version=1"', '"bob", f"lock version={random.random()}"'),
+        ('Step("holds", ())', "Step(state, choice=str(random.random())), Step('holds', choice=str(random.random()))"),
+    ],
+)
+def test_saved_nondeterminism_fails_until_it_is_fixed(call, bug):
+    file = program(bug, ("class Lock", "import random\nclass Lock"))
+    call("check", f"--system={file}:system", "--bound=gifts=1", "--trace=t.json", "--write=t.scenario")
+
+    assert "deterministic_step" in json.loads(call("replay", "t.json", "--json")[1])["reason"]
+    assert (call("replay", "t.json")[0], call("run", "t.scenario")[0]) == (1, 1)
+    assert call("replay", "t.json", "--system", f"{program()}:system")[0] == 0
+    call("check", f"--system={file}:system", "--bound=gifts=1", "--write=test_saved.py")
+    sys.path.append(str(Path.cwd()))
+    with pytest.raises(AssertionError, match="deterministic_step"):
+        runpy.run_path("test_saved.py")["test_deterministic_step"]()
+
+
 def test_a_fixed_scenario_passes_silently_if_every_step_applies():
     result = scenario_result(FIX)
 
