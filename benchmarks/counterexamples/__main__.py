@@ -4,7 +4,7 @@
     python -m benchmarks.counterexamples stale_read --formats scenario --validate
 
 A row has a letter for each edit, and then one for the fix: F if the file fails by its own property, P if it passes,
-and ? for anything else. So `FFF P` is right. The time is the processor time of the run after the fix.
+and ? for anything else. So `FFF P` is right. The time is the processor time of the run after the fix. One bug needs Go.
 """
 
 from __future__ import annotations
@@ -103,12 +103,14 @@ def _letter(form: str, folder: Path, violated: str) -> str:
 
 
 def _measure(
-    case: Mapping[str, Any], versions: Mapping[str, str], folder: Path, given: argparse.Namespace
+    case: Mapping[str, Any], program: Mapping[str, Any], folder: Path, given: argparse.Namespace
 ) -> dict[str, tuple[str, float]]:
     """Return the letters of each format, and the time after the fix."""
+    versions = versions_of(case, program)
     for version, text in versions.items():
         (folder / version).mkdir(parents=True, exist_ok=True)
-        (folder / version / PROGRAM).write_text(text)
+        for name, content in {program.get("file", PROGRAM): text, **program.get("others", {})}.items():
+            (folder / version / name).write_text(content.replace("$ROOT", str(EXAMPLES.parent)))
         (folder / version / "pyproject.toml").touch()
     saved, *later = (folder / version for version in versions)
     forms = [form for form in given.formats if form != "pytest" or "--system" in case["check"]]
@@ -150,7 +152,7 @@ def main() -> None:
             case = table["cases"][name]
             program, cells = table["programs"][case["program"]], []
             folder = (given.keep or Path(scratch)).resolve() / name
-            for form, (letters, seconds) in _measure(case, versions_of(case, program), folder, given).items():
+            for form, (letters, seconds) in _measure(case, program, folder, given).items():
                 edits, fix = letters[:-1], letters[-1]
                 counts[form].update(edits=len(edits), failing=edits.count("F"), fixes=1, passing=fix.count("P"))
                 cells.append(f"{form} {edits} {fix} {seconds:4.1f} s")

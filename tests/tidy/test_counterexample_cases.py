@@ -14,6 +14,8 @@ def test_each_case_has_a_bug_three_edits_and_a_fix():
     table = tomllib.loads((ROOT / "benchmarks/counterexamples/cases.toml").read_text())
 
     for name, case in table["cases"].items():
-        texts = versions_of(case, table["programs"][case["program"]]).values()
+        program = table["programs"][case["program"]]
+        texts = versions_of(case, program).values()
 
-        assert len({text for text in texts if ast.parse(text)}) == 5, name
+        assert len(set(texts)) == 5, name
+        assert "file" in program or all(map(ast.parse, texts))
