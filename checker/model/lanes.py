@@ -1,62 +1,61 @@
-"""Lets several runs share each call of `LiveNodes.take`, although each is written as if it were alone.
+"""Lets several runs share each round trip to a program, although each is written as if it were alone.
 
-A *lane* is a greenlet that takes one run. If it asks live nodes with a `width` above 1, it waits until
-all other lanes have asked too. One call then answers them all. Lanes take turns in a fixed order, so they never race.
-
-Live nodes with the same `line`, such as all sizes and settings of one program, share a call of `take_together`.
-Those with a method `rules_out(request)` know of some events at once that they are impossible.
+A *lane* is a greenlet that takes one run. When it calls `ask`, it waits until all other lanes have asked too. One call
+then answers them all. Lanes take turns in a fixed order, so they never race.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from typing import Any, TypeAlias
 
 from greenlet import getcurrent, greenlet
 
 from checker.model.live import Answer, LiveNodes, Request, SteppedNodes, SupportsLiveNodes
 from checker.model.system import ActorId, State, System
 
+AnswerAll: TypeAlias = Callable[[list[Any]], list[Any]]
+
 
 class _Lane(greenlet):  # type: ignore[misc]  # greenlet has no types
-    """Waits for the answer to `request`."""
+    """Waits for `answer_all` to answer its `request`."""
 
+    __slots__ = ("answer_all", "number", "request")
     number: int
-    nodes: LiveNodes
-    request: Request
+    answer_all: AnswerAll
+    request: object
 
 
-class _SharedNodes:
-    """Live nodes whose requests from lanes are collected."""
+def ask(line: Hashable, answer_all: AnswerAll, request: object) -> Any:
+    """Return the answer to *request*. The requests of all lanes with the same *line* share a call of *answer_all*."""
+    lane: Any = getcurrent()
+    if type(lane) is not _Lane:
+        return answer_all([request])[0]
+    lane.answer_all, lane.request = answer_all, request
+    return lane.parent.switch(line)
+
+
+class _UserNodes(LiveNodes):
+    """The live *nodes* of a user's system, which have only `width`, `begin`, `take` and `close`."""
 
     def __init__(self, nodes: LiveNodes) -> None:
         self._nodes, self.width = nodes, nodes.width
-        self._line = getattr(nodes, "line", nodes)
-        self._rules_out = getattr(nodes, "rules_out", None)
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
         return self._nodes.begin(run)
 
     def take(self, requests: Sequence[Request]) -> list[Answer]:
-        if self._rules_out is not None and len(requests) == 1 and self._rules_out(requests[0]):
-            return [None]
-        lane: Any = getcurrent()
-        if type(lane) is not _Lane or len(requests) != 1:
-            return self._nodes.take(requests)
-        lane.nodes, lane.request = self._nodes, requests[0]
-        return [lane.parent.switch(self._line)]
+        return [ask(self, self._nodes.take, request) for request in requests]
 
     def close(self) -> None:
         self._nodes.close()
 
 
 def shared_nodes(system: System) -> LiveNodes:
-    """Return the fastest live nodes that *system* has. Lanes share their calls.
-
-    Nodes with `ASKS_SHARED_NODES` pass each request on to other shared nodes, so they run in the lane themselves.
-    """
-    nodes = (system.live() if isinstance(system, SupportsLiveNodes) else None) or SteppedNodes(system)
-    return nodes if nodes.width == 1 or getattr(nodes, "ASKS_SHARED_NODES", False) else _SharedNodes(nodes)
+    """Return the fastest live nodes that *system* has."""
+    nodes: Any = (system.live() if isinstance(system, SupportsLiveNodes) else None) or SteppedNodes(system)
+    return nodes if isinstance(nodes, LiveNodes) else _UserNodes(nodes)
 
 
 class Lanes:
@@ -72,26 +71,21 @@ class Lanes:
 
     def advance(self) -> None:
         """Answer the request of each lane, and let it go on to its next one."""
-        waiting, idle, self._waiting, self._idle = self._waiting, self._idle, {}, []
+        waiting, idle, self._waiting, self._idle = self._waiting, self._idle, defaultdict(list), []
         for number in idle:
             lane = _Lane(self._work)
             lane.number = number
-            self._resume(lane, number)
-        for line, lanes in waiting.items():
-            nodes: Any = lanes[0].nodes
-            requests = [lane.request for lane in lanes]
-            answers = (
-                nodes.take(requests) if line is nodes else nodes.take_together([one.nodes for one in lanes], requests)
-            )
-            for lane, answer in zip(lanes, answers, strict=True):
-                self._resume(lane, answer)
+            self._resume([lane], [number])
+        for lanes in waiting.values():
+            self._resume(lanes, lanes[0].answer_all([lane.request for lane in lanes]))
 
-    def _resume(self, lane: _Lane, value: object) -> None:
-        asked = lane.switch(value)
-        if asked is True:
-            self._idle.append(lane.number)
-        elif asked is not False:
-            self._waiting.setdefault(asked, []).append(lane)
+    def _resume(self, lanes: list[_Lane], answers: list[Any]) -> None:
+        for lane, answer in zip(lanes, answers, strict=True):
+            line = lane.switch(answer)
+            if line is True:
+                self._idle.append(lane.number)
+            elif line is not False:
+                self._waiting[line].append(lane)
 
     def close(self) -> None:
         """End the work of all lanes where it stands."""

@@ -20,7 +20,7 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any, Final, NoReturn, Protocol, TypeAlias, runtime_checkable
 
-from checker.errors import UsageError
+from checker.errors import NondeterminismError, UsageError
 from checker.model.abilities import Ability
 from checker.model.system import ActorId, Event, State, Step, Steps, System, as_steps
 
@@ -30,23 +30,61 @@ Request: TypeAlias = tuple[int, ActorId, Event, Chooser]
 """The number of a run, one of its actors, the next event of that actor, and the chooser of its outcome."""
 Answer: TypeAlias = Step | Exception | None
 """The reaction to a request, what the actor raised, or None if the event is impossible. An exception ends its run."""
+History: TypeAlias = Sequence[tuple[Event, str]]
+"""The events that an actor has taken, each with the `choice` of its outcome."""
 
 
-class LiveNodes(Protocol):
-    """The actors of several runs of one system."""
+class LiveNodes:
+    """The actors of several runs of one system. A subclass has `begin`, and either `step` or `take`.
 
-    @property
-    def width(self) -> int:
-        """Return the number of runs that should share each call of `take`. It is 1 if a call costs nothing itself."""
+    width: the number of runs that should be under way at a time, because their requests share a call.
+    keeps_states: earlier states stay valid, so a step can be taken back.
+    """
+
+    width = 1
+    keeps_states = False
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
         """Make new actors for *run*, and return their initial states. An earlier run with this number ends."""
+        raise NotImplementedError
 
-    def take(self, requests: Sequence[Request]) -> list[Answer]:
-        """Return the answer to each request. No two requests are of the same run.
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        """Return the reaction of *actor*, which is in *state*, or None if *event* is impossible. Raise what it raises.
 
         Raise UsageError if the system, not an actor, is wrong.
         """
+        answer = self.take(((run, actor, event, chooser),))[0]
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
+    def take(self, requests: Sequence[Request]) -> list[Answer]:
+        """Take one step in each of several runs, on nodes that know their own states."""
+        answers: list[Answer] = []
+        for run, actor, event, chooser in requests:
+            try:
+                answers.append(self.step(run, actor, None, event, chooser))
+            except UsageError:
+                raise
+            except Exception as error:
+                answers.append(error)
+        return answers
+
+    def replay(self, run: int, actor: ActorId, history: History) -> State:
+        """Begin *run* with a new *actor*, which repeats *history*. Return its last state."""
+        return self._repeat(run, actor, self.begin(run)[actor], history)
+
+    def _repeat(self, run: int, actor: ActorId, state: State, history: History) -> State:
+        for event, choice in history:
+            (step,) = self.take(((run, actor, event, choice),))
+            if not isinstance(step, Step):
+                raise NondeterminismError(f"{actor} does not take the same events a second time: {step!r}")
+            state = step.state
+        return state
+
+    def resume(self, run: int, states: Sequence[State]) -> list[State] | None:
+        """Begin *run* where another one had *states*, and return its own. Return None if the nodes cannot do that."""
+        return None
 
     def close(self) -> None:
         """End all runs, and release their processes and files."""
@@ -90,10 +128,8 @@ class SupportsSizes(Protocol, metaclass=Ability):
         """Return the same system without `sizes`, so that every run has its number of servers."""
 
 
-class SteppedNodes:
+class SteppedNodes(LiveNodes):
     """Live nodes of any system. Their states are those of `System.step`, so they stay valid."""
-
-    width = 1
 
     def __init__(self, system: System) -> None:
         self._system = system
@@ -104,18 +140,10 @@ class SteppedNodes:
         self._runs[run] = {actor: self._system.initial(actor) for actor in self._system.actors}
         return dict(self._runs[run])
 
-    def take(self, requests: Sequence[Request]) -> list[Answer]:
-        """Return the answer to each request."""
-        return [self._answer(*request) for request in requests]
-
-    def _answer(self, run: int, actor: ActorId, event: Event, chooser: Chooser) -> Answer:
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        """Return one outcome of `System.step`."""
         states = self._runs[run]
-        try:
-            steps = as_steps(self._system.step(actor, states[actor], event))
-        except UsageError:
-            raise
-        except Exception as error:
-            return error
+        steps = as_steps(self._system.step(actor, states[actor], event))
         if not steps:
             return None
         step = choose(steps, chooser)
@@ -137,7 +165,10 @@ def choose(steps: Steps, chooser: Chooser) -> Step:
 
 
 class StaleState(BaseException):
-    """A property reads a state that a live node has left. The search then goes on through `System.step`."""
+    """Live nodes cannot serve this search, which then goes on through `System.step`. The message says why."""
+
+    def __init__(self, reason: str = "a property reads a state that its node has left") -> None:
+        super().__init__(reason)
 
 
 class TimeIsUp(BaseException):

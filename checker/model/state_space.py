@@ -254,7 +254,7 @@ class StateSpace:
         monitors = tuple((monitor.name, known.get(monitor.name, monitor.initial)) for monitor in self.monitors)
         order = _channel_order(self.system.actors)
         channels = sorted((pair for pair in given.channels if pair[1]), key=lambda pair: order[pair[0]])
-        return evolve(given, monitors=monitors, channels=tuple(channels))
+        return GlobalState(given.states, tuple(channels), given.used, monitors)
 
     def remaining(self, state: GlobalState, budget: str) -> int:
         """Return how often *budget* may still be spent in *state*."""

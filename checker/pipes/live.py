@@ -8,13 +8,15 @@ ones of its node. Only a run that fails there ends.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Final
+from functools import lru_cache
+from typing import Any, Final, TypeAlias
 
 from attrs import evolve
 
 from checker.errors import NondeterminismError
-from checker.model.live import Answer, Request
-from checker.model.system import ActorId, Local, Send, State, Step
+from checker.model.lanes import ask
+from checker.model.live import Answer, Chooser, History, LiveNodes, Request
+from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
 from checker.pipes.connection import PipeConnection
 from checker.pipes.program import Program, ProgramError, ProgramTimeoutError
 from checker.pipes.protocol import START, WHOLE, encode, event_fields, read_answer
@@ -30,69 +32,90 @@ class _Node:
     def __init__(self, number: int, program: Program) -> None:
         self.id, self.program = number, program
         self.state: Any = WHOLE
-        self.events: list[dict[str, Any]] | None = []
+        self.events: list[str] | None = []
         self.unsent: Step | None = None
 
 
-class PipeNodes:
+_Request: TypeAlias = tuple[_Node, str]  # the event is JSON
+
+
+class PipeNodes(LiveNodes):
     """The `LiveNodes` of a `PipeSystem`. *starts* has the event that makes each actor."""
 
     width = 32  # a line costs as much as several events, mostly for the switch between the processes
 
     def __init__(self, connection: PipeConnection, starts: Mapping[ActorId, dict[str, Any]]) -> None:
         self._connection = self.line = connection  # lanes let all live nodes of the program share a line
-        self._starts = starts
+        self._starts = {actor: encode(start) for actor, start in starts.items()}
+        self._openings = {actor: f'{{"from":{encode(actor)},"message":' for actor in starts}
+        self._conditions = connection.announcement.conditions
         self._runs: dict[int, dict[ActorId, _Node]] = {}
-        self._sends_at_start = False
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
         """Make new actors for *run*, and return their initial states. Raise ProgramError if one does not start."""
         self._end(run)
         program = self._connection.program()
         nodes = self._runs[run] = {actor: _Node(next(self._connection.ids), program) for actor in self._starts}
-        steps = self._answers(list(nodes.values()), list(self._starts.values()))
+        steps = self._answers([(node, self._starts[actor]) for actor, node in nodes.items()])
         for (actor, node), step in zip(nodes.items(), steps, strict=True):
             if not isinstance(step, Step):
                 raise step or ProgramError(f"{actor} must begin with a state, but its start is impossible")
             if step.sends or step.outputs:
-                node.unsent, self._sends_at_start = step, True
+                node.unsent = step
         return {actor: node.state for actor, node in nodes.items()}
 
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        """Return the reaction of *actor*. The request shares its line with those of other lanes."""
+        node = self._runs[run][actor]
+        if type(event) is Local:
+            if event.kind in self._conditions and self._connection.announcement.rules_out(event, node.state):
+                return None
+            if event.kind == START:
+                start, node.unsent = node.unsent, None
+                return start
+        answer: Answer = ask(self.line, self._answers, (node, self._encode(event)))
+        if isinstance(answer, Exception):
+            raise answer
+        return answer
+
     def take(self, requests: Sequence[Request]) -> list[Answer]:
-        """Return the answer to each request."""
-        return self.take_together([self] * len(requests), requests)
+        """Return the answer to each request, from one line if all of them are for the program."""
+        if len(requests) == 1 or any(event == Local(START) for _, _, event, _ in requests):
+            return super().take(requests)
+        return self._answers([(self._runs[run][actor], self._encode(event)) for run, actor, event, _ in requests])
 
-    def rules_out(self, request: Request) -> bool:
-        """Check whether the state shows that the event is impossible. A lane then need not wait for the program."""
-        return self._connection.announcement.rules_out(request[2], self._runs[request[0]][request[1]].state)
+    def replay(self, run: int, actor: ActorId, history: History) -> State:
+        """Make only *actor*, and let it repeat *history* in one line. The program prints only its last state."""
+        events = [self._encode(event) for event, _ in history if type(event) is not Local or event.kind != START]
+        if not events:
+            return super().replay(run, actor, history)
+        self._end(run)
+        node = _Node(next(self._connection.ids), self._connection.program())
+        self._runs[run], node.events = {actor: node}, [self._starts[actor], *events[:-1]]
+        request = f'{{"id":{node.id},"event":{events[-1]},"complete":true}}'
+        step = _read((node, events[-1]), self._connection.repeat(node.id, node.events, request))
+        if not isinstance(step, Step):
+            raise NondeterminismError(f"{actor} does not take the same events a second time: {step!r}")
+        return step.state
 
-    def take_together(self, owners: Sequence[PipeNodes], requests: Sequence[Request]) -> list[Answer]:
-        """Return the answer to each request, which is for the live nodes at the same place of *owners*."""
-        nodes = [owner._runs[request[0]][request[1]] for owner, request in zip(owners, requests, strict=True)]
-        if not any(owner._sends_at_start for owner in set(owners)):
-            return self._answers(nodes, [event_fields(request[2]) for request in requests])
-        asked = [place for place, request in enumerate(requests) if request[2] != Local(START)]
-        steps = self._answers([nodes[place] for place in asked], [event_fields(requests[place][2]) for place in asked])
-        by_place = dict(zip(asked, steps, strict=True))
-        answers = [by_place.get(place, node.unsent and Step(node.state)) for place, node in enumerate(nodes)]
-        for place, (node, step) in enumerate(zip(nodes, answers, strict=True)):
-            if node.unsent is not None and isinstance(step, Step):
-                answers[place], node.unsent = after_start(node.unsent, step), None
-        return answers
+    def _encode(self, event: Event) -> str:
+        if type(event) is Deliver:
+            return f'{self._openings[event.source]}{encode(event.message)},"name":"message"}}'
+        return _encode_local(event.kind, event.number) if type(event) is Local else encode(event_fields(event))
 
-    def _answers(self, nodes: list[_Node], events: list[dict[str, Any]]) -> list[Answer]:
+    def _answers(self, pairs: list[_Request]) -> list[Answer]:
         """Give each node its event, in one line if that is possible."""
-        program, pairs = self._connection.program(), list(zip(nodes, events, strict=True))
-        if any(node.program is not program for node in nodes):
+        program = self._connection.program()
+        requests = [f'{{"event":{event},"id":{node.id}}}' for node, event in pairs if node.program is program]
+        if len(requests) < len(pairs):
             return [self._answer_alone(node, event) for node, event in pairs]
         try:
-            line = encode([{"id": node.id, "event": event} for node, event in pairs])
-            answers = self._connection.ask(line[1:-1], len(pairs))
+            answers = self._connection.ask(",".join(requests), len(pairs))
         except ProgramError as error:
             return self._find_failure(pairs, error)
-        return list(map(_read, nodes, events, answers))
+        return list(map(_read, pairs, answers))
 
-    def _find_failure(self, pairs: list[tuple[_Node, dict[str, Any]]], error: ProgramError) -> list[Answer]:
+    def _find_failure(self, pairs: list[_Request], error: ProgramError) -> list[Answer]:
         """Return the answers to a line at which the program has failed with *error*."""
         self._connection.close()
         if len(pairs) == 1:
@@ -103,7 +126,7 @@ class PipeNodes:
             steps[0] = ProgramError(f"several runs shared a line, and none of them fails alone, but {error}")
         return steps
 
-    def _answer_alone(self, node: _Node, event: dict[str, Any]) -> Answer:
+    def _answer_alone(self, node: _Node, event: str) -> Answer:
         """Give *node* its event in a line of its own. If its program has ended, make it again first."""
         try:
             program = self._connection.program()
@@ -113,8 +136,8 @@ class PipeNodes:
                     f"the program ended, and a node of over {MAX_REMEMBERED:,} events is not made again"
                 )
             node.program = program
-            request = encode({"id": node.id, "event": event})
-            return _read(node, event, self._connection.repeat(node.id, list(map(encode, earlier)), request))
+            request = f'{{"event":{event},"id":{node.id}}}'
+            return _read((node, event), self._connection.repeat(node.id, earlier, request))
         except (ProgramError, NondeterminismError) as error:
             return error
 
@@ -128,8 +151,14 @@ class PipeNodes:
             self._end(run)
 
 
-def _read(node: _Node, event: dict[str, Any], answer: Any) -> Answer:
-    """Return the step in *answer*, and move *node* on."""
+@lru_cache(maxsize=4_096)
+def _encode_local(kind: str, number: int) -> str:
+    return encode(event_fields(Local(kind, number)))
+
+
+def _read(request: _Request, answer: Any) -> Answer:
+    """Return the step in *answer*, and move the node of *request* on."""
+    node, event = request
     try:
         step = read_answer(answer, node.state, 2)
     except ProgramError as error:
@@ -140,6 +169,8 @@ def _read(node: _Node, event: dict[str, Any], answer: Any) -> Answer:
             events.append(event)
             if len(events) > MAX_REMEMBERED:
                 node.events = None
+        if node.unsent is not None:
+            step, node.unsent = after_start(node.unsent, step), None
     return step
 
 

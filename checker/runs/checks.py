@@ -13,6 +13,7 @@ from checker.model.live import STALE, StaleState
 from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate, StepRule, as_reason, failed_assertion
 from checker.model.step_runner import StepViolation, advance_monitor, describe_error
 from checker.model.system import ActorId, Event, State, Step
+from checker.runs.prefix import Prefix
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 
@@ -68,10 +69,10 @@ class Checklist:
     """
 
     actors: Sequence[ActorId]
-    properties: Properties
-    predicates: Predicates
+    properties: Properties = Factory(Properties)
+    predicates: Predicates = Factory(lambda: Predicates(None, (), ()))
     histories: Histories
-    muted: Collection[str]
+    muted: Collection[str] = ()
     sightings: Sightings = Factory(Sightings)
     make_watch: Callable[[Sequence[State]], Watch] | None = None
     compares_views: bool = True
@@ -85,7 +86,9 @@ class Checks:
     is_patient: calls may pile up, and a monitor then gives up. Otherwise `see` refuses one call too many.
     """
 
-    def __init__(self, plan: Checklist, states: Sequence[State], histories: dict[str, Hashable]) -> None:
+    def __init__(
+        self, plan: Checklist, states: Sequence[State], histories: dict[str, Hashable], prefix: Prefix | None
+    ) -> None:
         given, muted = plan.properties, plan.muted
         self._plan, self._states = plan, states
         self._rules: list[StepRule] = [rule for rule in given.step_rules if rule.name not in muted]
@@ -96,7 +99,10 @@ class Checks:
         conditions = [one for one in every if one.name not in muted]
         self._conditions = [(one, given.monitors.index(one.monitor) if one.monitor else -1) for one in conditions]
         self._views: list[dict[ActorId, Any]] = [{} for _ in conditions]
-        self._watch = None if plan.make_watch is None else plan.make_watch(states)
+        self._watch = None if plan.make_watch is None else plan.make_watch(prefix.first_states if prefix else states)
+        if self._watch is not None and prefix is not None:
+            for reaction in prefix.steps:  # the scenario has judged them, but the watch must know who voted and led
+                self._watch.see(*reaction)
         self._is_idle = not (self._rules or self._monitors or conditions)
         self.is_pruned = self.is_patient = False
 
@@ -109,12 +115,6 @@ class Checks:
     def has_given_up(self) -> bool:
         """True if a monitor has had too many open calls, and sees no further step."""
         return any(history is _CROWDED for history in self._histories)
-
-    def fork(self, states: Sequence[State]) -> Checks:
-        """Return a copy for a run whose actors keep their states."""
-        other = Checks.__new__(Checks)
-        vars(other).update(vars(self), _states=states, _views=[dict(views) for views in self._views])
-        return other
 
     def begin(self) -> None:
         """Check the first state."""

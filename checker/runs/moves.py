@@ -32,6 +32,10 @@ class Move(NamedTuple):
     seed: int = 0
     choice: str | None = None
 
+    def __hash__(self) -> int:
+        """Leave out the event: the messages of live nodes need not be hashable."""
+        return hash((self.verb, self.actor, self.number, self.cause))
+
     @property
     def is_step(self) -> bool:
         """True if the code of `actor` runs in this move."""

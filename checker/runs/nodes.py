@@ -1,14 +1,14 @@
-"""Takes the steps of a sampled run: on live nodes, or through `System.step`."""
+"""Takes the steps of a run through `System.step`, and tests a sample of them for determinism."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping
 from random import Random
-from typing import Any, Final, NoReturn, Protocol
+from typing import Final
 
-from checker.errors import CannotCheckError, NondeterminismError
-from checker.model.live import LiveNodes, StaleState
+from checker.errors import CannotCheckError, NondeterminismError, UsageError
+from checker.model.live import Chooser, LiveNodes, choose
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.second_process import RecordedStep
 from checker.model.state_space import StateSpace
@@ -21,7 +21,7 @@ from checker.model.step_runner import (
     StepRunner,
     StepViolation,
 )
-from checker.model.system import Deliver, Event, Local, State, Step, as_result
+from checker.model.system import ActorId, Deliver, Event, Local, State, Step, as_result
 
 TESTS_APART: Final = 4  # the next test of a sort of step comes after a quarter as many steps as it has had so far
 MOST_APART: Final = 256  # steps; a test takes as long as five, so tests cost a few percent in the end
@@ -55,53 +55,15 @@ class StepFailed(Exception):
         self.violation = violation
 
 
-class Actors(Protocol):
-    """The actors of one run. If they `keep_states`, an earlier state stays valid, and a step can be taken back."""
-
-    keep_states: bool
-
-    def begin(self) -> list[State]:
-        """Return the state in which each actor begins."""
-
-    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
-        """Return the reaction of the actor at a place, or None if *event* is impossible. Raise StepFailed.
-
-        The outcome is that with *choice* if there is one, and otherwise that of *seed*. The seed 0 takes
-        the plain outcome: the first option, no pause and no loss.
-        """
-
-
-class LiveActors:
-    """The actors of the run *number* of *nodes*."""
-
-    keep_states = False
-
-    def __init__(self, space: StateSpace, nodes: LiveNodes, number: int) -> None:
-        self._names, self._nodes, self._number, self._random = space.system.actors, nodes, number, StepRandom(0)
-
-    def begin(self) -> list[State]:
-        """Make new nodes."""
-        states = self._nodes.begin(self._number)
-        return [states[actor] for actor in self._names]
-
-    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
-        """Let the node take *event*. The same seed makes the same choice."""
-        self._random.number = seed
-        (answer,) = self._nodes.take(((self._number, self._names[actor], event, self._random if seed else ""),))
-        if isinstance(answer, Exception):
-            self._fail(actor, event, answer)
-        if answer is not None:
-            for send in answer.sends:
-                if send.target not in self._names:
-                    self._fail(actor, event, ValueError(f"the target {send.target!r} is no actor"))
-        return answer
-
-    def _fail(self, actor: int, event: Event, error: Exception) -> NoReturn:
-        if isinstance(error, CannotCheckError | StaleState):
-            raise error
-        if isinstance(error, NondeterminismError):
-            raise StepFailed(StepViolation(DETERMINISTIC_STEP, str(error)))
-        raise StepFailed(StepViolation(NO_HANDLER_ERROR, HandlerError.of(self._names[actor], event, error)))
+def violation_in(error: Exception, actor: ActorId, event: Event) -> StepViolation:
+    """Return the violation for the *error* of a step. Raise it again if the system is wrong, not the actor."""
+    if isinstance(error, StepFailed):
+        return error.violation
+    if isinstance(error, NondeterminismError):
+        return StepViolation(DETERMINISTIC_STEP, str(error))
+    if isinstance(error, CannotCheckError | UsageError):
+        raise error
+    return StepViolation(NO_HANDLER_ERROR, HandlerError.of(actor, event, error))
 
 
 class StepSample:
@@ -124,59 +86,47 @@ class StepSample:
         return True
 
 
-class SteppedActors:
+class CheckedNodes(LiveNodes):
     """The actors of any number of runs, through `System.step`. The steps of *sample* are tested and recorded."""
 
-    keep_states = True
+    keeps_states = True
 
     def __init__(self, space: StateSpace, sample: StepSample) -> None:
         self._space, self._system, self._sample = space, space.system, sample
         self._names, self._known = space.system.actors, frozenset(space.system.actors)
         self._observers = StepObservers(state_constraint=space.state_constraint)
-        self._random = StepRandom(0)
         self._recorded: dict[tuple[Hashable, ...], RecordedStep] = {}
         self._sorts: Counter[Hashable] = Counter()
 
-    def begin(self) -> list[State]:
-        """Return the initial states."""
-        return list(self._space.initial().states)
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        """Return the states in which the space begins."""
+        return dict(zip(self._names, self._space.initial().states, strict=True))
 
-    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         """Return one outcome of `System.step`. Those that hold a thread are computed only if one may be taken."""
-        with PREEMPTION.only_if(bool(seed) if choice is None else holds_thread(choice)):
-            return self._step(actor, state, event, seed, choice)
+        with PREEMPTION.only_if(not isinstance(chooser, str) or holds_thread(chooser)):
+            return self._step(actor, state, event, chooser)
 
-    def _step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
-        name = self._names[actor]
+    def _step(self, name: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         sort = event.kind if type(event) is Local else type(event.message if type(event) is Deliver else event).__name__
         if self._sample.is_due(sort):
             outcomes = StepRunner(self._system, self._observers).run_twice((0, -1), name, (state, event))
             self._record(sort, (name, state, event), outcomes)
         else:
-            step = self._plain_step(name, state, event)
-            if step is None or type(step) is Step:
-                return step
+            if self._observers.state_constraint is None and type(event) in (Local, Deliver):
+                try:
+                    step = self._system.step(name, state, event)
+                    if step is None or (type(step) is Step and all(one.target in self._known for one in step.sends)):
+                        return step
+                except (Exception, SystemExit):
+                    pass  # the runner takes the step again, and explains the failure
             outcomes = StepRunner(self._system, self._observers).run_in_place(name, (state, event))
-        if not outcomes:
-            return None
-        if outcomes[0].violations:
+        return self._choose(outcomes, chooser)
+
+    def _choose(self, outcomes: Outcomes, chooser: Chooser) -> Step | None:
+        if outcomes and outcomes[0].violations:
             raise StepFailed(outcomes[0].violations[-1])
-        return self._choose([outcome.step for outcome in outcomes], seed, choice)
-
-    def _plain_step(self, name: Hashable, state: State, event: Event) -> Any:
-        """Return the only step, or None if the event is impossible. Return False if the careful runner has to look."""
-        if self._observers.state_constraint is not None or type(event) not in (Local, Deliver):
-            return False
-        try:
-            step = self._system.step(name, state, event)
-            is_plain = step is None or (type(step) is Step and all(one.target in self._known for one in step.sends))
-        except (Exception, SystemExit):
-            return False
-        return step if is_plain else False
-
-    def _choose(self, steps: Sequence[Step], seed: int, choice: str | None) -> Step:
-        self._random.number, wanted = seed, "" if choice is None and not seed else choice
-        return next((step for step in steps if step.choice == wanted), None) or self._random.choice(steps)
+        return choose(tuple(outcome.step for outcome in outcomes), chooser) if outcomes else None
 
     def _record(self, sort: str, given: tuple[Hashable, State, Event], outcomes: Outcomes) -> None:
         if not outcomes or outcomes[0].violations or self._observers.state_constraint is not None:

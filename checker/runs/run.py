@@ -5,11 +5,14 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from functools import lru_cache
 from random import Random
 from typing import Any, Final
 
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
-from checker.model.live import TimeIsUp
+from checker.model.lanes import shared_nodes
+from checker.model.live import Chooser, LiveNodes, SteppedNodes, TimeIsUp
+from checker.model.network import FAULTS
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -23,10 +26,11 @@ from checker.model.state_space import (
     StateSpace,
 )
 from checker.model.step_runner import StepViolation
-from checker.model.system import Deliver, Disconnected, Event, Local, State, Step
+from checker.model.system import Bounds, Deliver, Disconnected, Event, EventKind, Local, State, Step, System
 from checker.runs.checks import Checklist, Checks, StepRefused, Violated
 from checker.runs.moves import CUT, DELIVER, DISCONNECT, DROP, DUPLICATE, HEAL, HOLD, LOCAL, RELEASE, Move
-from checker.runs.nodes import Actors, StepFailed
+from checker.runs.nodes import StepRandom, violation_in
+from checker.runs.prefix import Prefix, ReachedState
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import NO_BOUND
 from checker.search.phases.hints import Hints
@@ -34,6 +38,7 @@ from checker.traces.lines import kind_of
 from checker.traces.recording import describe_message
 
 SEED_BITS: Final = 60
+_local: Final = lru_cache(maxsize=4_096)(Local)  # most tries of an event are impossible, and should cost little
 
 
 class Packet:
@@ -92,6 +97,10 @@ class RunRules:
         self.actors = space.system.actors
         self.places = {actor: place for place, actor in enumerate(self.actors)}
         self.kinds = {kind.name: kind for kind in space.system.local_kinds}
+        self.scripted_kinds: dict[str, EventKind] = {
+            kind.name: kind for kind in getattr(space.system, "scripted_kinds", ())
+        }
+        self.prefix = Prefix(space.start.prefix, self.actors) if isinstance(space.start, ReachedState) else None
         self.is_ordered, self.is_tcp = network.is_ordered, network.has_connections
         self.used: dict[str | None, int] = {} if self.start is None else {**dict(self.start.used)}
         self.allowed: dict[str | None, int] = {
@@ -133,12 +142,13 @@ class SampledRun:
     """
 
     def __init__(
-        self, rules: RunRules, actors: Actors, checklist: Checklist, random: Random, counts: MoveCounts
+        self, rules: RunRules, nodes: LiveNodes, slot: int, checklist: Checklist, random: Random, counts: MoveCounts
     ) -> None:
         self.rules, self.random, self.counts = rules, random, counts
-        self._actors, self._muted = actors, checklist.muted
-        self.states = actors.begin()
-        self.checks = Checks(checklist, self.states, {} if rules.start is None else dict(rules.start.monitors))
+        self.nodes, self._slot, self._muted, self._chooser = nodes, slot, checklist.muted, StepRandom(0)
+        prefix = None if nodes.keeps_states else rules.prefix
+        self.states = prefix.begin(nodes, slot) if prefix else [*map(nodes.begin(slot).__getitem__, rules.actors)]
+        self.checks = Checks(checklist, self.states, {} if rules.start is None else dict(rules.start.monitors), prefix)
         self.used = dict(rules.used)
         self.flight: dict[Packet, None] = {}
         self.arrived: dict[Packet, None] = {}
@@ -156,6 +166,15 @@ class SampledRun:
                 place = rules.places[source]
                 self._post(Packet(place, rules.places[target], event, -1 - len(self.flight), self.states[place]))
 
+    @classmethod
+    def of(cls, system: System, *, live: bool = True, network: str = "unordered") -> SampledRun:
+        """Return a run without bounds and properties. A step that fails raises `Found`. Close its `nodes` after use."""
+        budgets = (*(kind.budget for kind in system.local_kinds if kind.budget), *FAULTS[network])
+        space = StateSpace(system=system, bounds=Bounds(dict.fromkeys(budgets, NO_BOUND)), network=network)
+        nodes, hints = shared_nodes(system) if live else SteppedNodes(system), Hints(system)
+        checklist = Checklist(actors=system.actors, histories=hints)
+        return cls(RunRules(space, hints), nodes, 0, checklist, Random(0), MoveCounts())
+
     def begin(self) -> None:
         """Check the initial state."""
         try:
@@ -165,18 +184,8 @@ class SampledRun:
 
     @property
     def can_fork(self) -> bool:
-        """True if a copy costs next to nothing, because states are values."""
-        return self._actors.keep_states
-
-    def fork(self) -> SampledRun:
-        """Return a copy that can go another way."""
-        other = SampledRun.__new__(SampledRun)
-        vars(other).update(vars(self))
-        other.states, other.used, other.moves = [*self.states], {**self.used}, [*self.moves]
-        other.flight, other.arrived, other.sent, other.outputs = {**self.flight}, {**self.arrived}, [], []
-        other.cut, other.held = {*self.cut}, {*self.held}
-        other.checks = self.checks.fork(other.states)
-        return other
+        """True if earlier states stay valid, so that a caller may try a step without taking it."""
+        return self.nodes.keeps_states
 
     def may_spend(self, budget: str | None) -> bool:
         """Check whether *budget* has something left."""
@@ -190,7 +199,7 @@ class SampledRun:
     def happen(self, actor: int, name: str, like: Move | None = None) -> bool:
         """Let the local event *name* happen at *actor*. Return False if it is impossible, or the system has none."""
         rules = self.rules
-        kind = rules.kinds.get(name)
+        kind = rules.kinds.get(name) or rules.scripted_kinds.get(name)
         if kind is None or not self.may_spend(kind.budget) or not rules.space.allow.allows(name, rules.actors[actor]):
             return False
         if self.held and (actor, name) in self.held:
@@ -199,7 +208,7 @@ class SampledRun:
             if not rules.guide.permits(self.states, kind, actor):
                 return False
             self.lose_all()
-        event = Local(name, self.used.get(kind.budget, 0) if kind.numbered else 0)
+        event = _local(name, self.used.get(kind.budget, 0) if kind.numbered else 0)
         return self._take(LOCAL, actor, kind, event, like)
 
     # Messages
@@ -359,17 +368,37 @@ class SampledRun:
             return False
         if self.counts.clock.wall() > self.counts.end_s:
             raise TimeIsUp
-        before, violation = self.states[actor], None
-        is_drawn = like is None and self.random.random() < self.choice_rate
-        seed = self.random.getrandbits(SEED_BITS) if is_drawn else 0 if like is None else like.seed
+        before, violation, name = self.states[actor], None, self.rules.actors[actor]
+        chooser: Chooser
+        if like is None:
+            seed = self.random.getrandbits(SEED_BITS) if self.random.random() < self.choice_rate else 0
+            chooser = self._chooser if seed else ""
+        else:
+            seed = like.seed
+            chooser = self._chooser if seed and (like.choice is None or not self.can_fork) else like.choice or ""
+        self._chooser.number = seed
         try:
-            step = self._actors.step(actor, before, event, seed, None if like is None else like.choice)
-        except StepFailed as failed:
-            step, violation = Step(before), failed.violation
-        if step is None:
-            if type(event) is not Disconnected:
-                return False
-            step = Step(before)
+            step = self.nodes.step(self._slot, name, before, event, chooser)
+            if step is None:
+                if type(event) is not Disconnected:
+                    return False
+                step = Step(before)
+            for send in step.sends:
+                if send.target not in self.rules.actors:
+                    raise ValueError(f"the target {send.target!r} is no actor")
+        except Exception as error:
+            step, violation = Step(before), violation_in(error, name, event)
+        number = self._numbered + 1 if like is None else like.number
+        if verb == LOCAL:
+            fields = verb, actor, number, event, -1, 0, 0, seed, step.choice
+        else:
+            fields = verb, actor, number, event, subject.source, subject.cause, subject.position, seed, step.choice
+        return self._check(tuple.__new__(Move, fields), subject, event, step, violation)
+
+    def _check(self, move: Move, subject: Any, event: Event, step: Step, violation: StepViolation | None) -> bool:
+        """Check *step*, and add *move* to the run. Return False if the checks refuse it."""
+        actor = move.actor
+        before = self.states[actor]
         try:
             if violation is None:
                 self.checks.see(actor, before, event, step)
@@ -379,9 +408,7 @@ class SampledRun:
             if self.can_fork:
                 return False
             raise RunEnds from None
-        number, choice = self._number(like), step.choice
-        ends = (-1, 0, 0) if verb == LOCAL else (subject.source, subject.cause, subject.position)
-        self._commit(Move(verb, actor, number, event, *ends, seed, choice), subject, step)
+        self._commit(move, subject, step)
         if violation is not None:
             self._report(violation)
         if self.on_step is not None:
@@ -399,6 +426,8 @@ class SampledRun:
             self._spend(subject.budget)
             counts.events[subject.name] += 1
         counts.moves += 1
+        if number > self._numbered:
+            self._numbered = number
         self.moves.append(move)
         state = self.states[actor] = step.state
         dead = self._dead_connections(actor, step, number) if rules.is_tcp else ()

@@ -116,6 +116,7 @@ class Sampling:
     never_drawn: the values of settings that no run had, as `name=value`.
     shortfall: why the runs are too little for a pass, or None.
     slowest: with too few runs, the code that took the most time, and its share of the time.
+    no_live_nodes: why the runs saved a state at each step, which is slower. None if states are plain values anyway.
     lost_workers: why there was only one worker, although the machine has more cores.
     """
 
@@ -136,6 +137,7 @@ class Sampling:
     slowest: tuple[str, float] | None = None
     lost_workers: str | None = None
     default_size: int | None = None
+    no_live_nodes: str | None = None
 
 
 @frozen

@@ -198,6 +198,7 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "searched completely": [whole],
         "only sampled": [f"{_counted(sampling.runs, 'deeper run')}{where}", *sizes, f"seed {sampling.seed}"],
         "drawn for each run": [*[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1), *sampling.settings],
+        "no live nodes": [sampling.no_live_nodes] if sampling.no_live_nodes else [],
         "recovered": recovered,
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],

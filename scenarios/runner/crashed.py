@@ -6,18 +6,21 @@ keeps that fact beside the state. A search has only states, so `Down` wraps the 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any, Final, TypeVar
 
 import attrs
 from attrs import evolve, frozen
 
+from checker.model.lanes import shared_nodes
+from checker.model.live import Chooser, LiveNodes, SteppedNodes
 from checker.model.properties import Monitor, Predicate, StepRule
 from checker.model.real_types import without_real_types
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step, Steps, System
 
 T = TypeVar("T")
+CRASH: Final = Local("crash")  # only a prefix has it
 _PASSED_ON: Final = (
     "describe_message",
     "ignored",
@@ -53,6 +56,12 @@ class WithCrashed:
             self.describe_state = _SeesThrough(system.describe_state)
         if hasattr(system, "hidden_difference"):
             self.hidden_difference = lambda state: system.hidden_difference(unwrapped(state))
+        if hasattr(system, "live"):
+            self.live = self._live
+
+    def _live(self) -> LiveNodes | None:
+        nodes = shared_nodes(self._system)
+        return None if isinstance(nodes, SteppedNodes) else _LiveWithCrashed(self, nodes)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return WithCrashed, (self._system, self._is_reliable)
@@ -61,12 +70,36 @@ class WithCrashed:
         """Return the reaction of *actor*."""
         if not isinstance(state, Down) or event == Local("restart"):
             return self._system.step(actor, unwrapped(state), event)
+        return self.step_while_down(state, event)
+
+    def step_while_down(self, state: Down, event: Event) -> Step | None:
+        """Return the reaction of a crashed server to anything but its restart."""
         return Step(state, marks=("lost",)) if isinstance(event, Deliver) and not self._is_reliable else None
 
     def read(self, state: State, question: Callable[[Any], Any]) -> Any:
         """Return the answer to *question* about what *state* stands for."""
         read = getattr(self._system, "read", None)
         return question(unwrapped(state)) if read is None else read(unwrapped(state), question)
+
+
+class _LiveWithCrashed(LiveNodes):
+    """The live nodes of *system*. *nodes* are those of the system that it wraps."""
+
+    def __init__(self, system: WithCrashed, nodes: LiveNodes) -> None:
+        self._system, self._nodes, self.width = system, nodes, nodes.width
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        return self._nodes.begin(run)
+
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        if event == CRASH:
+            return Step(Down(state))
+        if not isinstance(state, Down) or event == Local("restart"):
+            return self._nodes.step(run, actor, unwrapped(state), event, chooser)
+        return self._system.step_while_down(state, event)
+
+    def close(self) -> None:
+        self._nodes.close()
 
 
 @frozen

@@ -9,14 +9,18 @@ from attrs import evolve
 
 from checker.errors import UsageError
 from checker.explore import Counterexample, Unbounded, check
-from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, LocalEvent
-from checker.model.system import Bounds
+from checker.model.live import SupportsLiveNodes
+from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, GlobalState, LocalEvent
+from checker.model.system import Bounds, Step
+from checker.runs.moves import LOCAL, Move
+from checker.runs.prefix import ReachedState, RecordedMove
 from checker.search import wording
 from checker.search.phases.report import SampledReport
 from scenarios.language import tree
 from scenarios.language.text import name_in_line
 from scenarios.language.vocabulary import SEARCH_LIMITS
 from scenarios.runner import exploration
+from scenarios.runner.crashed import CRASH
 from scenarios.runner.errors import ActionError
 from scenarios.runner.run import AnyRun
 
@@ -33,6 +37,8 @@ def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     opened = getattr(plan, "with_every_event", None)
     arguments |= {} if opened is None else opened(arguments)
     system, stopped = arguments["system"], plan.stopped()
+    if isinstance(system, SupportsLiveNodes):  # other systems have plain states, which `set` may have written
+        arguments["initial"] = _with_prefix(plan, arguments["initial"])
     running = [actor for name, actor in run.setup.actors.items() if name not in stopped]
     local = [(kind.name, actor) for kind in system.local_kinds for actor in running] if stopped else None
     others = (*SEARCH_LIMITS, *run.instance.vocabulary.limits)
@@ -41,6 +47,14 @@ def open_arguments(plan: exploration.Plan) -> dict[str, Any]:
     known = {*budgets, *FAULTS[run.setup.network]}  # the file may have another network than the settings
     ruled_out = {name: 0 for name in run.setup.header.without if name in known}
     return arguments | {"allow": EventFilter(local), "bounds": Bounds(ruled_out | bounds)}
+
+
+def _with_prefix(plan: exploration.Plan, start: GlobalState) -> ReachedState:
+    """Return *start* with the moves of the scenario. A server that waits for its restart crashes last."""
+    cluster = plan.run.cluster
+    down = sorted(map(cluster.names.index, plan.restarting()))
+    crashes = (RecordedMove(Move(LOCAL, actor, cluster.step_count, CRASH), Step(None)) for actor in down)
+    return ReachedState(start.states, start.channels, start.used, start.monitors, (*cluster.moves, *crashes))
 
 
 def budgets_spent(violated: Counterexample) -> list[str]:

@@ -18,7 +18,7 @@ from functools import partial
 from typing import Any, Final
 
 from checker.errors import CannotCheckError, UsageError
-from checker.model.live import Answer, Chooser, Request
+from checker.model.live import Answer, Chooser, History, LiveNodes, Request
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Disconnected, Event, Local, State, Step
 from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
@@ -42,10 +42,8 @@ _CACHE_GAP: Final = (
 )
 
 
-class LiveObjects:
+class LiveObjects(LiveNodes):
     """The `LiveNodes` of an `ObjectSystem`."""
-
-    width = 1
 
     def __init__(
         self,
@@ -76,6 +74,10 @@ class LiveObjects:
         for run, actor, event, chooser in requests:  # a comprehension would cost a call, for one request
             answers.append(self._runs[run][actor].take(event, chooser))
         return answers
+
+    def replay(self, run: int, actor: ActorId, history: History) -> State:
+        """Make only *actor*, and let it repeat *history*."""
+        return self._repeat(run, actor, self.begin(run, [actor])[actor], history)
 
     def idle_kinds(self, run: int, actor: ActorId) -> Sequence[str]:
         """Return kinds of events that are impossible for *actor* now, such as `timer` if it has none."""

@@ -12,12 +12,14 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property
 from typing import Any, Final, TypeAlias, cast
 
-from checker.errors import NondeterminismError, UsageError
-from checker.model.live import Answer, Chooser, LiveNodes, Request, StaleState
+from attrs import evolve
+
+from checker.model.live import Chooser, History, LiveNodes, StaleState
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
-from checker.objects.steps.live import LiveObjects
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.ticks import PASS_TIME, Ticker
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
 from checker.raft.view import ServerView
 
@@ -50,6 +52,13 @@ class Moment:
         self._printed = state if type(state) is dict else None  # by a program; no later step changes it
         self._steps: dict[Event, Step | None] = {}
         self._impossible: tuple[Event, ...] = ()  # events of the adapter; to find that out has cost the way back
+
+    def _history(self) -> History:
+        history, moment = [], self
+        while moment._earlier is not None:
+            history.append((moment._event, moment._choice))
+            moment = moment._earlier
+        return history[::-1]
 
     def _state(self) -> Any:
         if self._server.now is not self:
@@ -89,7 +98,7 @@ class _MomentSystem:
     def wants_hold(self, moment: Moment) -> bool:
         """Draw whether the step from *moment* looks for a thread to hold, which costs the way back to a state."""
         chooser, rate = moment._server.chooser, min(_HOLDING_RATE, _REPEATS_FOR_HOLDS / moment._depth)
-        return not isinstance(chooser, str) and chooser.random() < rate
+        return holds_thread(chooser) if isinstance(chooser, str) else chooser.random() < rate
 
     def idle_kinds(self, moment: Moment) -> Sequence[str]:
         """Return kinds of events that are impossible in *moment*. Only the nodes of objects tell that."""
@@ -101,30 +110,23 @@ class _MomentSystem:
 
     def take(self, server: _LiveServer, event: Event) -> Step | None:
         """Let *server* take *event*, and return its own step."""
-        (step,) = self._nodes.take(((server.slot, server.actor, event, server.chooser),))
-        if type(step) is Step:
+        chooser = server.chooser
+        if chooser and isinstance(chooser, str) and not PREEMPTION.is_on and holds_thread(chooser):
+            chooser = ""
+        step = self._nodes.step(server.slot, server.actor, server.state, event, chooser)
+        if step is not None:
             view = self._read(step.state, server.state, server.now._view)
-            server.state, server.now = step.state, Moment(server, view, server.now, event, step.choice)
-        elif isinstance(step, Exception):
-            raise step
+            server.state = step.state
+            server.now = Moment(server, view, server.now, event, step.choice)
+            if step.choice and isinstance(server.chooser, str):  # an event of the adapter joins several choices
+                server.chooser = server.chooser.removeprefix(f"{step.choice}, ")
         return step
 
     def return_to(self, wanted: Moment) -> None:
         """Make a new node, and let it take the events that have led to *wanted*."""
-        server, way, moment = wanted._server, [], wanted
-        while moment._earlier is not None:
-            way.append(moment)
-            moment = moment._earlier
+        server = wanted._server
         server.slot = server.spare
-        nodes = self._nodes
-        states = nodes.begin(server.slot, [server.actor]) if type(nodes) is LiveObjects else nodes.begin(server.slot)
-        server.state = states[server.actor]
-        for moment in reversed(way):
-            (step,) = self._nodes.take(((server.slot, server.actor, moment._event, moment._choice),))
-            if not isinstance(step, Step):
-                raise NondeterminismError(f"{server.actor} does not take the same events a second time: {step!r}")
-            server.state = step.state
-        server.now = wanted
+        server.state, server.now = self._nodes.replay(server.slot, server.actor, wanted._history()), wanted
 
 
 class _MomentReader:
@@ -141,16 +143,16 @@ class _MomentReader:
         return value
 
 
-class LiveRaft:
+class LiveRaft(LiveNodes):
     """The live nodes of the adapter with *stepper*. *nodes* are those of the user's system.
 
     *read* is a faster way to read their states, if there is one.
     """
 
-    ASKS_SHARED_NODES = True
-
-    def __init__(self, stepper: Stepper, nodes: LiveNodes, read: ReadChange | None) -> None:
-        self.width = nodes.width
+    def __init__(
+        self, stepper: Stepper, nodes: LiveNodes, read: ReadChange | None, ticker: Callable[[], Ticker | None]
+    ) -> None:
+        self.width, self._ticker = nodes.width, ticker
         self._nodes, self._reader = nodes, stepper.reader
         self._actors = {name: actor for actor, name in stepper.reader.names.items()}
         read = read or (lambda state, *_: self._reader.read_server(state))
@@ -176,21 +178,26 @@ class LiveRaft:
         self._runs[run] = servers
         return {name: server.adapted for name, server in servers.items()}
 
-    def take(self, requests: Sequence[Request]) -> list[Answer]:
-        """Return the answer to each request."""
-        answers: list[Answer] = []
-        for run, name, event, chooser in requests:
-            server = self._runs[run][name]
-            server.chooser = chooser
-            try:
-                answers.append(self._step(str(name), server, event))
-            except ImpossibleValueError as error:
-                answers.append(ValueError(error.fact))  # a finding: the adapter has passed its trial
-            except UsageError:
-                raise
-            except Exception as error:
-                answers.append(error)
-        return answers
+    def resume(self, run: int, states: Sequence[State]) -> list[State]:
+        """Make new servers, which repeat the events behind *states*. No view is read, and no timer looks ahead."""
+        servers = {}
+        for place, (name, actor) in enumerate(self._actors.items()):
+            adapted, slot = server_of(states[place]), run * (len(states) + 1) + place + 1
+            model = cast(Moment, adapted.state)
+            server = servers[name] = _LiveServer(actor, self._nodes.replay(slot, actor, model._history()), slot, slot)
+            server.now = Moment(server, model._view, model._earlier, model._event, model._choice)
+            server.adapted = evolve(adapted, state=server.now)
+        self._runs[run] = servers
+        return [server.adapted for server in servers.values()]
+
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        """Return the reaction of the server *actor*."""
+        server = self._runs[run][actor]
+        server.chooser = chooser
+        try:
+            return self._step(str(actor), server, event)
+        except ImpossibleValueError as error:
+            raise ValueError(error.fact) from None  # a finding: the adapter has passed its trial
 
     def _step(self, name: str, server: _LiveServer, event: Event) -> Step | None:
         before = server.adapted
@@ -204,7 +211,11 @@ class LiveRaft:
         moment = server.now
         if before.is_up and event in moment._impossible:
             return None
-        steps = self._stepper.step(name, before, event)
+        if type(event) is Local and event.kind == PASS_TIME:
+            ticker = self._ticker()
+            steps = evolve(ticker, stepper=self._stepper).pass_time(name, before) if ticker else ()
+        else:
+            steps = self._stepper.step(name, before, event)
         step = steps[0] if steps else None
         after: Any = before if step is None else step.state
         if server.now is not after.state:

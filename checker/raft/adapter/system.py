@@ -102,6 +102,7 @@ class RaftAdapter:
 
     IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot of an object leaves it as it is
     HOLDS_SEARCH = True
+    scripted_kinds = (EventKind(PASS_TIME),)  # a run takes these on request, and no search samples them
     rules_about_crashes = ("persistence",)
     GUIDE = "checker.raft.unbounded.adapted:AdapterGuide"  # of the search without bounds
 
@@ -308,7 +309,9 @@ class RaftAdapter:
     def live(self) -> LiveRaft | None:
         """Return live servers, if the user's system has live nodes."""
         nodes = shared_nodes(self.system)
-        return None if isinstance(nodes, SteppedNodes) else LiveRaft(self.stepper, nodes, self._read_change)
+        if isinstance(nodes, SteppedNodes):
+            return None
+        return LiveRaft(self.stepper, nodes, self._read_change, lambda: self.ticker)
 
     @cached_property
     def _read_change(self) -> ReadChange | None:

@@ -22,13 +22,14 @@ from attrs import Factory, evolve, field, frozen
 
 from checker.model.channels import ExactMessage
 from checker.model.debugging import DEBUGGING
+from checker.model.live import Chooser
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT, Outcomes, run_step
-from checker.model.system import Bounds, Event, Local, State, Step
+from checker.model.system import ActorId, Bounds, Event, Local, State, Step
 from checker.runs.checks import Sightings
 from checker.runs.moves import LOCAL, Move
-from checker.runs.nodes import StepFailed, SteppedActors, StepSample
+from checker.runs.nodes import CheckedNodes, StepSample
 from checker.runs.run import Found, MoveCounts, Packet, RunEnds, SampledRun
 from checker.search.phases import NO_BOUND
 from checker.search.phases.guide import guide_of
@@ -72,7 +73,7 @@ class NearbyResult:
         return "a run near the saved one still fails"
 
 
-class _CachedActors(SteppedActors):
+class _CachedActors(CheckedNodes):
     """Takes each distinct step once. Runs near one counterexample share most of their steps."""
 
     def __init__(self, space: StateSpace) -> None:
@@ -87,11 +88,9 @@ class _CachedActors(SteppedActors):
                 self._outcomes[key] = state, run_step(self._system, self._names[actor], state, event, self._observers)
         return self._outcomes[key][1]
 
-    def step(self, actor: int, state: State, event: Event, seed: int, choice: str | None) -> Step | None:
-        outcomes = self.outcomes(actor, state, event, may_hold=holds_thread(choice))
-        if outcomes and outcomes[0].violations:
-            raise StepFailed(outcomes[0].violations[-1])
-        return self._choose([outcome.step for outcome in outcomes], seed, choice) if outcomes else None
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        may_hold = isinstance(chooser, str) and holds_thread(chooser)
+        return self._choose(self.outcomes(self._names.index(actor), state, event, may_hold=may_hold), chooser)
 
 
 @frozen(kw_only=True)

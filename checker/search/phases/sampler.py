@@ -14,7 +14,7 @@ from attrs import Factory, define, evolve, frozen
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
 from checker.model.lanes import Lanes
-from checker.model.live import StaleState, TimeIsUp
+from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
 from checker.runs.checks import Sightings
@@ -102,6 +102,9 @@ class Sampler:
         self._block = -1, Variation()  # the first of the runs that share a variant
         self._begun = self._kept_moves = self._recovery_moves = self._false_alarms = 0
         self._has_ended = False
+        self.why_not_live: str | None = None
+        if not self._variants.given.is_live and isinstance(task.question.space.system, SupportsLiveNodes):
+            self.why_not_live = task.question.why_not_live() or "this system runs only from saved states"
         self.on_suspect: Callable[[], None] = lambda: None
 
     @property
@@ -174,7 +177,8 @@ class Sampler:
         """Go on without live nodes, if a property needs states that stay valid."""
         try:
             yield
-        except StaleState:
+        except StaleState as stale:
+            self.why_not_live = str(stale)
             self.close()
             self._variants = Variants(self._task.question, may_be_live=False)
             self._begun, self._suspects, self._audits = self._own.runs, [], []

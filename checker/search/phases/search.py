@@ -343,6 +343,7 @@ class _UnboundedSearch:
             never_drawn=self._sampler.choices.never_drawn(tally.values),
             shortfall=shortfall,
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
+            no_live_nodes=self._sampler.why_not_live,
             lost_workers=self._workers.excuse,
         )
 

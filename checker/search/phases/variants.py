@@ -15,7 +15,8 @@ from checker.model.live import LiveNodes, SteppedNodes, SupportsSettings, Suppor
 from checker.model.properties import Property
 from checker.model.state_space import EventFilter, StateSpace
 from checker.runs.checks import Checklist, Sightings
-from checker.runs.nodes import LiveActors, SteppedActors, StepSample
+from checker.runs.nodes import CheckedNodes, StepSample
+from checker.runs.prefix import ReachedState
 from checker.runs.run import MoveCounts, RunRules, SampledRun
 from checker.search.phases.guide import guide_of
 from checker.search.problem import Predicates
@@ -89,6 +90,14 @@ class Question:
         settings = system.settings if isinstance(system, SupportsSettings) else {}
         return VariationChoices(tuple(one for one in sizes if is_plain or one >= sizes[0]), settings)
 
+    def why_not_live(self) -> str | None:
+        """Return the reason why this question needs saved states, whatever the system offers, or None."""
+        if self.space.start is not None and not isinstance(self.space.start, ReachedState):
+            return "the search begins in a given state, and no moves that lead to it are known"
+        if self.space.state_constraint is not None:
+            return "a state constraint takes steps back"
+        return "every step is tested" if self.tests_every_step else None
+
     def is_user_property(self, name: str) -> bool:
         """Check whether the user has added the property *name* to those that the system brings along."""
         own = {one.name for one in guide_of(self.space.system).own_properties()}
@@ -140,14 +149,14 @@ class Variant:
         self.guide = guide_of(space.system)
         self.rules = RunRules(space, self.guide)
         self.sample = sample or StepSample(every=question.tests_every_step)
-        self.stepped = SteppedActors(space, self.sample)
+        self.stepped = CheckedNodes(space, self.sample)
         self.users = 0  # runs that have begun and not ended
         self._nodes: LiveNodes | None = None
-        if may_be_live and not question.tests_every_step and space.start is None and space.state_constraint is None:
+        if may_be_live and question.why_not_live() is None:
             nodes = shared_nodes(space.system)
             self._nodes = None if isinstance(nodes, SteppedNodes) else nodes
         given = every_property(self.question.properties)
-        twin = self.guide.fast_twin(given)
+        twin = self.guide.fast_twin(given) if space.start is None or self.is_live else None  # it must see every step
         names, self.make_watch = twin[0] if twin else (), twin[1] if twin else None
         readers = [one.monitor for one in self.question.predicates.all]
         self._without_twins = Properties.by_shape((one for one in given if one.name not in names), readers)
@@ -179,8 +188,7 @@ class Variant:
             compares_views=nodes is None,
             shows_before=nodes is None or self.guide.shows_earlier_states,
         )
-        actors = self.stepped if nodes is None else LiveActors(self.rules.space, nodes, slot)
-        return SampledRun(self.rules, actors, checklist, random, counts)
+        return SampledRun(self.rules, nodes or self.stepped, slot, checklist, random, counts)
 
     def close(self) -> None:
         """End the live nodes."""

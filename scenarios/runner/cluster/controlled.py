@@ -45,6 +45,8 @@ from checker.model.system import (
     Step,
 )
 from checker.model.tracebacks import exception_of
+from checker.runs.moves import DELIVER, LOCAL, Move
+from checker.runs.prefix import RecordedMove
 from checker.traces.departures import result_of
 from checker.traces.lines import message_line
 from checker.traces.property_monitor import PropertyMonitor
@@ -137,6 +139,7 @@ class Cluster:
         self.violations: list[ObservedViolation] = []
         self.violating_steps: dict[str, Reaction] = {}  # by property
         self.recorder = self.recorder_class(setup, title, self.servers)
+        self.moves: list[RecordedMove] = []  # a search repeats them on live nodes
         self.observers: list[Callable[[], None]] = []
         self._outcomes: dict[str, tuple[State, dict[ExactMessage, Outcomes]]] = {}
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
@@ -564,6 +567,9 @@ class Cluster:
             change=(before, step.state) if step.state != before else None,
             lost=(*cause.lost, *lost),
         )
+        verb, peer = (LOCAL, -1) if envelope is None else (DELIVER, self.names.index(envelope.source))
+        move = Move(verb, self.names.index(name), self.step_count, cause.checker_event, peer, choice=step.choice)
+        self.moves.append(RecordedMove(move, Step(None, step.sends, step.marks, step.outputs, step.choice)))
         self._apply_step(name, cause.checker_event, step)
         point = self.pauses.at_message(name, ("after", "handling"), envelope) if envelope is not None else None
         point = point or self.pauses.after_step(name, before, step.state, step.marks)

@@ -358,7 +358,7 @@ def test_a_repeated_run_takes_the_same_one_of_two_messages_that_read_alike():
 
     again = new_run(variant, 0)
 
-    assert all(map(again.repeat, run.moves))
+    assert all(map(again.apply, run.moves))
     assert again.states[1] == 2
 
 
