@@ -13,6 +13,7 @@ package raftframe
 import (
 	"encoding/json"
 	"fmt"
+	"raftframe/internal/shared"
 )
 
 // Program describes a system of nodes.
@@ -32,6 +33,10 @@ type Program struct {
 	// New makes a node.
 	New func(Start) Node
 }
+
+// EnableDiskFaults lets writes fail, and lets unsynced writes survive a crash. It applies to the disks of package
+// goroutines and of the packages that build on it. Call it before their Main.
+func EnableDiskFaults() { shared.HasDiskFaults = true }
 
 // EventKind is a kind of event without a message: a timer, a request, a crash.
 type EventKind struct {

@@ -1,66 +1,139 @@
 package goroutines
 
-import "slices"
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"syscall"
+)
 
-// file is never changed in place, so its two contents may share memory. nil stands for no file.
+// ErrWriteFailed is the error of a write that the event "fail write" has ended.
+var ErrWriteFailed = fmt.Errorf("simulated disk: %w", syscall.EIO)
+
+// file has the synced content, and then the content after each later change. nil stands for no file. No byte is
+// changed in place, so versions may share memory.
 type file struct {
-	current, synced []byte
-	// These count changes, so that a sync which ends late does not bring older content back.
-	version, syncedVersion int
+	versions [][]byte
+	synced   int // the number of changes before versions[0]
+}
+
+// pendingWrite is a write whose goroutine waits for the disk.
+type pendingWrite struct {
+	commit  func()
+	canFail bool
+	result  chan error
 }
 
 // Write is a write to the disk that takes time. It blocks until the disk gets to it, and then calls commit, which
-// changes [Node.Disk]. If the node crashes before, commit is never called.
+// changes [Node.Disk]. If the node crashes before, the setting unsynced_writes decides whether commit is called.
 //
 // The disk takes no time with slow_disk=false, at the start of the service, and in Handle.
-func (n *Node) Write(commit func()) {
+func (n *Node) Write(commit func()) { _ = n.write(commit, false) }
+
+// TryWrite is a [Node.Write] that the event "fail write" can end while it waits. It then returns [ErrWriteFailed], and
+// commit is never called. See [raftframe.EnableDiskFaults].
+func (n *Node) TryWrite(commit func()) error { return n.write(commit, true) }
+
+func (n *Node) write(commit func(), canFail bool) error {
 	if n.settings.SlowDisk && !scheduler.IsMain() {
-		n.waitIn(&n.writes)
+		pending := &pendingWrite{commit, canFail, make(chan error, 1)}
+		n.writes = append(n.writes, pending)
+		n.Wake()
+		if err := <-pending.result; err != nil {
+			return err
+		}
+		commit = pending.commit
 	}
 	scheduler.WithoutSwitches(commit)
+	return nil
+}
+
+// failWrite fails one pending write, and reports whether any can fail.
+func (n *Node) failWrite() bool {
+	fallible := slices.DeleteFunc(slices.Clone(n.writes), func(w *pendingWrite) bool { return !w.canFail })
+	if len(fallible) == 0 {
+		return false
+	}
+	failed := takeOne(n, &fallible)
+	n.writes = slices.DeleteFunc(n.writes, func(w *pendingWrite) bool { return w == failed })
+	failed.result <- ErrWriteFailed
+	return true
 }
 
 // IsWriting reports whether a goroutine waits for the disk.
 func (n *Node) IsWriting() bool { return len(n.writes) > 0 }
 
 // ReadFile returns the content of a file, synced or not. It returns nil if there is no such file.
-func (n *Node) ReadFile(name string) []byte { return slices.Clone(n.file(name).current) }
+func (n *Node) ReadFile(name string) []byte { return slices.Clone(n.file(name).current()) }
 
-// WriteFile replaces the content of a file. A crash undoes that, unless [Node.Sync] has returned.
+// WriteFile replaces the content of a file. A crash can undo that, unless [Node.Sync] has returned.
 func (n *Node) WriteFile(name string, data []byte) { n.file(name).set(append([]byte{}, data...)) }
 
 // AppendFile is like [Node.WriteFile], but adds to the end of the file.
 func (n *Node) AppendFile(name string, data []byte) {
-	n.WriteFile(name, slices.Concat(n.file(name).current, data))
+	if f := n.file(name); f.current() != nil {
+		f.set(append(f.current(), data...))
+	} else {
+		n.WriteFile(name, data)
+	}
 }
 
 // RemoveFile is like [Node.WriteFile], but removes the file.
 func (n *Node) RemoveFile(name string) { n.file(name).set(nil) }
 
 // Sync makes a file durable as it is now. It takes the time of a [Node.Write].
-func (n *Node) Sync(name string) {
-	f := n.file(name)
-	content, version := f.current, f.version
-	n.Write(func() {
-		if version > f.syncedVersion {
-			f.synced, f.syncedVersion = content, version
-		}
-	})
-}
+func (n *Node) Sync(name string) { n.Write(n.file(name).beginSync()) }
+
+// TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. The changes of the file then stay unsynced.
+func (n *Node) TrySync(name string) error { return n.TryWrite(n.file(name).beginSync()) }
 
 func (n *Node) file(name string) *file {
 	if n.files[name] == nil {
-		n.files[name] = &file{}
+		n.files[name] = &file{versions: [][]byte{nil}}
 	}
 	return n.files[name]
 }
 
-func (f *file) set(content []byte) { f.current, f.version = content, f.version+1 }
+func (f *file) current() []byte { return f.versions[len(f.versions)-1] }
+
+func (f *file) set(content []byte) { f.versions = append(f.versions, content) }
+
+// beginSync returns the function that makes the current content durable. A late call brings nothing older back.
+func (f *file) beginSync() (finish func()) {
+	changes := f.synced + len(f.versions) - 1
+	return func() {
+		if changes > f.synced {
+			f.versions, f.synced = f.versions[changes-f.synced:], changes
+		}
+	}
+}
 
 // inherit takes what the crash of an earlier life has left.
 func (n *Node) inherit(crashed *Node) {
-	n.Disk = crashed.Disk
-	for name, f := range crashed.files {
-		n.files[name] = &file{current: f.synced, synced: f.synced}
+	random, mode := rand.New(rand.NewPCG(uint64(n.Seed), uint64(n.life))), crashed.unsyncedWrites
+	if mode == "drawn" && random.IntN(3) == 0 {
+		mode = "kept"
+	}
+	for _, pending := range crashed.writes {
+		if mode == "kept" || mode == "drawn" && random.IntN(2) == 0 {
+			// The writer stays blocked, so nobody learns of its success. It goes on when the run is over.
+			crashed.run(func() { go scheduler.WithoutSwitches(pending.commit) })
+			pending.commit = func() {}
+		}
+	}
+	n.Disk, n.now = crashed.Disk, crashed.now
+	for _, name := range slices.Sorted(maps.Keys(crashed.files)) {
+		versions := crashed.files[name].versions
+		if mode == "drawn" && len(versions) > 1 { // Show may have read further files, which must not draw
+			versions = versions[random.IntN(len(versions)):]
+		}
+		if mode != "kept" { // otherwise only the process has died, and a later crash can still lose the changes
+			versions = versions[:1]
+		}
+		n.files[name] = &file{}
+		for _, content := range versions {
+			n.files[name].set(slices.Clip(content))
+		}
 	}
 }

@@ -19,6 +19,10 @@
 // With order=fixed, goroutines run in turn until they block, and the oldest call or write ends first. With order=drawn,
 // the seed selects the next one, also at each lock, channel operation and go statement. With order=paused, a goroutine
 // that holds no mutex may also stop there.
+//
+// [raftframe.EnableDiskFaults] adds the event "fail write", which fails a pending [Node.TryWrite] or [Node.TrySync], and
+// the setting unsynced_writes. In a crash, pending writes and unsynced changes are "lost" or "kept". With "drawn", the
+// seed decides for each write, and each file keeps any prefix of its changes.
 package goroutines
 
 import (
@@ -27,6 +31,7 @@ import (
 	"maps"
 	"os"
 	"raftframe"
+	"raftframe/internal/shared"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -74,6 +79,9 @@ func ownEvents(settings map[string][]any) []raftframe.EventKind {
 	kinds := []raftframe.EventKind{{Name: "fail_call", Budget: "failed_calls", Optional: true, If: "open_calls"}}
 	if slices.Contains(settings["slow_disk"], any(true)) {
 		kinds = append(kinds, raftframe.EventKind{Name: "finish_write", Free: true, Optional: true, If: "pending_writes"})
+		if shared.HasDiskFaults {
+			kinds = append(kinds, raftframe.EventKind{Name: "fail write", Budget: "failed_writes", Optional: true, If: "pending_writes"})
+		}
 	}
 	if slices.Contains(settings["order"], any("paused")) {
 		kinds = append(kinds, raftframe.EventKind{Name: "resume", Free: true, Optional: true, If: "paused_tasks"})
@@ -81,10 +89,28 @@ func ownEvents(settings map[string][]any) []raftframe.EventKind {
 	return kinds
 }
 
+// withOwnSettings adds the settings of this package. It ends the program if one of them is given an unknown value.
+func withOwnSettings(given map[string][]any) map[string][]any {
+	settings := map[string][]any{"order": {"fixed", "drawn", "paused"}, "slow_disk": {false, true}}
+	if shared.HasDiskFaults {
+		settings["unsynced_writes"] = []any{"lost", "kept", "drawn"}
+	}
+	for name, known := range settings {
+		for _, value := range given[name] {
+			if !slices.Contains(known, value) {
+				fmt.Fprintf(os.Stderr, "the setting %s has the value %#v; give some of %v\n", name, value, known)
+				os.Exit(2)
+			}
+		}
+	}
+	maps.Copy(settings, given)
+	return settings
+}
+
 // Main is [raftframe.Program.Main] for services. It calls start at first and after each crash, which is the event
 // "restart". The seed of a run selects the results of math/rand, and the order of goroutines, select, timers and maps.
 //
-// The program may have values of its own for the settings "order" and "slow_disk". Without Seeds, it gets 65,536.
+// The program may have values of its own for the settings of this package. Without Seeds, it gets 65,536.
 func Main(program raftframe.Program, start func(*Node) Service) {
 	if !hasOverlay {
 		fmt.Fprintln(os.Stderr, `build this program with: go build -overlay "$(go run raftframe/goroutines/overlay FOLDER)"`)
@@ -96,14 +122,7 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	runtime.GC()
 	scheduler.NoteGlobals()
 
-	settings := map[string][]any{"order": {"fixed", "drawn", "paused"}, "slow_disk": {false, true}}
-	maps.Copy(settings, program.Settings)
-	for _, order := range settings["order"] {
-		if !slices.Contains([]any{"fixed", "drawn", "paused"}, order) {
-			fmt.Fprintf(os.Stderr, "the setting order has the value %#v; give some of fixed, drawn and paused\n", order)
-			os.Exit(2)
-		}
-	}
+	settings := withOwnSettings(program.Settings)
 	program.Settings, program.Events = settings, slices.Concat(program.Events, ownEvents(settings))
 	if program.Seeds == 0 {
 		program.Seeds = 1 << 16

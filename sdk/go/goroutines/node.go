@@ -21,6 +21,9 @@ type Node struct {
 		Order    string `json:"order"`
 		SlowDisk bool   `json:"slow_disk"`
 	}
+	unsyncedWrites string    // the setting; empty without disk faults
+	now            time.Time // at the end of the last step
+
 	life, steps int
 	service     Service
 	files       map[string]*file
@@ -30,7 +33,7 @@ type Node struct {
 
 	// These wait across steps, the oldest first.
 	calls  []*call
-	writes []chan struct{}
+	writes []*pendingWrite
 	paused []chan struct{}
 
 	// These belong to the step that is under way.
@@ -128,7 +131,12 @@ func (n *Node) handle(event raftframe.Event) bool {
 		if len(n.writes) == 0 {
 			return false
 		}
-		close(takeOne(n, &n.writes))
+		close(takeOne(n, &n.writes).result)
+	case "fail write":
+		if !shared.HasDiskFaults {
+			return n.service.Handle(event)
+		}
+		return n.failWrite()
 	case "resume":
 		return n.resume()
 	default:
@@ -162,16 +170,16 @@ func (n *Node) resume() (wasPaused bool) {
 func (n *Node) onSwitch(holdsLock bool) bool {
 	if n.untilPause > 0 && !holdsLock {
 		if n.untilPause--; n.untilPause == 0 {
-			n.waitIn(&n.paused)
+			n.pause()
 		}
 	}
 	return scheduler.Draw(3) == 0
 }
 
-// waitIn blocks until an event takes the goroutine from the queue.
-func (n *Node) waitIn(queue *[]chan struct{}) {
+// pause blocks until an event resumes the goroutine.
+func (n *Node) pause() {
 	turn := make(chan struct{})
-	*queue = append(*queue, turn)
+	n.paused = append(n.paused, turn)
 	n.Wake()
 	<-turn
 }
@@ -199,6 +207,7 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 			scheduler.WaitUntilBlocked()
 			settler.Settle()
 		}
+		n.now = time.Now()
 	})
 	if possible {
 		n.seen[now]++
@@ -220,11 +229,17 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 // begin makes the bubble.
 func (n *Node) begin() {
 	n.DecodeSettings(&n.settings)
+	if shared.HasDiskFaults { // otherwise a setting of this name is the program's own
+		var settings map[string]any
+		n.DecodeSettings(&settings)
+		n.unsyncedWrites, _ = settings["unsynced_writes"].(string)
+	}
 	n.serials, n.seen = map[string]int{}, map[occasion]uint64{}
 	n.work, n.done = make(chan func()), make(chan struct{})
 	go func() {
 		defer func() { recover(); close(n.done) }() // the runtime panics if goroutines of the bubble stay blocked
 		scheduler.RunBubble(func() {
+			time.Sleep(time.Until(n.now)) // each bubble begins in the year 2000, but a restart sets no clock back
 			scheduler.SeedBubble(uint64(n.Seed)<<20 + uint64(n.life)<<2)
 			if scheduler.SetHooks(nil, n.onPanic); n.settings.Order != "fixed" {
 				scheduler.SetHooks(n.onSwitch, n.onPanic)
@@ -268,8 +283,9 @@ func (n *Node) end() {
 	}
 	n.work <- func() {
 		scheduler.SetHooks(nil, n.onPanic)
-		for _, turn := range slices.Concat(n.paused, n.writes) {
-			close(turn)
+		n.resume()
+		for _, pending := range n.writes {
+			close(pending.result)
 		}
 		if n.service != nil {
 			go n.service.Stop()

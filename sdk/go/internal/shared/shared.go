@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// HasDiskFaults says that the program has called raftframe.EnableDiskFaults.
+var HasDiskFaults bool
+
 // JSON is a value that is encoded already, on one line. Unlike a json.RawMessage, it is not checked again.
 type JSON []byte
 
