@@ -13,7 +13,7 @@ PYTEST := $(BIN)/pytest -n 2 --dist loadfile
 unexport PYTHONDONTWRITEBYTECODE  # tests start hundreds of processes, each of which would compile all modules
 
 .DEFAULT_GOAL := help
-.PHONY: help demo browser pictures docs vsix test quick test-changed test-all test-extended not-slow compile test-python test-lowest test-bounds test-slow test-rafts record-rafts test-threads test-udp soak bench lint types fmt clean
+.PHONY: help demo browser pictures docs vsix test quick test-changed test-all test-extended not-slow compile test-python test-lowest test-bounds test-slow test-rafts record-rafts plans test-threads test-udp soak bench lint types fmt clean
 
 help: ## this list
 	@sed -nE 's/^([a-z-]+):.*## (.*)/  make \1\t\2/p' $(MAKEFILE_LIST) | expand -t 20
@@ -71,6 +71,9 @@ test-rafts: $(WITH_RAFTS) ## public Rafts, the libraries, `init` and `lab`; need
 
 record-rafts: $(WITH_RAFTS) ## record anew which files of the portable suite fail on the public Rafts
 	RECORD=1 $(TEST_RAFTS) -rP tests/rafts/test_suites.py
+
+plans: $(INSTALLED) ## compile the conformance suite into the plans that `raftframe check` runs
+	$(BIN)/python -m scenarios.adapted.plans
 
 browser: $(INSTALLED) ## install Chromium for the tests of pages, if the system has none
 	@command -v chromium >/dev/null || \

@@ -14,7 +14,7 @@ from checker.model.state_space import initial_state
 from checker.model.system import Bounds, EventKind, Message, State, System
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.properties import server_of, state_machine_safety
-from checker.raft.adapter.settings import CALL_PATIENCE, OUTSIDERS, SLOW_DISK
+from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
 from checker.raft.features import EVENTS, SIZES
@@ -95,16 +95,7 @@ class AdaptedRaft(RaftDialect):
     def __init__(self, system: System, header: Header, needs: Collection[str] = ()) -> None:
         """Choose the settings that meet *needs*, unless the header has chosen others."""
         assert isinstance(system, RaftAdapter)
-        wanted: dict[str, int] = {SLOW_DISK: True} if "slow_disks" in needs else {}
-        if "check_quorum" in needs or "forgetting" in needs:
-            wanted["check_quorum"] = True
-        if "forwarding" in needs:
-            wanted["forwarding"] = True
-        if "late_responses" in needs and CALL_PATIENCE in system.settings and system.stepper.fails_calls:
-            counts = (value for value in system.settings[CALL_PATIENCE] if isinstance(value, int))
-            wanted[CALL_PATIENCE] = max(counts, default=0)
-        if "newcomers" in needs and "no_return" in system.habits:
-            wanted[OUTSIDERS] = max(1, len(system.actors) - 3)
+        wanted = required_settings(system, needs, len(system.actors))
         for name, value in wanted.items():
             if name not in system.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
                 system = system.with_settings({name: value})

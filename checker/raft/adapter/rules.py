@@ -8,7 +8,7 @@ rule names the legal variations that it allows.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Final
+from typing import Final, cast
 
 from attrs import frozen
 
@@ -18,7 +18,7 @@ from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.raft.adapter.properties import is_crash, server_of
 from checker.raft.adapter.steps import Stepper, support_after
-from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError
+from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
 from checker.raft.view import (
     APPEND,
     APPENDED,
@@ -208,13 +208,21 @@ def _follower_commit(move: ServerStep) -> Reason:
 
 
 def _leader_commit(move: ServerStep) -> Reason:
-    """A leader may commit an entry of an earlier term that every server has (§5.4.2)."""
+    """A leader may commit an entry of an earlier term that every server has (§5.4.2).
+
+    A vote acknowledges no entry. So the winner of an election may commit only what it has applied, or what the vote
+    reports as committed.
+    """
     before, after = move.before, move.after
-    if not before.role == after.role == LEADER or before.term != after.term or after.commit <= before.commit:
+    if after.role != LEADER or after.commit <= before.commit:
+        return None
+    wins = (before.role, before.term) != (LEADER, after.term)
+    known = max(before.log.base_index, before.applied or 0, move.received.commit or 0) if wins else 0
+    if wins and (after.commit <= known or is_crash(move.event)):
         return None
     if after.commit > after.log.last_index:
         return f"committed index {after.commit}, beyond the end of its log (§5.3)"
-    support = support_after(move.stepper.reader, move.server, move.event)
+    support = () if wins else support_after(move.stepper.reader, move.server, move.event)
     holders = {name for name, index in support if index >= after.commit}
     if not move.is_majority(holders) and "own_commit_quorum" not in move.stepper.features:
         who = f"only {', '.join(sorted(holders))} has" if holders else "no follower has"
@@ -300,6 +308,45 @@ RULES: Final[Mapping[str, Rule]] = {
     "applying": Rule(_applying, "a server applies committed entries, once and in order"),
     "persistence": Rule(_persistence, "term, vote and log are on stable storage before a server responds"),
 }
+
+
+def rules_at_risk(reader: Reader, server: AdaptedServer, event: Event, step: Step) -> list[str]:
+    """Return the rules that *step* may break, apart from `persistence`. For most steps, this is none.
+
+    Random simulation checks only these. The list may be too long, but never too short.
+    """
+    before, after, rules = server.view, cast(AdaptedServer, step.state).view, []
+    if after is not before:
+        if after.vote is None and before.vote is not None:
+            rules.append("one_vote")
+        if after.role == LEADER and (before.role != LEADER or before.term != after.term):
+            rules.append("majority_of_votes")
+        if after.commit > before.commit and after.role == LEADER:
+            rules.append("leader_commit")
+        if after.applied != before.applied and not (before.applied or 0) <= (after.applied or 0) <= after.commit:
+            rules.append("applying")
+    elif not step.sends:
+        return rules
+    if after.role == CANDIDATE and step.sends:
+        rules.append("election_restriction")
+    if type(event) is Deliver:
+        message = reader.message(event.message)
+        if message.type == REQUEST_VOTE:
+            rules += ("current_term", "one_vote", "election_restriction")
+        elif message.type in (APPEND, SNAPSHOT):
+            rules += _follower_rules_at_risk(message, before, after, step)
+    return rules
+
+
+def _follower_rules_at_risk(message: MessageView, before: ServerView, after: ServerView, step: Step) -> Iterator[str]:
+    if message.term != after.term or after.term < before.term:
+        yield "current_term"
+    if step.sends and message.index is not None:
+        yield "consistency_check"
+    if after.log is not before.log and not after.log.starts_with(before.log):
+        yield "truncation"
+    if after.commit != before.commit:
+        yield "follower_commit"
 
 
 @frozen

@@ -8,13 +8,17 @@ from random import Random
 from typing import Any
 
 from checker.model.properties import Monitor, Property
-from checker.model.system import Deliver, EventKind, Local, State, as_steps
+from checker.model.system import Deliver, Event, EventKind, Local, State, Step, as_steps
+from checker.raft.adapter.rules import rules_at_risk
+from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_TRANSFER
+from checker.raft.habits import HABITS
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.recovery import LEADERLESS
-from checker.raft.unbounded.reigns import CHANGES, freshness
+from checker.raft.unbounded.reigns import freshness
+from checker.raft.unbounded.style import CHANGES
 from checker.raft.unbounded.watch import TWINS, RaftWatch
 from checker.raft.view import LEADER, ServerView, has_majority, view_of
 from checker.runs.checks import Watch
@@ -71,6 +75,34 @@ class AdapterGuide(RaftGuide):
         clients = twins.get("linearizable")
         assert clients is None or isinstance(clients, Monitor), "it remembers calls"
         return (twins.keys(), partial(RaftWatch, self._raft.stepper.reader, twins.keys(), clients)) if twins else None
+
+    def warnings_at_risk(self, before: Any, event: Event, step: Step) -> Sequence[str]:
+        """Return the rules of figure 2 that *step* may break."""
+        return rules_at_risk(self._raft.stepper.reader, before, event, step)
+
+    def meets(self, requires: Collection[str]) -> bool:
+        """Also leave out the scenarios that a habit rules out. Newcomers can begin as outsiders instead."""
+        denied = {HABITS[habit].usual for habit in self._raft.habits} - {"newcomers"}
+        return super().meets(requires) and denied.isdisjoint(requires)
+
+    def settings_for(self, requires: Collection[str], servers: int) -> dict[str, int]:
+        """Return the settings that the conformance suite would choose."""
+        return required_settings(self._raft, requires, servers)
+
+    def end_lease(self, run: SampledRun, follower: int) -> None:
+        """Let *follower* campaign, if only that makes it forget its leader."""
+        if not (self._raft.trial.sticks and run.happen(follower, "timeout")):
+            self.forget_leader(run, follower)
+
+    def expire(self, run: SampledRun, server: int, timer: str) -> None:
+        """Let the adapter's event for *timer* happen."""
+        if kind := self._raft.stepper.expiry(timer):
+            run.happen(server, kind)
+
+    @property
+    def has_read_lease(self) -> bool:
+        """True if the adapter's validation has seen one."""
+        return self._raft.trial.has_lease
 
     def may_stand(self, server: int, view: ServerView) -> bool:
         """Leave out servers without a vote. To find that they never stand, the adapter ticks for a long time."""

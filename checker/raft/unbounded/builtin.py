@@ -29,6 +29,7 @@ class BuiltinGuide(RaftGuide):
     def __init__(self, system: RaftSystem) -> None:
         super().__init__(system)
         self._system, self._options = system, system.states.options
+        self.spares = len(system.actors) - len(system.configuration.members)
         self.background = (STORE, RECEIPT, APPLY) if self._options.async_storage else ()
         if self._options.lease_reads:  # each heartbeat begins a lease
             self.weights = {**self.weights, "heartbeats": 2.0}
@@ -58,6 +59,22 @@ class BuiltinGuide(RaftGuide):
     def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
         """Fire the leader's election timer."""
         run.happen(leader, "timeout")
+
+    def expire(self, run: SampledRun, server: int, timer: str) -> None:
+        """Fire the election timer of a leader, or the lease timer of another server."""
+        run.happen(server, "timeout" if self.view(run.states[server]).role == LEADER else "expire")
+
+    def end_lease(self, run: SampledRun, follower: int) -> None:
+        """Let the read leases of the leaders end first, as they do with good clocks."""
+        if not run.happen(follower, "expire") and self.has_read_lease:
+            for server in range(len(run.states)):
+                run.happen(server, "heartbeat")
+            run.happen(follower, "expire")
+
+    @property
+    def has_read_lease(self) -> bool:
+        """True with the option `lease_reads`."""
+        return self._options.lease_reads
 
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Look for the reply to the client's command. That its session has expired is an answer too."""

@@ -16,6 +16,8 @@ from checker.search.phases.phase import Style
 class RaftGuide(RaftHints):
     """The guide of a Raft."""
 
+    portfolio = "checker.raft.unbounded.portfolio:RaftPortfolio"
+
     def style(self, run: SampledRun) -> Style:
         """Draw the habits of a run of reigns."""
         return Reigns(self, run)

@@ -8,7 +8,7 @@ from typing import Final
 
 from checker.model.state_space import StateSpace
 from checker.model.system import EventKind, State, Step, System
-from checker.raft.features import EXPIRE_LEADER, EXPIRIES, FAIL_CALL
+from checker.raft.features import EVENTS, EXPIRE_LEADER, EXPIRIES, FAIL_CALL
 from checker.raft.view import LEADER, ServerView, has_majority, reader_of
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Guide
@@ -30,6 +30,7 @@ class RaftHints(Guide, ABC):
 
     demands: the requests of clients that a leader must answer when the faults have ended, a command first.
     turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
+    spares: the servers that wait to be added, and that the size of the cluster does not count.
     followers_answer_reads: a follower has been seen to answer a read, so every follower must.
     """
 
@@ -37,6 +38,7 @@ class RaftHints(Guide, ABC):
     tests_recovery = True
     demands: Sequence[str] = ("command",)
     turns = 6
+    spares = 0
     followers_answer_reads = False
 
     def __init__(self, system: System) -> None:
@@ -92,6 +94,30 @@ class RaftHints(Guide, ABC):
     def has_effect(self, before: State, step: Step) -> bool:
         """Check whether *step* changes the view of its server, or answers a client."""
         return self.view(before) != self.view(step.state) or bool(step.outputs)
+
+    # Plans
+
+    def meets(self, requires: Collection[str]) -> bool:
+        """Check whether this Raft has the events of a scenario with the header *requires*."""
+        lacking = {event.feature for event in EVENTS.values()} - self.reader.features
+        return lacking.isdisjoint(requires) and ("failing_calls" not in requires or FAIL_CALL in self._kinds)
+
+    def settings_for(self, requires: Collection[str], servers: int) -> dict[str, int]:
+        """Return the settings that a scenario with these headers needs."""
+        return {}
+
+    def end_lease(self, run: SampledRun, follower: int) -> None:
+        """Let *follower* listen to candidates again, even if it must campaign for that."""
+        self.forget_leader(run, follower)
+
+    @abstractmethod
+    def expire(self, run: SampledRun, server: int, timer: str) -> None:
+        """Let *timer*, which is one of `EXPIRIES`, expire at *server* if it can."""
+
+    @property
+    @abstractmethod
+    def has_read_lease(self) -> bool:
+        """True if a leader answers reads without asking its followers."""
 
     # Clients
 

@@ -13,19 +13,44 @@ from typing import Final
 from checker.model.system import EventKind
 from checker.raft.features import EXPIRE_LEADER
 from checker.raft.unbounded.hints import RaftHints
+from checker.raft.unbounded.style import RaftStyle
 from checker.raft.view import CANDIDATE, DOWN, FOLLOWER, LEADER, ServerView, has_majority
 from checker.runs.run import SampledRun
-from checker.search.phases.phase import MOST_MESSAGES, TRIES, Links, Style
+from checker.search.phases.phase import MOST_MESSAGES, TRIES
 
 REIGN_LENGTHS: Final = ((0, 1, 1, 1), (0, 1, 1, 2, 2, 3, 4, 6), (1, 2, 4, 6, 10), (8, 16, 32))
 """In phases. Logs diverge in short reigns, and a follower falls far behind only in long ones."""
 ATTEMPTS: Final = 3  # of one candidate, whose term may be behind
-CHANGES: Final = ("add", "remove", "demote", "change_voters")
 AT_ANY_SERVER: Final = frozenset({"timeout", "expire", EXPIRE_LEADER, "crash", "restart", None})  # None: its own event
 AT_FOLLOWERS_TOO: Final = frozenset({"read", "compact"})
 
+# The probabilities that are the same in every run.
+CHORE_SERVER_RATE: Final = 0.5  # a server has the chore of the run
+NO_CAMPAIGN_RATE: Final = 0.3  # a blind phase without a leader does not begin with a timeout
+AT_FOLLOWER_RATE: Final = 0.5  # an event that followers have too happens at any server
+NEW_PARTITION_RATE: Final = 0.45  # the leader reaches other servers than in its last phase
+ONE_WAY_RATE: Final = 0.3  # one server hears the leader, but its responses are delayed
+MISSED_COMMAND_RATE: Final = 0.6  # the new leader commits a command before a phase at the deposed one
+DEPOSED_CONTACT_RATE: Final = 0.5  # the deposed leader then reaches some servers
+DEPOSED_READ_RATE: Final = 0.5  # its client asks for a read
+TRANSFER_RATE: Final = 0.3  # an election begins with a leadership transfer
+STEP_DOWN_RATE: Final = 0.5  # an old leader that campaigns again steps down for a message, and not by a restart
+NEW_FOLLOWERS_RATE: Final = 0.6  # a new leader reaches other servers than its voters
+OLD_CONFIGURATION_RATE: Final = 0.4  # an election uses the configuration of a server that has missed a change
+STALE_VOTERS_RATE: Final = 0.6  # the voters are those with the oldest logs
+JOINT_QUORUM_RATE: Final = 0.7  # they are a majority of each half of a joint configuration, and not just of all
+ALL_VOTERS_RATE: Final = 0.15  # every voter takes part
+REELECTION_RATE: Final = 0.2  # the old leader may be the candidate
+ANY_CANDIDATE_RATE: Final = 0.15  # the candidate need not have the newest log of its voters
+HEARTBEAT_RATE: Final = 0.7  # in a disturbed election, the old leader sends a heartbeat
+OLD_MESSAGES_RATE: Final = 0.6  # in a disturbed election, a voter gets old messages
+FORGET_LEADER_RATE: Final = 0.5  # in a disturbed election, a voter forgets its leader
+VOTER_RESTART_RATE, CANDIDATE_RESTART_RATE = 0.3, 0.1  # in a disturbed election
+HAS_CHORE_RATE: Final = 0.12  # a run has a chore, for each one that the Raft offers
+CRASH_CHORE_FACTOR: Final = 0.3  # crashes as frequent as other chores would prevent all progress
 
-class Reigns(Style):
+
+class Reigns(RaftStyle):
     """The habits of a run of Raft. Each rate is a chance:
 
     blind_rate: that a phase knows nothing of reigns. Those find what nobody has thought of.
@@ -38,8 +63,6 @@ class Reigns(Style):
     their log after every few entries. Drawn singly, it seldom meets the one server at which it matters.
     """
 
-    guide: RaftHints
-
     def __init__(self, guide: RaftHints, run: SampledRun) -> None:
         super().__init__(guide, run)
         choice = self.random.choice
@@ -49,21 +72,16 @@ class Reigns(Style):
         self.rival_rate = choice((0.0, 0.1, 0.5))
         self.burst_rate = choice((0.0, 0.3, 0.6))
         chores = [kind for meaning in ("compact", "compact", "read", "crash") for kind in guide.kinds_of(meaning)[:1]]
-        self._chore = run.rules.kinds[choice(chores)] if chores and self.random.random() < 0.12 * len(chores) else None
-        self._chore_rate = choice((0.15, 0.5)) * (0.3 if self._chore and self._chore.name == "crash" else 1.0)
-        self._chore_at = [one for one in self.actors if self.random.random() < 0.5]
-        self._lengths = choice(REIGN_LENGTHS)
+        has_chore = bool(chores) and self.chance(HAS_CHORE_RATE * len(chores))
+        self._chore = run.rules.kinds[choice(chores)] if has_chore else None
+        self._chore_rate = choice((0.15, 0.5))
+        if self._chore and self._chore.name == "crash":
+            self._chore_rate *= CRASH_CHORE_FACTOR
+        self._chore_at = [server for server in self.actors if self.chance(CHORE_SERVER_RATE)]
+        self.lengths = choice(REIGN_LENGTHS)
         self._term, self._left = -1, 0  # the newest reign, and the phases that it has left
         self._voters: list[int] = []  # that have elected the leader
         self._reached: list[int] = []  # by its last phase
-
-    def view(self, server: int) -> ServerView:
-        """Return the fields of the server at a place."""
-        return self.guide.view(self.run.states[server])
-
-    def leaders(self) -> list[int]:
-        """Return the leaders, the newest one last."""
-        return sorted((one for one in self.actors if self.view(one).role == LEADER), key=lambda at: self.view(at).term)
 
     def phase(self) -> None:
         """Continue the run by an event at its newest leader or at a deposed one, or by the next election."""
@@ -72,11 +90,11 @@ class Reigns(Style):
                 self.begin_at(server, self._chore)
         random, leaders = self.random, self.leaders()
         if leaders and self.view(leaders[-1]).term != self._term:
-            self._term, self._left = self.view(leaders[-1]).term, random.choice(self._lengths)
+            self._term, self._left = self.view(leaders[-1]).term, random.choice(self.lengths)
         if len(leaders) > 1 and random.random() < self.visit_rate:
             self._visit(random.choice(leaders[:-1]), leaders[-1])
         elif random.random() < self.blind_rate:
-            if leaders or random.random() < 0.3 or not self._stand(random.choice(self.actors)):
+            if leaders or self.chance(NO_CAMPAIGN_RATE) or not self._stand(random.choice(self.actors)):
                 super().phase()
             else:
                 self.spread()
@@ -101,23 +119,9 @@ class Reigns(Style):
         return False
 
     def draw_kind(self) -> EventKind | None:
-        """Draw each change of members as often as any other, although a joint one has many more kinds.
-
-        Most changes that would change nothing are drawn again, and most retries become new commands.
-        """
+        """Return a kind of local event, mostly one that would change something."""
         kind = super().draw_kind()
-        if kind is not None and self.guide.meaning(kind.name) == "retry":
-            recent = self.guide.kinds_of("retry")[:1]
-            return self.run.rules.kinds[self.random.choice(("command", "command", "command", *recent, kind.name))]
-        if kind is None or self.guide.meaning(kind.name) not in CHANGES:
-            return kind
-        meaning = self.random.choice([one for one in CHANGES if self.guide.kinds_of(one)])
-        kinds = self.guide.kinds_of(meaning)
-        for leader in self.leaders()[-1:] if meaning != "change_voters" and self.random.random() < 0.8 else ():
-            voters = self.guide.electorates(self.view(leader))[0]
-            fitting = (one for one in self.actors if (one in voters) != (meaning == "add"))
-            kinds = [name for one in fitting for name in self.guide.kinds_of(meaning, one)] or kinds
-        return self.run.rules.kinds[self.random.choice(kinds)]
+        return kind and self.refine(kind)
 
     # Blind phases
 
@@ -126,21 +130,16 @@ class Reigns(Style):
         meaning = self.guide.meaning(kind.name)
         if meaning == "timeout":
             return [one for one in self.shuffled(self.actors) if self.guide.may_stand(one, self.view(one))]
-        if meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and self.random.random() < 0.5):
+        if meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and self.chance(AT_FOLLOWER_RATE)):
             return self.shuffled(self.actors)
         return self.shuffled(self.leaders())
-
-    def pick_victim(self) -> int:
-        """Return a leader as often as any other server."""
-        leaders = self.leaders()
-        return leaders[-1] if leaders and self.random.random() < 0.5 else super().pick_victim()
 
     # A reign
 
     def _rule(self, leader: int) -> None:
         """Take a phase that begins at *leader*, or now and then at another server, but with no timeout."""
         random = self.random
-        if not self._reached or leader not in self._reached or random.random() < 0.45:
+        if not self._reached or leader not in self._reached or self.chance(NEW_PARTITION_RATE):
             self._reach(leader)
         if random.random() < self.old_rate:
             self.old_messages(random.choice((leader, random.choice(self.actors))))
@@ -161,7 +160,7 @@ class Reigns(Style):
                     return True
                 continue
             meaning = self.guide.meaning(kind.name)
-            is_elsewhere = meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and random.random() < 0.5)
+            is_elsewhere = meaning in AT_ANY_SERVER or (meaning in AT_FOLLOWERS_TOO and self.chance(AT_FOLLOWER_RATE))
             actor = random.choice(self.actors) if is_elsewhere and not is_alone and meaning != "timeout" else server
             if (meaning != "timeout" or self.view(actor).role == LEADER) and self.begin_at(actor, kind):
                 return True
@@ -175,16 +174,12 @@ class Reigns(Style):
         voters = self._voters if leader in self._voters else majority
         everybody, few = [*self.actors], majority[:-1]
         self._reached = [leader, *random.choice((voters, voters, majority, everybody, everybody, few, few))]
-        mute = random.choice(self.actors) if random.random() < 0.3 else leader
-        closed = self._apart(self._reached if mute == leader else [mute, *self._reached])
+        mute = random.choice(self.actors) if self.chance(ONE_WAY_RATE) else leader
+        closed = self.links_around(self._reached if mute == leader else [mute, *self._reached])
         self.closed = closed if mute == leader else {*closed, *((mute, other) for other in self.actors)}
 
-    def _apart(self, group: Collection[int]) -> Links:
-        """Return the links between *group* and the other servers."""
-        return {(one, other) for one in self.actors for other in self.actors if (one in group) != (other in group)}
-
     def _settle(self, group: Collection[int]) -> None:
-        self.flow(self._apart(group), MOST_MESSAGES * len(self.actors), is_sure=True)
+        self.flow(self.links_around(group), MOST_MESSAGES * len(self.actors), is_sure=True)
 
     # A deposed leader
 
@@ -194,7 +189,7 @@ class Reigns(Style):
         Messages of later terms would end its reign at once, so they wait. In the end, any server may tell it.
         """
         random, run, guide = self.random, self.run, self.guide
-        if random.random() < 0.6 and run.happen(leader, random.choice(guide.kinds_of("command"))):
+        if self.chance(MISSED_COMMAND_RATE) and run.happen(leader, random.choice(guide.kinds_of("command"))):
             self.work(leader)
             self._settle([one for one in self.actors if one != deposed])
         run.sent.clear()
@@ -202,7 +197,7 @@ class Reigns(Style):
         for _ in range(random.choice((1, 1, 2))):
             self._ask(deposed)
             self.old_messages(deposed, lambda packet: guide.view(packet.sender).term <= term)
-        if random.random() < 0.5:
+        if self.chance(DEPOSED_CONTACT_RATE):
             behind = [one for one in self.actors if self.view(one).term <= term]
             self._settle(random.choice((behind, [deposed, random.choice(self.actors)])))
             self._ask(deposed)
@@ -211,7 +206,7 @@ class Reigns(Style):
     def _ask(self, server: int) -> None:
         """Let a client read at *server*, which alone could not tell a stale answer, or let anything happen there."""
         reads = self.guide.kinds_of("read")
-        if reads and self.random.random() < 0.5 and self.run.happen(server, self.random.choice(reads)):
+        if reads and self.chance(DEPOSED_READ_RATE) and self.run.happen(server, self.random.choice(reads)):
             self.work(server)
         else:
             self._event_at(server, is_alone=True)
@@ -233,11 +228,11 @@ class Reigns(Style):
             if self.view(server).role == DOWN:
                 run.happen(server, "restart")
         self._depose(candidate)
-        has_begun = bool(leaders) and random.random() < 0.3 and self._hand_over(leaders[0], candidate)
+        has_begun = bool(leaders) and self.chance(TRANSFER_RATE) and self._hand_over(leaders[0], candidate)
         is_disturbed = random.random() < self.disturb_rate
         for _ in range(ATTEMPTS):
             self._voters = self._reached = voters
-            self.closed = self._apart(voters)
+            self.closed = self.links_around(voters)
             if not has_begun and not self._stand(candidate, voters):
                 return
             if random.random() < self.rival_rate:
@@ -256,7 +251,7 @@ class Reigns(Style):
         run, view = self.run, self.guide.view
         term = self.view(server).term
         later = [one for one in run.flight if one.target == server and view(one.sender).term > term]
-        if self.view(server).role == LEADER and later and self.random.random() < 0.5:
+        if self.view(server).role == LEADER and later and self.chance(STEP_DOWN_RATE):
             run.deliver(later[0])
             self.work(server)
         if self.view(server).role == LEADER and run.happen(server, "crash"):
@@ -271,7 +266,7 @@ class Reigns(Style):
     def _take_office(self, leader: int) -> None:
         """Let the new *leader* meet old messages or a first event before anybody knows of it. Then it sends."""
         random = self.random
-        if random.random() < 0.6:
+        if self.chance(NEW_FOLLOWERS_RATE):
             self._reach(leader)
         if random.random() < self.old_rate:
             self.old_messages(leader)
@@ -287,19 +282,21 @@ class Reigns(Style):
         random, guide, views = self.random, self.guide, [self.view(one) for one in self.actors]
         electorates = guide.electorates(views[leaders[0]] if leaders else max(views, key=freshness))
         dissenters = [one for one in self.actors if guide.electorates(views[one]) != electorates]
-        dissenter = random.choice(dissenters) if dissenters and random.random() < 0.4 else None
+        dissenter = random.choice(dissenters) if dissenters and self.chance(OLD_CONFIGURATION_RATE) else None
         electorates = electorates if dissenter is None else guide.electorates(views[dissenter])
         order = self.shuffled(sorted({one for half in electorates for one in half}))
-        if random.random() < 0.6:  # those that know least of the last reign
+        if self.chance(STALE_VOTERS_RATE):  # those that know least of the last reign
             order.sort(key=lambda one: (one in leaders, freshness(views[one])))
         order.sort(key=lambda one: one != dissenter)
-        halves = electorates if random.random() < 0.7 else [order]  # a bug may be content with one majority of all
+        halves = (
+            electorates if self.chance(JOINT_QUORUM_RATE) else [order]
+        )  # a bug may be content with one majority of all
         needed = {one for half in halves for one in [at for at in order if at in half][: len(half) // 2 + 1]}
-        voters = order if random.random() < 0.15 else [one for one in order if one in needed]
-        able = [one for one in self.shuffled(voters) if one not in leaders or random.random() < 0.2]
+        voters = order if self.chance(ALL_VOTERS_RATE) else [one for one in order if one in needed]
+        able = [one for one in self.shuffled(voters) if one not in leaders or self.chance(REELECTION_RATE)]
         if dissenter in able or not able:
             return dissenter if able else None, voters, []
-        candidate = able[0] if random.random() < 0.15 else max(able, key=lambda one: freshness(views[one]))
+        candidate = able[0] if self.chance(ANY_CANDIDATE_RATE) else max(able, key=lambda one: freshness(views[one]))
         return candidate, voters, [one for one in order if one not in voters]
 
     def _wins(self, candidate: int, voters: Collection[int], leaders: list[int] | None) -> bool:
@@ -319,18 +316,19 @@ class Reigns(Style):
         First *leaders* send a heartbeat, so the voters have a reason to refuse. Then a voter may restart, or get old
         messages, and so may the candidate. Each can make it forget that reason.
         """
-        run, random = self.run, self.random
+        run = self.run
         requests = [*run.sent]
         run.sent.clear()
         for leader in leaders:
-            if random.random() < 0.7 and run.happen(leader, "heartbeat"):
+            if self.chance(HEARTBEAT_RATE) and run.happen(leader, "heartbeat"):
                 self._settle({leader, *voters} - {candidate})
         for server in self.shuffled(voters):
-            if random.random() < (0.1 if server == candidate else 0.3) and run.happen(server, "crash"):
+            restart_rate = CANDIDATE_RESTART_RATE if server == candidate else VOTER_RESTART_RATE
+            if self.chance(restart_rate) and run.happen(server, "crash"):
                 run.happen(server, "restart")
-            elif random.random() < 0.6:
+            elif self.chance(OLD_MESSAGES_RATE):
                 self.old_messages(server)
-            if server != candidate and random.random() < 0.5:
+            if server != candidate and self.chance(FORGET_LEADER_RATE):
                 self.guide.forget_leader(run, server)
         run.sent += requests
 
@@ -339,7 +337,7 @@ class Reigns(Style):
         if leader == successor or not self.run.happen(leader, f"transfer to {self.run.rules.actors[successor]}"):
             return False
         self.work(leader)
-        self.flow(self._apart((leader, successor)), MOST_MESSAGES, lambda: self.view(successor).role != FOLLOWER)
+        self.flow(self.links_around((leader, successor)), MOST_MESSAGES, lambda: self.view(successor).role != FOLLOWER)
         return self.view(successor).role != FOLLOWER
 
 

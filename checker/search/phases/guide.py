@@ -11,7 +11,7 @@ from attrs import field, frozen
 
 from checker.model.properties import Property, StepRule
 from checker.model.state_space import EventFilter, StateSpace
-from checker.model.system import State, System
+from checker.model.system import Event, State, Step, System
 from checker.runs.checks import Watch
 from checker.runs.run import SampledRun
 from checker.search.phases import NO_BOUND
@@ -44,12 +44,14 @@ class Guide(Hints):
 
     tests_recovery: `recovery_problem` can tell whether the system recovers.
     warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid.
+    portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.
     """
 
     tests_recovery = shows_earlier_states = False
     warnings: Sequence[StepRule] = ()
     looking_ahead: Collection[str] = ()
+    portfolio = ""
 
     def style(self, run: SampledRun) -> Style:
         """Draw the habits of *run*."""
@@ -64,6 +66,10 @@ class Guide(Hints):
     def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
         """Return the names of those of *given* that have a fast twin, and the maker of the twin for one run."""
         return None
+
+    def warnings_at_risk(self, before: Any, event: Event, step: Step) -> Sequence[str]:
+        """Return at least those `warnings` that *step* breaks, apart from those in `looking_ahead`."""
+        return [rule.name for rule in self.warnings if rule.name not in self.looking_ahead]
 
     def expects_progress(self, space: StateSpace) -> bool:
         """Check whether a search of *space* may pass only if a run `has_progress`."""

@@ -32,6 +32,19 @@ COSTLY_RATE: Final = 1 / 32  # of the attempts at a costly event; each takes as 
 OVERTAKING_RATE: Final = 0.5  # of the steps that hold a thread
 MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to its end
 
+# The probabilities that are the same in every run.
+OFF_RATE: Final = 0.35  # a budget of weight 1 is nearly off in a run
+DOMINANT_RATE: Final = 0.3  # one budget of a run outweighs all others
+SLOW_RATE: Final = 0.7  # a background event of a slow actor lags behind
+PREPARATION_RATE: Final = 0.8  # the preparations of an event happen
+FOLLOW_UP_RATE: Final = 0.7  # the follow-up of an event happens at once
+OVERTAKING_MESSAGE_RATE: Final = 0.5  # a message overtakes a held thread, and not a local event
+PARTIAL_CUT_RATE: Final = 0.5  # a link of a partial partition is closed
+BACKLOG_RATE: Final = 0.4  # the messages on links that open arrive
+DUPLICATE_RATE: Final = 0.6  # old messages include those that have arrived before
+ONE_SOURCE_RATE: Final = 0.5  # old messages have the same sender
+QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
+
 
 class Style:
     """The habits of *run*, drawn at random.
@@ -47,7 +60,11 @@ class Style:
     linger_rate: that the rest of a phase's messages takes part in the next one, so that two exchanges overlap.
     link_rate: that the links change before a phase. A partition that never lasts lets no side get ahead.
     crash_rate: that an actor crashes between a step and its background work, where it loses most.
+
+    is_brief: the run is short and builds one situation, so a recovery check always follows it.
     """
+
+    is_brief = False
 
     def __init__(self, guide: Hints, run: SampledRun) -> None:
         self.guide, self.run, self.random = guide, run, run.random
@@ -69,13 +86,17 @@ class Style:
         self.ailing: Links = ()
         self.slow = self._draw_slow()
 
+    def chance(self, rate: float) -> bool:
+        """Return True with the probability *rate*."""
+        return self.random.random() < rate
+
     def _draw_weights(self) -> list[float]:
         """Return a weight for each budget. Some are nearly off, and one may outweigh all others together."""
         random, weights = self.random, []
         for usual in (self.guide.weights.get(name, 1.0) for name in self.names):
-            is_off = random.random() < 0.35 / max(1.0, usual) ** 2
+            is_off = random.random() < OFF_RATE / max(1.0, usual) ** 2
             weights.append(usual * (0.01 if is_off else math.exp(random.gauss(0, 0.6))))
-        if weights and random.random() < 0.3:
+        if weights and self.chance(DOMINANT_RATE):
             weights[random.randrange(len(weights))] = sum(weights)
         return weights
 
@@ -83,7 +104,7 @@ class Style:
         """Return the background events that lag behind: none, or some or all of one or two actors."""
         random, names = self.random, self.guide.background
         actors = random.choices(self.actors, k=random.choice((0, 1, 1, 2))) if names else ()
-        return {(actor, name) for actor in actors for name in names if random.random() < 0.7}
+        return {(actor, name) for actor in actors for name in names if self.chance(SLOW_RATE)}
 
     # Phases
 
@@ -105,6 +126,9 @@ class Style:
             idle = 0 if len(moves) > before else idle + 1
             if (idle >= MOST_IDLE and not self._anything()) or self.seems_stuck():
                 return
+
+    def finish(self) -> None:
+        """Take the last moves of a run that no recovery check follows."""
 
     def seems_stuck(self) -> bool:
         """Check whether the faults should end now, because the next event might hide that the system is stuck."""
@@ -170,7 +194,9 @@ class Style:
         if kind.name in self.guide.costly and random.random() > COSTLY_RATE:
             return False
         preparations = self.guide.preparations(kind)
-        if preparations and random.random() < 0.8:  # without the others, a bug in what they end would never show
+        if preparations and self.chance(
+            PREPARATION_RATE
+        ):  # without the others, a bug in what they end would never show
             waiting = len(run.sent)
             group = self.actors if group is None else group
             for name, is_everywhere in preparations:
@@ -181,7 +207,7 @@ class Style:
         if not run.happen(actor, kind.name):
             return False
         follow_up = self.guide.follow_up(kind)
-        if follow_up is not None and random.random() < 0.7:
+        if follow_up is not None and self.chance(FOLLOW_UP_RATE):
             run.happen(actor, follow_up)
         self.work(actor)
         return True
@@ -205,7 +231,7 @@ class Style:
         """Let a message or a local event come to *actor*, whose thread is held. Without one, the hold shows no race."""
         run, random = self.run, self.random
         waiting = [one for one in run.flight if one.target == actor and (one.source, actor) not in self.closed]
-        if waiting and random.random() < 0.5 and run.deliver_in_turn(random.choice(waiting[-MOST_OLD:])):
+        if waiting and self.chance(OVERTAKING_MESSAGE_RATE) and run.deliver_in_turn(random.choice(waiting[-MOST_OLD:])):
             return
         for _ in range(TRIES if self.names else 0):
             kind = self.draw_kind()
@@ -222,9 +248,9 @@ class Style:
         side = {self.pick_victim(), *random.choices(self.actors, k=random.choice((0, 0, 1)))}
         inward = {(other, one) for one in side for other in self.actors if other not in side}
         outward = {(one, other) for other, one in inward}
-        some = {link for link in sorted(inward | outward) if random.random() < 0.5}
+        some = {link for link in sorted(inward | outward) if self.chance(PARTIAL_CUT_RATE)}
         self.closed = random.choice(((), (), inward | outward, inward | outward, inward, outward, some))
-        if random.random() < 0.4:
+        if self.chance(BACKLOG_RATE):
             self.run.sent[:0] = [one for one in self.run.flight if (one.source, one.target) in before][-2 * MOST_OLD :]
 
     def pick_victim(self) -> int:
@@ -237,12 +263,12 @@ class Style:
         A stretch repeats a whole exchange, such as a request and the answers to it. Single messages hardly ever do.
         """
         run, random = self.run, self.random
-        again = run.arrived if run.may_spend(DUPLICATES) and random.random() < 0.6 else ()
+        again = run.arrived if run.may_spend(DUPLICATES) and self.chance(DUPLICATE_RATE) else ()
         pool = [one for one in (*again, *run.flight) if one.target == target and (fits is None or fits(one))]
         pool = [one for one in pool if (one.source, target) not in self.ailing]
         if not pool:
             return
-        if random.random() < 0.5:
+        if self.chance(ONE_SOURCE_RATE):
             source = random.choice(pool).source
             pool = [one for one in pool if one.source == source]
         pool.sort(key=lambda one: one.cause)
@@ -281,4 +307,4 @@ class Style:
 
     def _leave_queue(self, packet: Packet) -> bool:
         """Deliver *packet*. Older messages of its queue are lost, or arrive before it."""
-        return (self.random.random() < 0.5 and self.run.deliver(packet)) or self.run.deliver_in_turn(packet)
+        return (self.chance(QUEUE_LOSS_RATE) and self.run.deliver(packet)) or self.run.deliver_in_turn(packet)

@@ -1,0 +1,1 @@
+"""Plans: scenarios without expectations, which random simulation runs on any Raft."""

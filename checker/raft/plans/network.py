@@ -1,0 +1,119 @@
+"""Chooses the messages that a plan delivers. All others stay in flight, so the run needs no move to lose them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import Final, NamedTuple
+
+from checker.model.system import Disconnected
+from checker.raft.unbounded.hints import RaftHints
+from checker.raft.view import OTHER
+from checker.runs.moves import Packet
+from checker.runs.run import SampledRun
+from checker.search.phases.phase import Links
+
+MOST_DELIVERIES: Final = 40  # for each server in one step of a plan; some exchanges never end
+
+
+class PacketFilter(NamedTuple):
+    """Selects the messages on some links. Without `types`, it selects all of them."""
+
+    links: Links
+    types: Collection[str] = ()
+
+
+class PlanNetwork:
+    """The partitions, held messages and stalled background work of one plan.
+
+    is_eager: a server does its background work after each message. Otherwise it waits until no message can move.
+    stalled: the background events that do not happen, each with its server.
+    """
+
+    def __init__(self, guide: RaftHints, run: SampledRun, *, is_eager: bool) -> None:
+        self._guide, self._run, self._is_eager = guide, run, is_eager
+        self.cut: set[tuple[int, int]] = set()
+        self.holds: dict[str, PacketFilter] = {}
+        self.stalled: set[tuple[int, str]] = set()
+        self._idle: dict[tuple[int, str], object] = {}  # the last state in which a background event was impossible
+
+    def matches(self, packet: Packet, wanted: PacketFilter) -> bool:
+        """Check whether *wanted* selects *packet*."""
+        if (packet.source, packet.target) not in wanted.links:
+            return False
+        return not wanted.types or self._type_of(packet) in wanted.types
+
+    def _type_of(self, packet: Packet) -> str:
+        return OTHER if type(packet.event) is Disconnected else self._guide.reader.message(packet.message).type
+
+    def waiting(self, wanted: PacketFilter) -> list[Packet]:
+        """Return the messages that *wanted* selects, and that have neither arrived nor been lost."""
+        return [packet for packet in self._run.sent if packet in self._run.flight and self.matches(packet, wanted)]
+
+    def set_cut(self, links: Links) -> None:
+        """Cut exactly *links*. A link that heals has lost its messages, and with them its connection."""
+        run, healed = self._run, self.cut.difference(links)
+        self.cut = set(links)
+        self.lose(PacketFilter(healed))
+        if run.rules.is_tcp:
+            broken = healed.intersection((packet.source, packet.target) for packet in run.flight)
+            for first, second in sorted({(min(link), max(link)) for link in broken}):
+                run.disconnect(first, second)
+
+    def lose(self, wanted: PacketFilter) -> None:
+        """Give up the waiting messages that *wanted* selects."""
+        self._run.sent[:] = [packet for packet in self._run.sent if not self.matches(packet, wanted)]
+
+    def deliver(self, packet: Packet) -> bool:
+        """Deliver *packet*, for the first time or again. Messages ahead of it in a queue are lost, if they can be."""
+        return self._run.deliver(packet) or self._run.deliver_in_turn(packet)
+
+    def is_held(self, packet: Packet) -> bool:
+        """Check whether a hold keeps *packet* back."""
+        return any(self.matches(packet, hold) for hold in self.holds.values())
+
+    def work(self, servers: Collection[int]) -> bool:
+        """Let each background event happen once at *servers*, unless it is stalled. Return False if none was due."""
+        run, guide, has_worked = self._run, self._guide, False
+        for kind in guide.background:
+            for server in servers:
+                key, state = (server, kind), run.states[server]
+                if key in self.stalled or self._idle.get(key) is state:
+                    continue
+                if guide.is_worth_trying(kind, state, run.random) and run.happen(server, kind):
+                    has_worked = True
+                else:
+                    self._idle[key] = state
+        return has_worked
+
+    def settle(self, wanted: PacketFilter, workers: Collection[int], until: Callable[[], bool] | None = None) -> bool:
+        """Deliver the messages that *wanted* selects, and let *workers* work, until nothing moves or *until* holds.
+
+        Return True if it holds.
+        """
+        run, position = self._run, 0
+        for _ in range(MOST_DELIVERIES * len(run.states)):
+            if until is not None and until():
+                return True
+            position = self._find(wanted, position)
+            if position < len(run.sent):
+                packet = run.sent.pop(position)
+                if self.deliver(packet) and self._is_eager:
+                    self.work((packet.target,))
+            elif not self.work(workers):
+                break
+        return False
+
+    def _find(self, wanted: PacketFilter, position: int) -> int:
+        """Return the position in `run.sent` of the next message to deliver, or the end of that list."""
+        sent, flight = self._run.sent, self._run.flight
+        while position < len(sent):
+            packet = sent[position]
+            if self.holds and self.is_held(packet):
+                position += 1
+            elif packet not in flight or (packet.source, packet.target) in self.cut:
+                del sent[position]
+            elif self.matches(packet, wanted):
+                break
+            else:
+                position += 1
+        return position

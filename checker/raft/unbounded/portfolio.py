@@ -1,0 +1,146 @@
+"""The strategies of random simulation on a Raft, and their turns.
+
+Each strategy finds bugs that the others miss, so they get equal numbers of events. The conformance scenarios come
+first. They leave the others a small share, because one pass over them can outlast the search of a slow Raft.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+from random import Random
+from typing import Any, Final
+
+from checker.raft.adapter.settings import OUTSIDERS
+from checker.raft.plans.plan import Plan, conformance_plans
+from checker.raft.plans.runner import PlanRunner
+from checker.raft.plans.sampling import perturb, sample_plan
+from checker.raft.unbounded.hints import RaftHints
+from checker.raft.unbounded.plain import PlainStyle
+from checker.raft.unbounded.pursuit import Pursuits
+from checker.runs.moves import Move
+from checker.runs.run import SampledRun
+from checker.search.phases.portfolio import Recipe, RunPortfolio
+from checker.search.phases.variants import Question, Variation
+
+SCENARIOS, TERMS, PLAIN, PLANS, PURSUIT = "scenarios", "leader terms", "plain random", "sampled plans", "pursuit"
+FIRST_PASS_WEIGHT: Final = 6  # of the scenarios until each has run once; any other strategy has 1
+USUAL_EVENTS: Final = {SCENARIOS: 100, TERMS: 400, PLAIN: 400, PLANS: 150, PURSUIT: 150}
+"""A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
+USUAL_VOTERS: Final = 3  # with fewer, a majority leaves no server behind
+SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
+FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
+PERTURB_RATE: Final = 0.75  # of the scenarios after their first pass; the others only get sampled settings
+
+
+class RaftPortfolio(RunPortfolio):
+    """Gives each run to the strategy that has had the fewest events."""
+
+    guide: RaftHints
+
+    def __init__(self, question: Question, guide: RaftHints, seed: int) -> None:
+        super().__init__(question, guide, seed)
+        self._pursuits = Pursuits()
+        self._size = len(guide.reader.names) - guide.spares
+        is_fresh = question.space.start is None  # a scenario assumes a new cluster
+        self.plans = _rotated([*filter(self._can_run, conformance_plans())], seed) if is_fresh else []
+        self._plans_begun = 0
+        self._spent = {name: 0.0 for name in USUAL_EVENTS if name != SCENARIOS or self.plans}
+
+    def next(self, number: int, *, is_audited: bool) -> Recipe:
+        """Return the recipe of run *number*."""
+        ready = [name for name in self._spent if name != PURSUIT or self._pursuits]
+        strategy = min(ready, key=self._spent.__getitem__)
+        self._spent[PURSUIT] = max(self._spent[PURSUIT], self._spent[strategy])  # it saves no turns while it waits
+        recipe = Recipe(TERMS, Variation()) if is_audited else self.recipe(strategy, Random(f"{self.seed} {number}"))
+        self._charge(recipe, USUAL_EVENTS[recipe.strategy])
+        return recipe
+
+    def on_broken_rule(self, rule: str, variation: Variation, moves: Sequence[Move]) -> None:
+        """Keep *moves* for a pursuit."""
+        self._pursuits.add(rule, variation, moves)
+
+    def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
+        """Charge the strategy for its run."""
+        self._charge(recipe, max(1, events) - USUAL_EVENTS[recipe.strategy])
+        if recipe.strategy == PURSUIT and has_failed:
+            self._pursuits.on_success(recipe.subject)
+
+    def _charge(self, recipe: Recipe, events: int) -> None:
+        weight = self._pursuits.weight(recipe.subject) if recipe.strategy == PURSUIT else 1.0
+        if recipe.strategy == SCENARIOS and self._plans_begun <= len(self.plans):
+            weight = FIRST_PASS_WEIGHT
+        self._spent[recipe.strategy] += events / weight
+
+    def recipe(self, strategy: str, random: Random) -> Recipe:
+        """Return the next recipe of *strategy*."""
+        if strategy == SCENARIOS:
+            return self._next_scenario(random)
+        if strategy == PURSUIT:
+            rule, prefix = self._pursuits.next(random)
+            return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule)
+        if strategy == PLAIN:
+            return Recipe(PLAIN, self._sample_variation(random), PlainStyle)
+        if strategy == PLANS:
+            return Recipe(PLANS, self._sample_variation(random), _sampled_plan)
+        return Recipe(TERMS, self._sample_variation(random))
+
+    # Variants
+
+    def _sample_variation(self, random: Random) -> Variation:
+        variation = self.choices.draw(random)
+        if (variation.servers or self._size) < USUAL_VOTERS and random.random() >= SMALL_CLUSTER_RATE:
+            variation = self.choices.draw(random)
+        size, settings = variation.servers or self._size, dict(variation.settings)
+        if OUTSIDERS in settings and random.random() >= FEW_VOTERS_RATE:
+            settings[OUTSIDERS] = max(0, min(settings[OUTSIDERS], size - USUAL_VOTERS))
+        return self._variation(size, settings)
+
+    def _variation(self, size: int, settings: dict[str, Any]) -> Variation:
+        """Return the variation with *size* and *settings*, as far as the user has left them open."""
+        choices = self.choices.settings
+        changed = [name for name, values in choices.items() if name in settings and settings[name] in values[1:]]
+        is_resized = size != self._size and size in self.choices.sizes
+        return Variation(size if is_resized else None, tuple((name, settings[name]) for name in changed))
+
+    # Scenarios
+
+    def _size_for(self, plan: Plan) -> int:
+        return plan.size - min(plan.outsiders, self.guide.spares)
+
+    def _can_run(self, plan: Plan) -> bool:
+        size = self._size_for(plan)
+        return (size <= self._size or size in self.choices.sizes) and self.guide.meets(plan.requires)
+
+    def _next_scenario(self, random: Random) -> Recipe:
+        """Take each scenario once as the suite does, and then with sampled settings and perturbations."""
+        passes, position = divmod(self._plans_begun, len(self.plans))
+        self._plans_begun += 1
+        plan = self.plans[position]
+        settings = dict(self.choices.draw(random).settings) if passes else {}
+        settings |= {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
+        is_perturbed = passes > 0 and random.random() < PERTURB_RATE
+        style = _perturbed_plan if is_perturbed else partial(PlanRunner, is_randomized=passes > 0)
+        variation = self._variation(self._size_for(plan), settings)
+        return Recipe(SCENARIOS, variation, partial(style, plan=plan), f"portable/{plan.name}")
+
+
+def _rotated(plans: list[Plan], seed: int) -> list[Plan]:
+    """Return *plans* with their topics mixed, from a start that depends on *seed*.
+
+    Seeds 0, 1, 2, 3 start at 0, 1/2, 1/4, 3/4 of the list. So workers with consecutive seeds divide it among them,
+    and one worker with the same seed still repeats their runs.
+    """
+    Random(0).shuffle(plans)
+    start = len(plans) * int(f"{seed % 256:08b}"[::-1], 2) // 256
+    return plans[start:] + plans[:start]
+
+
+def _sampled_plan(guide: RaftHints, run: SampledRun) -> PlanRunner:
+    voters = guide.electorates(guide.view(run.states[0]))[0]
+    return _perturbed_plan(guide, run, plan=sample_plan(run.random, len(run.states), len(voters)))
+
+
+def _perturbed_plan(guide: RaftHints, run: SampledRun, *, plan: Plan) -> PlanRunner:
+    budgets = [name for name, kinds in guide.budgets.items() if run.may_spend(kinds[0].budget)]
+    return PlanRunner(guide, run, plan=perturb(plan, run.random, budgets), is_randomized=True)
