@@ -114,6 +114,8 @@ class Sampling:
     sizes, settings: the numbers of actors that the runs had, and the names of the settings that they drew.
     default_size: the number of servers that the system was given with, if runs also sample other numbers.
     never_drawn: the values of settings that no run had, as `name=value`.
+    strategies: the `runs` and `events` of each strategy, if the system has several. Only runs that ended count.
+    found_by: the strategy that found the counterexample, with the scenario or the rule that it followed.
     shortfall: why the runs are too little for a pass, or None.
     slowest: with too few runs, the code that took the most time, and its share of the time.
     no_live_nodes: why the runs saved a state at each step, which is slower. None if states are plain values anyway.
@@ -133,6 +135,8 @@ class Sampling:
     sizes: tuple[int, ...] = ()
     settings: tuple[str, ...] = ()
     never_drawn: tuple[str, ...] = ()
+    strategies: Mapping[str, Mapping[str, int]] = field(factory=dict, hash=False)
+    found_by: str | None = None
     shortfall: Shortfall | None = None
     slowest: tuple[str, float] | None = None
     lost_workers: str | None = None

@@ -117,6 +117,10 @@ def notes(report: ReportFacts) -> Iterator[str]:
             yield "this relies on an earlier run of the same code, which made the search; the properties ran again"
         elif report.steps_reused:
             yield "this relies on an earlier run of the same code, from which the results of steps were taken"
+    elif report.sampling is not None:
+        yield from _wrapped("strategies", _strategies(report.sampling))
+        if report.sampling.found_by:
+            yield f"found by: {report.sampling.found_by}"
     for run in report.violations:
         if run.sampled_size is not None:
             size = _counted(run.sampled_size, "server")
@@ -197,12 +201,21 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "application alone": _application_coverage(report),
         "searched completely": [whole],
         "only sampled": [f"{_counted(sampling.runs, 'deeper run')}{where}", *sizes, f"seed {sampling.seed}"],
+        "strategies": _strategies(sampling),
         "drawn for each run": [*[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1), *sampling.settings],
         "no live nodes": [sampling.no_live_nodes] if sampling.no_live_nodes else [],
         "recovered": recovered,
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],
     }
+
+
+def _strategies(sampling: Sampling) -> list[str]:
+    events = sum(counts["events"] for counts in sampling.strategies.values()) or 1
+    return [
+        f"{name} {_counted(counts['runs'], 'run')} ({counts['events'] / events:.0%} of events)"
+        for name, counts in sampling.strategies.items()
+    ]
 
 
 def _application_coverage(report: ReportFacts) -> list[str]:

@@ -8,8 +8,7 @@ from typing import Final, NamedTuple
 from checker.model.system import Disconnected
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import OTHER
-from checker.runs.moves import Packet
-from checker.runs.run import SampledRun
+from checker.runs.run import Packet, SampledRun
 from checker.search.phases.phase import Links
 
 MOST_DELIVERIES: Final = 40  # for each server in one step of a plan; some exchanges never end

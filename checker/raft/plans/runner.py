@@ -15,8 +15,7 @@ from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.reigns import freshness
 from checker.raft.unbounded.style import RaftStyle
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
-from checker.runs.moves import Packet
-from checker.runs.run import SampledRun
+from checker.runs.run import Packet, SampledRun
 from checker.search.phases.phase import MOST_OLD
 
 MOST_CAMPAIGNS: Final = 4  # of one candidate; it may lose the first ones because its term is old

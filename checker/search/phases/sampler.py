@@ -15,29 +15,29 @@ from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
 from checker.model.lanes import Lanes
 from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
-from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
+from checker.model.system import Event, State, Step
 from checker.runs.checks import Sightings
-from checker.runs.moves import DELIVER, Move
+from checker.runs.moves import DELIVER
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
 from checker.search.evidence import FAULT_EVENTS
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Guide, Inconclusive
-from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect, check_rules
-from checker.search.phases.variants import Mode, Question, Variant, Variants, Variation
+from checker.search.phases.phase import Style
+from checker.search.phases.portfolio import portfolio_of
+from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect
+from checker.search.phases.variants import Mode, Question, Variant, Variants
 
 MINIMISING_S: Final = 20.0  # for systems whose steps are slow
 LEAST_MINIMISING_S: Final = 2.0  # also when the time is up: a run of 500 events explains nothing
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
-WARNINGS_EVERY: Final = 8  # runs; their rules read every message, which would halve the speed
+FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
+LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
 FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
 It is slow and keeps its states, so it gets ever rarer. Its cost can grow with the square of the moves, so the early
 ones are short."""
-FIRST_RUNS, FIRST_BLOCK = 64, 4
-"""Runs that go on together share a variant, and so the lines of its pipe. The first runs do so in small blocks, or a
-short search would draw only once or twice."""
 MOST_KEPT_MOVES: Final = 20_000  # without live nodes; a system that keeps every state then forgets them
 MOST_FALSE_ALARMS: Final = 3  # of the fast twins of properties; each costs a run, so they are then left out
 
@@ -74,6 +74,8 @@ class Tally:
     matches: Counter[str] = Factory(Counter)
     sizes: Counter[int] = Factory(Counter)
     values: Counter[tuple[str, int]] = Factory(Counter)  # of settings, each by its place among those to draw from
+    strategy_runs: Counter[str] = Factory(Counter)
+    strategy_moves: Counter[str] = Factory(Counter)
     findings: list[Finding] = Factory(list)
 
     def __add__(self, other: Tally) -> Tally:
@@ -91,16 +93,16 @@ class Sampler:
         self._task, self._seed = task, seed
         self._variants = Variants(task.question, may_be_live=not task.is_stepped)
         self._tests_recovery = task.checks_recovery and self.guide.can_recover_in(task.question.space)
-        self.choices = task.question.choices()
+        self._portfolio = portfolio_of(task.question, self.guide, seed)
+        self.choices = self._portfolio.choices
         self._own, self._counts, self._sightings = Tally(), MoveCounts(clock), Sightings()
         self._muted: set[str] = set()
         self._muted_at_other_sizes: set[str] = set()
         self._warned: set[str] = set()
         self._suspects: list[Suspect] = []
-        self._audits: list[tuple[Variant, tuple[Move, ...]]] = []
+        self._audits: list[Suspect] = []
         self._lanes: Lanes | None = None
-        self._block = -1, Variation()  # the first of the runs that share a variant
-        self._begun = self._kept_moves = self._recovery_moves = self._false_alarms = 0
+        self._begun = self._kept_moves = self._recovery_moves = self._brief_moves = self._false_alarms = 0
         self._has_ended = False
         self.why_not_live: str | None = None
         if not self._variants.given.is_live and isinstance(task.question.space.system, SupportsLiveNodes):
@@ -181,6 +183,7 @@ class Sampler:
             self.why_not_live = str(stale)
             self.close()
             self._variants = Variants(self._task.question, may_be_live=False)
+            self._portfolio = portfolio_of(self._task.question, self.guide, self._seed)
             self._begun, self._suspects, self._audits = self._own.runs, [], []
 
     def _advance(self) -> None:
@@ -190,7 +193,7 @@ class Sampler:
             self._lanes = self._lanes or Lanes(self._take_run, self._variants.given.width)
             self._lanes.advance()
         while self._audits:
-            self._audit(*self._audits.pop())
+            self._audit(self._audits.pop())
 
     # Runs
 
@@ -200,30 +203,28 @@ class Sampler:
             return False
         number, own = self._begun, self._own
         self._begun += 1
-        variant = self._variant_of(number)
+        recipe = self._portfolio.next(number, is_audited=_is_audited(number))
+        variant, has_failed = self._variants[recipe.variation], False
         mode = Mode.FAST if self._false_alarms < MOST_FALSE_ALARMS else Mode.LIVE
         random = Random(self._seed << 40 | number)
         run = variant.new_run(mode, slot, random, self._muted_in(variant), self._counts, self._sightings)
-        if number % WARNINGS_EVERY == 0:
-            self._watch_warnings(variant, run, mode)
+        blank = Suspect(variant=variant, name="", reason="", moves=(), mode=mode, strategy=recipe.label)
         variant.users += 1
         try:
             run.begin()
-            style = variant.guide.style(run)
-            storms = style.draw_storms() if self._tests_recovery else [sum(style.draw_storms())]
-            for left, phases in zip(reversed(range(len(storms))), storms, strict=True):
-                style.take_phases(phases)
-                self._test_recovery(variant, run, mode, is_last=not left)
+            self._watch_warnings(blank, run, may_look_ahead=number % LOOK_AHEAD_EVERY == 0)
+            self._follow(blank, recipe.style(variant.guide, run))
         except Found as found:
-            moves = tuple(found.run.moves)
-            self._suspects.append(
-                Suspect(variant=variant, name=found.name, reason=found.reason, moves=moves, mode=mode)
-            )
+            has_failed = True
+            self._suspects.append(evolve(blank, name=found.name, reason=found.reason, moves=tuple(found.run.moves)))
         except RunEnds:
             pass
         finally:
             variant.users -= 1
         own.runs, own.longest = own.runs + 1, max(own.longest, len(run.moves))
+        self._portfolio.on_end(recipe, len(run.moves), has_failed=has_failed)
+        own.strategy_runs[recipe.strategy] += 1
+        own.strategy_moves[recipe.strategy] += sum([move.is_step for move in run.moves])
         own.progressed += variant.guide.has_progress(run)
         own.sizes[len(run.states)] += 1
         own.values.update(self.choices.places(variant.variation))
@@ -233,20 +234,32 @@ class Sampler:
             self._kept_moves = 0
             self._variants.forget_states()
         if variant.is_live and _is_audited(number):
-            self._audits.append((variant, tuple(run.moves[: min(MOST_AUDITED, FIRST_AUDITED + number)])))
+            audited = tuple(run.moves[: min(MOST_AUDITED, FIRST_AUDITED + number)])
+            self._audits.append(evolve(blank, moves=audited, mode=Mode.STEPPED))
         return True
 
     def _muted_in(self, variant: Variant) -> set[str]:
         """Return the properties that have a finding already. A warning at another size mutes none at the default."""
         return self._muted if variant.variation.servers is None else self._muted_at_other_sizes
 
-    def _variant_of(self, number: int) -> Variant:
-        """The first runs and the audited ones have the system as it was given."""
-        width = self._variants.given.width
-        block = number - number % (min(width, FIRST_BLOCK) if number < FIRST_RUNS else width)
-        if block != self._block[0]:
-            self._block = block, self.choices.draw(Random(f"{self._seed} {block}"))
-        return self._variants[self._block[1] if block and not _is_audited(number) else Variation()]
+    def _follow(self, blank: Suspect, style: Style) -> None:
+        """Let *style* choose the moves of its run, with recovery checks. *blank* is the template of its suspects."""
+        storms = style.draw_storms()
+        if not self._tests_recovery or RECOVERS in self._muted:
+            style.take_phases(sum(storms))
+            style.finish()
+            return
+        for number, phases in enumerate(storms, 1):
+            style.take_phases(phases)
+            if style.is_brief:
+                self._test_recovery(blank, style.run, is_last=style.chance(FULL_RECOVERY_RATE))
+            elif self._recovery_moves <= RECOVERY_SHARE * (self._counts.moves - self._brief_moves):
+                before = len(style.run.moves)
+                try:
+                    self._test_recovery(blank, style.run, is_last=number == len(storms))
+                finally:
+                    self._recovery_moves += len(style.run.moves) - before
+        self._brief_moves += len(style.run.moves) if style.is_brief else 0
 
     def _note_network(self, run: SampledRun, *, has_types: bool) -> None:
         events = self._own.events
@@ -260,56 +273,60 @@ class Sampler:
             elif move.verb == DELIVER:
                 self._own.delivered[run.rules.label(move)] += 1
 
-    def _watch_warnings(self, variant: Variant, run: SampledRun, mode: Mode) -> None:
-        guide, given = variant.guide, {rule.name for rule in variant.question.properties.step_rules}
-        left_out = {*given, *self._warned, *(() if run.can_fork else guide.looking_ahead)}
+    def _watch_warnings(self, blank: Suspect, run: SampledRun, *, may_look_ahead: bool) -> None:
+        """Check the guide's rules after each step of *run*, each until the run has broken it."""
+        variant, at_risk = blank.variant, blank.variant.guide.warnings_at_risk
+        given = {rule.name for rule in variant.question.properties.step_rules}
+        rules = {rule.name: rule for rule in variant.guide.warnings if rule.name not in given}
+        looking_ahead = variant.guide.looking_ahead if may_look_ahead and run.can_fork else ()
 
-        def on_broken(rule: StepRule, reason: str) -> None:
-            if rule.name not in self._warned:
-                self._warned.add(rule.name)
-                moves = tuple(run.moves)
-                self._suspects.append(
-                    Suspect(variant=variant, name=rule.name, reason=reason, moves=moves, rule=rule, mode=mode)
-                )
+        def on_step(actor: int, before: State, event: Event, step: Step) -> None:
+            names = at_risk(before, event, step)
+            for name in (*names, *looking_ahead) if looking_ahead else names:
+                if name in rules and (reason := rules[name].check(run.rules.actors[actor], before, event, step)):
+                    moves = tuple(run.moves)
+                    self._on_warning(evolve(blank, name=name, reason=str(reason), moves=moves, rule=rules.pop(name)))
 
-        if rules := [rule for rule in guide.warnings if rule.name not in left_out]:
-            check_rules(run, rules, on_broken)
+        run.on_step = on_step if rules else None
 
-    def _test_recovery(self, variant: Variant, run: SampledRun, mode: Mode, *, is_last: bool) -> None:
+    def _on_warning(self, suspect: Suspect) -> None:
+        self._portfolio.on_broken_rule(suspect.name, suspect.variant.variation, suspect.moves)
+        if suspect.name not in self._warned:
+            self._warned.add(suspect.name)
+            self._suspects.append(suspect)
+
+    def _test_recovery(self, blank: Suspect, run: SampledRun, *, is_last: bool) -> None:
         """End the faults for a while, or for good. Raise RunEnds if the run should not go on after that."""
-        is_due = self._recovery_moves <= RECOVERY_SHARE * self._counts.moves
-        if not self._tests_recovery or RECOVERS in self._muted or not is_due or run.checks.is_pruned:
+        if run.checks.is_pruned:
             return
+        variant = blank.variant
         moves, ending = tuple(run.moves), variant.guide.draw_ending(run.random, is_last=is_last)
         try:
             stuck = variant.guide.recovery_problem(run, ending)
         except Inconclusive:
             self._own.inconclusive += 1
             raise RunEnds from None
-        finally:
-            self._recovery_moves += len(run.moves) - len(moves)
         if stuck is None:
             self._own.recoveries += 1
         elif not stuck.is_excused or stuck.demand not in self._warned:
             self._warned |= {stuck.demand} if stuck.is_excused else set()
-            suspect = Suspect(variant=variant, name=RECOVERS, reason=stuck.reason, moves=moves, mode=mode)
+            suspect = evolve(blank, name=RECOVERS, reason=stuck.reason, moves=moves)
             self._suspects.append(evolve(suspect, ending=ending, stuck=stuck))
         if stuck is not None or run.checks.has_given_up:
             raise RunEnds
 
-    def _audit(self, variant: Variant, moves: tuple[Move, ...]) -> None:
+    def _audit(self, audited: Suspect) -> None:
         counts = MoveCounts(self._counts.clock)
         counts.end_s = self._counts.end_s
-        run = variant.new_run(Mode.STEPPED, SLOT, Random(0), self._muted, counts, self._sightings)
-        self._watch_warnings(variant, run, Mode.STEPPED)
+        run = audited.variant.new_run(Mode.STEPPED, SLOT, Random(0), self._muted, counts, self._sightings)
+        self._watch_warnings(audited, run, may_look_ahead=True)
         try:
             with suppress(RunEnds):
                 run.begin()
-                for move in moves:
+                for move in audited.moves:
                     run.apply(move)
         except Found as found:
-            suspect = Suspect(variant=variant, name=found.name, reason=found.reason, moves=tuple(run.moves))
-            self._suspects.append(evolve(suspect, mode=Mode.STEPPED))
+            self._suspects.append(evolve(audited, name=found.name, reason=found.reason, moves=tuple(run.moves)))
 
     # Findings
 
@@ -336,8 +353,9 @@ class Sampler:
             real = [one for one in shrinkers if not one.is_false_alarm()]
             self._false_alarms += len(shrinkers) - len(real)
             if real and not self.is_done:
-                finding = next((one for one in real if len(real) > 1 and one.repeats()), real[0]).finding()
-                self._own.findings.append(evolve(finding, seed=self._seed))
+                shrinker = next((one for one in real if len(real) > 1 and one.repeats()), real[0])
+                finding = shrinker.finding()
+                self._own.findings.append(evolve(finding, seed=self._seed, strategy=shrinker.suspect.strategy))
                 self._muted |= set() if finding.is_warning else {name}
                 self._muted_at_other_sizes |= set() if is_warning else {name}
 

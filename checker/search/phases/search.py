@@ -341,6 +341,12 @@ class _UnboundedSearch:
             default_size=next(iter(self._sampler.choices.sizes), None),
             settings=tuple(name for name, values in self._sampler.choices.settings.items() if len(values) > 1),
             never_drawn=self._sampler.choices.never_drawn(tally.values),
+            strategies={
+                name: {"runs": runs, "events": tally.strategy_moves[name]}
+                for name, runs in tally.strategy_runs.most_common()
+                if name
+            },
+            found_by=first.strategy or None if first else None,
             shortfall=shortfall,
             slowest=self._alarm.slowest() if shortfall is Shortfall.FEW_RUNS else None,
             no_live_nodes=self._sampler.why_not_live,

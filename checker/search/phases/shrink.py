@@ -46,6 +46,7 @@ class Suspect:
     stuck: Stuck | None = None
     rule: StepRule | None = None
     mode: Mode = Mode.FAST  # in which it was found
+    strategy: str = ""  # that chose the moves
 
     @property
     def is_warning(self) -> bool:
@@ -68,6 +69,7 @@ class Finding:
     is_warning: bool = False
     stuck: Stuck | None = None
     calm_from: int = 0
+    strategy: str = ""
 
 
 class _Failure(NamedTuple):
