@@ -95,7 +95,9 @@ class AdaptedRaft(RaftDialect):
     def __init__(self, system: System, header: Header, needs: Collection[str] = ()) -> None:
         """Choose the settings that meet *needs*, unless the header has chosen others."""
         assert isinstance(system, RaftAdapter)
-        wanted = required_settings(system, needs, len(system.actors))
+        wanted = required_settings(
+            system.settings, system.habits, needs, len(system.actors), fails_calls=system.stepper.fails_calls
+        )
         for name, value in wanted.items():
             if name not in system.chosen_settings and repr(value) in map(repr, system.settings.get(name, ())):
                 system = system.with_settings({name: value})

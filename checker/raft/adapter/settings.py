@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from checker.errors import did_you_mean
 from checker.model.description import show
 from checker.raft.adapter.views import AdapterError
-
-if TYPE_CHECKING:
-    from checker.raft.adapter.system import RaftAdapter
 
 OUTSIDERS: Final = "outsiders"  # the setting that says how many of the last servers begin outside the cluster
 SLOW_DISK: Final = "slow_disk"  # with True, the servers write in the background
@@ -53,16 +50,23 @@ def chosen_values(known: Mapping[str, Sequence[Any]], values: Mapping[str, Any])
     return dict(values)
 
 
-def required_settings(raft: RaftAdapter, needs: Collection[str], servers: int) -> dict[str, int]:
+def required_settings(
+    known: Mapping[str, Sequence[Any]],
+    habits: Collection[str],
+    needs: Collection[str],
+    servers: int,
+    *,
+    fails_calls: bool,
+) -> dict[str, int]:
     """Return the settings that meet the `requires:` header *needs* of a scenario. A Raft may lack some of them."""
     wanted: dict[str, int] = {SLOW_DISK: True} if "slow_disks" in needs else {}
     if "check_quorum" in needs or "forgetting" in needs:
         wanted["check_quorum"] = True
     if "forwarding" in needs:
         wanted["forwarding"] = True
-    if "late_responses" in needs and CALL_PATIENCE in raft.settings and raft.stepper.fails_calls:
-        counts = (value for value in raft.settings[CALL_PATIENCE] if isinstance(value, int))
+    if "late_responses" in needs and CALL_PATIENCE in known and fails_calls:
+        counts = (value for value in known[CALL_PATIENCE] if isinstance(value, int))
         wanted[CALL_PATIENCE] = max(counts, default=0)
-    if "newcomers" in needs and "no_return" in raft.habits:
+    if "newcomers" in needs and "no_return" in habits:
         wanted[OUTSIDERS] = max(1, servers - 3)
     return wanted

@@ -87,7 +87,8 @@ class AdapterGuide(RaftGuide):
 
     def settings_for(self, requires: Collection[str], servers: int) -> dict[str, int]:
         """Return the settings that the conformance suite would choose."""
-        return required_settings(self._raft, requires, servers)
+        raft = self._raft
+        return required_settings(raft.settings, raft.habits, requires, servers, fails_calls=raft.stepper.fails_calls)
 
     def end_lease(self, run: SampledRun, follower: int) -> None:
         """Let *follower* campaign, if only that makes it forget its leader."""
