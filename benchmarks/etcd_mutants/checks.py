@@ -22,7 +22,7 @@ from typing import Final
 from attrs import asdict, frozen
 
 from checker import Unbounded, UsageError, check
-from checker.search.phases import sampler
+from checker.search.phases import shrink
 from scenarios.adapted.portable import FOLDER
 from scenarios.runner.files import run_file
 from scenarios.runner.importing import importing_from
@@ -76,7 +76,7 @@ def search_checks(system: str, runs: int) -> list[KillCheck]:
     """Return the search without bounds. It takes a number of *runs*, so its result depends on no clock."""
 
     def run() -> str:
-        vars(sampler).update(MINIMISING_S=0, LEAST_MINIMISING_S=0)  # that would take longer than the search
+        vars(shrink).update(MOST_MOVES=0)  # that would take longer than the search
         with importing_from(folders_of_files([system])):
             raft = load_name(system, "a RaftAdapter")
         report = check(raft, properties=raft.properties, network=raft.network, strategy=Unbounded(runs=runs))

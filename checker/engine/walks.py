@@ -184,7 +184,7 @@ class RandomWalkSearch(FullSearch):
     """
 
     walks: RandomWalks = field(factory=RandomWalks, kw_only=True)
-    _paths: dict[str, list[int]] = Factory(dict)
+    _paths: dict[Discovery, list[int]] = Factory(dict)
 
     @property
     def shortest(self) -> bool:
@@ -217,9 +217,9 @@ class RandomWalkSearch(FullSearch):
 
     def _save_paths(self) -> None:
         """Save the paths to what was found, because the next batch overwrites the links."""
-        for name, discovery in self.discoveries.by_name.items():
-            if name not in self._paths:
-                self._paths[name] = super()._path(discovery)
+        for discovery in self.discoveries.by_name.values():
+            if discovery not in self._paths:
+                self._paths[discovery] = super()._path(discovery)
 
     def _path(self, discovery: Discovery) -> list[int]:
-        return self._paths[discovery.name]
+        return self._paths[discovery]

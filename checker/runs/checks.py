@@ -13,6 +13,7 @@ from checker.model.live import STALE, StaleState
 from checker.model.properties import Invariant, Monitor, MonitorMove, Predicate, StepRule, as_reason, failed_assertion
 from checker.model.step_runner import StepViolation, advance_monitor, describe_error
 from checker.model.system import ActorId, Event, State, Step
+from checker.model.tracebacks import exception_of
 from checker.runs.prefix import Prefix
 from checker.search.problem import Predicates
 from checker.traces.replay import Properties
@@ -84,6 +85,7 @@ class Checks:
 
     is_pruned: a `prune` predicate holds.
     is_patient: calls may pile up, and a monitor then gives up. Otherwise `see` refuses one call too many.
+    tolerated: the properties whose violation does not raise. `violations` keeps the first, or one for each exception.
     """
 
     def __init__(
@@ -105,6 +107,8 @@ class Checks:
                 self._watch.see(*reaction)
         self._is_idle = not (self._rules or self._monitors or conditions)
         self.is_pruned = self.is_patient = False
+        self.tolerated: Collection[str] = ()
+        self.violations: dict[tuple[str, str], StepViolation] = {}
 
     @property
     def histories(self) -> Sequence[Hashable]:
@@ -115,6 +119,17 @@ class Checks:
     def has_given_up(self) -> bool:
         """True if a monitor has had too many open calls, and sees no further step."""
         return any(history is _CROWDED for history in self._histories)
+
+    def tolerate(self, violation: StepViolation) -> bool:
+        """Record *violation* and return True, if the run may go on after it."""
+        if violation.property not in self.tolerated:
+            return False
+        self.violations.setdefault((violation.property, exception_of(violation.reason)), violation)
+        return True
+
+    def _fail(self, name: str, reason: str) -> None:
+        if not self.tolerate(violation := StepViolation(name, reason)):
+            raise Violated(violation)
 
     def begin(self) -> None:
         """Check the first state."""
@@ -141,7 +156,7 @@ class Checks:
             except (Exception, SystemExit) as error:
                 said = _raised(error)
             if said is not None:
-                raise Violated(StepViolation(rule.name, str(as_reason(said))))
+                self._fail(rule.name, str(as_reason(said)))
         if broken is not None:
             raise Violated(broken)
         if step.state is not before or earlier is not self._histories or not self._plan.compares_views:
@@ -164,7 +179,8 @@ class Checks:
                 histories = [*histories[:at], move.state, *histories[at + 1 :]]
             name = monitor.name
             if move.broken is not None and name not in self._plan.muted and name not in self._plan.properties.silent:
-                broken = broken or StepViolation(name, move.broken)
+                violation = StepViolation(name, move.broken)
+                broken = broken or (None if self.tolerate(violation) else violation)
         self._histories = histories
         return broken
 
@@ -203,11 +219,12 @@ class Checks:
         try:
             return condition.view(actor, state)
         except (Exception, SystemExit) as error:
-            raise Violated(StepViolation(condition.name, _raised(error))) from None
+            self._fail(condition.name, _raised(error))
+            return None
 
     def _judge(self, condition: Invariant | Predicate, views: dict[ActorId, Any], read: int) -> None:
         history = None if read < 0 else self._histories[read]
-        if history is _CROWDED:
+        if history is _CROWDED or (self.violations and (condition.name, "") in self.violations):
             return
         try:
             if isinstance(condition, Invariant):
@@ -217,7 +234,7 @@ class Checks:
         except (Exception, SystemExit) as error:
             reason = _raised(error)
         if reason is not None:
-            raise Violated(StepViolation(condition.name, reason))
+            self._fail(condition.name, reason)
 
     def _on_match(self, predicate: Predicate) -> str | None:
         """Count *predicate*, which holds. Return a reason if it is the goal."""

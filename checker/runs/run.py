@@ -440,7 +440,7 @@ class SampledRun:
         self.outputs += step.outputs
 
     def _report(self, violation: StepViolation) -> None:
-        if violation.property not in self._muted:
+        if violation.property not in self._muted and not self.checks.tolerate(violation):
             raise Found(self, violation)
         if not self.can_fork:
             raise RunEnds

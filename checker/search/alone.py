@@ -13,6 +13,7 @@ from attrs import evolve
 
 from checker.model.abilities import Ability
 from checker.model.state_space import LocalEvent
+from checker.search.counterexample import distinct
 from checker.search.facts import ApplicationCoverage
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.search import DEFAULT_TIME_S
@@ -55,9 +56,7 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
     else:
         report = search()
     if violations:
-        names = {one.property for one in violations}
-        others = (one for one in report.violations if one.property not in names)
-        report = evolve(report, verdict="fail", violations=(*violations, *others), shortest=False)
+        report = evolve(report, verdict="fail", violations=distinct((*violations, *report.violations)), shortest=False)
     return evolve(report, application=coverage)
 
 

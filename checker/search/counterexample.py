@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 from pathlib import Path
 
@@ -37,6 +37,10 @@ class Counterexample:
     fairness: Mapping[str, Strength] = field(factory=dict, repr=False, eq=False)  # that the search was given
     original: System | None = field(default=None, repr=False, eq=False)  # of the search, if the run has a variant
     sampled_size: int | None = None  # the number of servers, if random simulation chose another one than the default
+    count: int = 1  # of the runs of a random simulation that failed with this signature
+    seed: int | None = None  # of the worker of a random simulation that found this run
+    found_by: str = ""  # the strategy that chose its moves, if the system has several
+    is_cut_short: bool = False  # the time limit or an interrupt ended the shrinking
 
     def signature(self) -> Signature:
         """Return the signature, which other runs to the same bug share."""
@@ -90,6 +94,17 @@ class Counterexample:
         run = EndlessRun.replay(violated, schedule, network=network, bounds=bounds, fairness=self.fairness)
         if run is None or not run.is_violation():
             raise UsageError(f"no test can show that {self.property} is violated: search without blocked= and allow=")
+
+
+def distinct(counterexamples: Iterable[Counterexample]) -> tuple[Counterexample, ...]:
+    """Return the shortest of *counterexamples* for each signature, with the sum of their counts."""
+    groups: dict[Signature, list[Counterexample]] = {}
+    for found in counterexamples:
+        groups.setdefault(found.signature(), []).append(found)
+    return tuple(
+        evolve(min(group, key=lambda found: len(found.schedule)), count=sum(found.count for found in group))
+        for group in groups.values()
+    )
 
 
 @frozen

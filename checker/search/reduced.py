@@ -97,8 +97,8 @@ def _without_immediate_events(chosen: ReductionChoice, network: str) -> Reductio
 
 
 def _names(report: Report) -> set[str]:
-    """Return the names of the violations and of the goal that were found."""
-    found = {failure.property for failure in report.violations}
+    """Return the names of the violations, with their exceptions, and of the goal that were found."""
+    found = {f"{failure.property} {failure.signature().exception}" for failure in report.violations}
     return found if report.reached is None else {*found, report.reached.name}
 
 

@@ -5,7 +5,7 @@ Each class holds the settings of one kind of search, so settings that exclude ea
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from attrs import Attribute, field, frozen
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from checker.engine.store.checkpoints import Checkpoint
     from checker.engine.walks import RandomWalks
     from checker.spilling import Spill
+    from checker.traces.signature import Signature
 
 
 def _is_positive(_strategy: object, _field: Attribute[int], workers: int) -> None:
@@ -90,6 +91,11 @@ def _is_count(_strategy: object, _field: Attribute[int | None], runs: int | None
         raise UsageError(f"runs is {runs!r}; write a number above 0, or None to sample until the time is up")
 
 
+def _is_callback(_strategy: object, _field: Attribute[Any], callback: object) -> None:
+    if callback is not None and not callable(callback):
+        raise UsageError(f"on_finding is {callback!r}; write a function of a signature and a reason, such as print")
+
+
 @frozen(kw_only=True)
 class Unbounded:
     """Run a random simulation until `Limits.time_s`, by default for 30 s.
@@ -103,6 +109,8 @@ class Unbounded:
     recovery: whether to demand that the system recovers when the faults end, if its guide knows how to tell.
     workers: processes. None takes one for each core, or only this one if the system cannot be sent to others.
     ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
+    on_finding: is called with the signature and the reason of each new violation, before it is shrunk. Shrinking may
+        still change the `rule` of the signature.
     """
 
     seed: int = field(default=0, validator=_is_seed)
@@ -110,6 +118,7 @@ class Unbounded:
     recovery: bool = True
     workers: int | None = field(default=1, validator=_is_positive_or_none)
     ray: bool | str = False
+    on_finding: Callable[[Signature, str], object] | None = field(default=None, validator=_is_callback, repr=False)
 
 
 Strategy: TypeAlias = "Reduced | Full | RandomWalks | Distributed | Unbounded"

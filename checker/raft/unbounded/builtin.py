@@ -10,7 +10,7 @@ from checker.model.system import EventKind, State
 from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
 from checker.raft.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSystem
-from checker.raft.unbounded.cluster import ResizableCluster
+from checker.raft.unbounded.cluster import ResizableCluster, promised_properties
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.marks import OPTIONS_OF_MARKS
 from checker.raft.view import LEADER, ServerView, has_majority
@@ -42,6 +42,10 @@ class BuiltinGuide(RaftGuide):
     def own_properties(self) -> Sequence[Property]:
         """Return the promised properties, if the cluster has other sizes."""
         return self._system.promised if isinstance(self._system, ResizableCluster) else ()
+
+    def fatal_properties(self) -> Collection[str]:
+        """Return the promised properties, also for a cluster of a fixed size."""
+        return {promised.name for promised in promised_properties(self._system)}
 
     def is_serving(self, server: int, view: ServerView) -> bool:
         """A removed leader must step down, unless the option lets it stay."""

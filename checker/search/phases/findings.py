@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Sequence
 
 from attrs import evolve
 
@@ -23,7 +23,7 @@ from checker.model.system import Bounds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import guide_of
-from checker.search.phases.shrink import Finding
+from checker.search.phases.shrink import Finding, Symptom
 from checker.search.phases.variants import Question
 from checker.search.report import Counterexample, Witness
 from checker.traces.replay import Properties, replay_in_space
@@ -31,6 +31,26 @@ from checker.traces.trace import Violation
 
 FAULTS_END = "faults end after step"
 """The key in `Trace.about` of a run after which a system does not recover."""
+
+
+class Confirmations:
+    """The counterexamples of findings. Each is made once, since that replays its run."""
+
+    def __init__(self, question: Question) -> None:
+        self._question = question
+        self._known: dict[Symptom | None, dict[tuple[int, int], Counterexample]] = {}
+
+    def of(self, findings: Sequence[Finding], *, is_late: bool) -> Iterator[Counterexample]:
+        """Yield a counterexample for each of *findings*.
+
+        If it *is_late*, a barely shrunk run is only counted, provided that another one has its symptom.
+        """
+        for finding in sorted(findings, key=lambda finding: len(finding.actions)):
+            known, key = self._known.setdefault(finding.symptom, {}), (finding.seed, finding.number)
+            if key not in known:
+                is_needless = known and is_late and finding.is_cut_short
+                known[key] = next(iter(known.values())) if is_needless else counterexample_of(self._question, finding)
+            yield evolve(known[key], count=finding.count)
 
 
 def counterexample_of(question: Question, finding: Finding) -> Counterexample:
@@ -45,7 +65,8 @@ def counterexample_of(question: Question, finding: Finding) -> Counterexample:
             space, properties = evolve(space, monitors=(), step_rules=rules), Properties(step_rules=rules)
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
         found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
-    found = evolve(found, sampled_size=finding.variation.servers)
+    found = evolve(found, sampled_size=finding.variation.servers, seed=finding.seed)
+    found = evolve(found, found_by=finding.strategy, is_cut_short=finding.is_cut_short)
     if settings := " ".join(f"{name}={value}" for name, value in finding.variation.settings):
         return evolve(found, trace=evolve(found.trace, about={**found.trace.about, "settings": settings}))
     return found

@@ -63,6 +63,10 @@ class Guide(Hints):
         """Return the properties that belong to this size and these settings of the system. Other ones have theirs."""
         return ()
 
+    def fatal_properties(self) -> Collection[str]:
+        """Return the names of the properties whose violation ends a run, since later failures would follow from it."""
+        return {own.name for own in self.own_properties()}
+
     def fast_twin(self, given: Sequence[Property]) -> tuple[Collection[str], Callable[[Sequence[State]], Watch]] | None:
         """Return the names of those of *given* that have a fast twin, and the maker of the twin for one run."""
         return None

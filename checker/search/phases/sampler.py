@@ -1,4 +1,4 @@
-"""One worker of the search without bounds: it takes sampled runs, tests recovery after them, and minimises findings."""
+"""One worker of a random simulation: it takes runs, tests recovery after them, and hands failures to its triage."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
 from checker.model.lanes import Lanes
 from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
+from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
-from checker.model.system import Event, State, Step
+from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
 from checker.runs.checks import Sightings
 from checker.runs.moves import DELIVER
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
@@ -25,11 +26,11 @@ from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Guide, Inconclusive
 from checker.search.phases.phase import Style
 from checker.search.phases.portfolio import portfolio_of
-from checker.search.phases.shrink import SLOT, Finding, Shrinker, Suspect
-from checker.search.phases.variants import Mode, Question, Variant, Variants
+from checker.search.phases.shrink import SLOT, Finding, Suspect, watch_rules
+from checker.search.phases.triage import TimeBudget, Triage
+from checker.search.phases.variants import Mode, Question, Variants, every_property
+from checker.traces.signature import Signature
 
-MINIMISING_S: Final = 20.0  # for systems whose steps are slow
-LEAST_MINIMISING_S: Final = 2.0  # also when the time is up: a run of 500 events explains nothing
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
 FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
@@ -58,7 +59,7 @@ class Task:
 class Tally:
     """The counts and the findings of workers.
 
-    `progressed` counts the runs in which a request has succeeded, and `suspects` those that are not examined yet.
+    `progressed` counts the runs in which a request has succeeded, and `suspects` the failures that wait to be shrunk.
     """
 
     runs: int = 0
@@ -77,6 +78,7 @@ class Tally:
     strategy_runs: Counter[str] = Factory(Counter)
     strategy_moves: Counter[str] = Factory(Counter)
     findings: list[Finding] = Factory(list)
+    notices: list[tuple[Signature, str]] = Factory(list)
 
     def __add__(self, other: Tally) -> Tally:
         sums = {name: getattr(self, name) + getattr(other, name) for name in self.__match_args__}
@@ -86,7 +88,7 @@ class Tally:
 class Sampler:
     """A worker of *task*. Its runs depend on its *seed*, and not on any clock. Close it after use.
 
-    on_suspect: is called before a run is minimised.
+    budget: its time limit. The caller sets the end.
     """
 
     def __init__(self, task: Task, seed: int, clock: SearchClock = REAL_CLOCK) -> None:
@@ -96,18 +98,24 @@ class Sampler:
         self._portfolio = portfolio_of(task.question, self.guide, seed)
         self.choices = self._portfolio.choices
         self._own, self._counts, self._sightings = Tally(), MoveCounts(clock), Sightings()
-        self._muted: set[str] = set()
-        self._muted_at_other_sizes: set[str] = set()
-        self._warned: set[str] = set()
+        self.budget = TimeBudget(clock.wall, task.time_s)
+        self._triage = Triage(self._variants, self.budget, stop_at_first=task.stop_at_first)
+        self._tolerated = set() if task.stop_at_first else self._harmless_properties()
         self._suspects: list[Suspect] = []
         self._audits: list[Suspect] = []
         self._lanes: Lanes | None = None
-        self._begun = self._kept_moves = self._recovery_moves = self._brief_moves = self._false_alarms = 0
+        self._begun = self._kept_moves = self._recovery_moves = self._brief_moves = 0
         self._has_ended = False
         self.why_not_live: str | None = None
         if not self._variants.given.is_live and isinstance(task.question.space.system, SupportsLiveNodes):
             self.why_not_live = task.question.why_not_live() or "this system runs only from saved states"
-        self.on_suspect: Callable[[], None] = lambda: None
+
+    def _harmless_properties(self) -> set[str]:
+        """Return the properties after whose violation a run goes on, so that a shallow bug hides no deeper one."""
+        names = {checked.name for checked in every_property(self._task.question.properties)}
+        if not self.guide.tests_recovery:  # else the step that is left out would look like a second bug
+            names |= {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
+        return names.difference(self.guide.fatal_properties())
 
     @property
     def guide(self) -> Guide:
@@ -117,8 +125,7 @@ class Sampler:
     @property
     def is_done(self) -> bool:
         """True if a finding has ended the search."""
-        goal, found = self._task.question.predicates.goal, [one for one in self.findings if not one.is_warning]
-        return any(self._task.stop_at_first or (goal and one.name == goal.name) for one in found)
+        return self._triage.is_done
 
     @property
     def is_spent(self) -> bool:
@@ -132,8 +139,8 @@ class Sampler:
 
     @property
     def findings(self) -> list[Finding]:
-        """The violations and the warnings so far, one for each name, and the run to the goal."""
-        return self._own.findings
+        """The violations and the warnings so far, and the run to the goal."""
+        return [evolve(finding, seed=self._seed) for finding in self._triage.findings()]
 
     def observations(self, monitor: str) -> list[Hashable]:
         """Return the first distinct observations of *monitor*."""
@@ -147,7 +154,8 @@ class Sampler:
         """Return what was done so far."""
         counts = self._counts
         own = Tally(moves=counts.moves, marks=counts.marks, events=counts.events, matches=self._sightings.matches)
-        return self._own + evolve(own, suspects=len(self._suspects))
+        own.findings, own.notices = self.findings, list(self._triage.notices.items())
+        return self._own + evolve(own, suspects=self._triage.waiting)
 
     def close(self) -> None:
         """End all runs, and their live nodes."""
@@ -156,23 +164,36 @@ class Sampler:
         self._lanes = None
         self._variants.close()
 
-    def work(
-        self, is_over: Callable[[], bool], stops_minimising: Callable[[], bool] = never_stop, end_s: float = math.inf
-    ) -> None:
-        """Take runs until *is_over*, and minimise what they find."""
-        while not self.is_done and not self.is_spent and not is_over():
-            self.sample(is_over, end_s)
-            self.examine(stops_minimising)
-
-    def sample(self, is_over: Callable[[], bool], end_s: float = math.inf) -> None:
-        """Take runs until *is_over*, or until one is a suspect. At the time *end_s*, the worker ends for good."""
-        self._counts.end_s = end_s
+    def sample(self, is_over: Callable[[], bool]) -> None:
+        """Take runs until *is_over*, or until one fails or is due to be shrunk. Call `sort_failures` afterwards."""
+        self._counts.end_s = self.budget.end_s
         try:
             with self._falling_back():
-                while not self._suspects and not self.is_spent and not is_over():
+                while not (self._suspects or self.is_done or self.is_spent or self.should_shrink or is_over()):
                     self._advance()
+                    self._triage.sampled_moves = self._counts.moves
         except TimeIsUp:
-            self._has_ended = True
+            self.end()
+
+    def end(self) -> None:
+        """Take no further run. Every failure is then due to be shrunk."""
+        self._has_ended = True
+
+    def sort_failures(self) -> None:
+        """Count the runs that have failed since the last call."""
+        suspects, self._suspects = self._suspects, []
+        with self._falling_back():
+            self._triage.add(suspects)
+
+    @property
+    def should_shrink(self) -> bool:
+        """True if a failing run is due to be shrunk."""
+        return self._triage.is_due(is_last=self.is_spent)
+
+    def shrink(self, stop: Callable[[], bool] = never_stop) -> None:
+        """Turn one failing run into a finding, if one is due. Shrinking ends early when *stop* returns True."""
+        with self._falling_back():
+            self._triage.shrink_next(stop, is_last=self.is_spent)
 
     @contextmanager
     def _falling_back(self) -> Iterator[None]:
@@ -183,6 +204,7 @@ class Sampler:
             self.why_not_live = str(stale)
             self.close()
             self._variants = Variants(self._task.question, may_be_live=False)
+            self._triage.leave_live_nodes(self._variants)
             self._portfolio = portfolio_of(self._task.question, self.guide, self._seed)
             self._begun, self._suspects, self._audits = self._own.runs, [], []
 
@@ -205,9 +227,10 @@ class Sampler:
         self._begun += 1
         recipe = self._portfolio.next(number, is_audited=_is_audited(number))
         variant, has_failed = self._variants[recipe.variation], False
-        mode = Mode.FAST if self._false_alarms < MOST_FALSE_ALARMS else Mode.LIVE
+        mode = Mode.FAST if self._triage.false_alarms < MOST_FALSE_ALARMS else Mode.LIVE
         random = Random(self._seed << 40 | number)
-        run = variant.new_run(mode, slot, random, self._muted_in(variant), self._counts, self._sightings)
+        run = variant.new_run(mode, slot, random, (), self._counts, self._sightings)
+        run.checks.tolerated = self._tolerated
         blank = Suspect(variant=variant, name="", reason="", moves=(), mode=mode, strategy=recipe.label)
         variant.users += 1
         try:
@@ -221,6 +244,7 @@ class Sampler:
             pass
         finally:
             variant.users -= 1
+            self._note_tolerated(blank, run)
         own.runs, own.longest = own.runs + 1, max(own.longest, len(run.moves))
         self._portfolio.on_end(recipe, len(run.moves), has_failed=has_failed)
         own.strategy_runs[recipe.strategy] += 1
@@ -235,17 +259,18 @@ class Sampler:
             self._variants.forget_states()
         if variant.is_live and _is_audited(number):
             audited = tuple(run.moves[: min(MOST_AUDITED, FIRST_AUDITED + number)])
-            self._audits.append(evolve(blank, moves=audited, mode=Mode.STEPPED))
+            self._audits.append(evolve(blank, moves=audited, mode=Mode.STEPPED, broken_rules=[], is_audit=True))
         return True
 
-    def _muted_in(self, variant: Variant) -> set[str]:
-        """Return the properties that have a finding already. A warning at another size mutes none at the default."""
-        return self._muted if variant.variation.servers is None else self._muted_at_other_sizes
+    def _note_tolerated(self, blank: Suspect, run: SampledRun) -> None:
+        for violation in run.checks.violations.values():
+            suspect = evolve(blank, name=violation.property, reason=violation.reason, moves=tuple(run.moves))
+            self._suspects.append(suspect)
 
     def _follow(self, blank: Suspect, style: Style) -> None:
         """Let *style* choose the moves of its run, with recovery checks. *blank* is the template of its suspects."""
         storms = style.draw_storms()
-        if not self._tests_recovery or RECOVERS in self._muted:
+        if not self._tests_recovery:
             style.take_phases(sum(storms))
             style.finish()
             return
@@ -274,26 +299,14 @@ class Sampler:
                 self._own.delivered[run.rules.label(move)] += 1
 
     def _watch_warnings(self, blank: Suspect, run: SampledRun, *, may_look_ahead: bool) -> None:
-        """Check the guide's rules after each step of *run*, each until the run has broken it."""
-        variant, at_risk = blank.variant, blank.variant.guide.warnings_at_risk
-        given = {rule.name for rule in variant.question.properties.step_rules}
-        rules = {rule.name: rule for rule in variant.guide.warnings if rule.name not in given}
-        looking_ahead = variant.guide.looking_ahead if may_look_ahead and run.can_fork else ()
+        def on_broken(rule: StepRule, reason: str) -> None:
+            variant, moves = blank.variant, tuple(run.moves)
+            if rule.name not in variant.guide.looking_ahead:  # few runs check those, so they would split buckets
+                blank.broken_rules.append(rule.name)
+            self._portfolio.on_broken_rule(rule.name, variant.variation, moves)
+            self._suspects.append(evolve(blank, name=rule.name, reason=reason, moves=moves, rule=rule))
 
-        def on_step(actor: int, before: State, event: Event, step: Step) -> None:
-            names = at_risk(before, event, step)
-            for name in (*names, *looking_ahead) if looking_ahead else names:
-                if name in rules and (reason := rules[name].check(run.rules.actors[actor], before, event, step)):
-                    moves = tuple(run.moves)
-                    self._on_warning(evolve(blank, name=name, reason=str(reason), moves=moves, rule=rules.pop(name)))
-
-        run.on_step = on_step if rules else None
-
-    def _on_warning(self, suspect: Suspect) -> None:
-        self._portfolio.on_broken_rule(suspect.name, suspect.variant.variation, suspect.moves)
-        if suspect.name not in self._warned:
-            self._warned.add(suspect.name)
-            self._suspects.append(suspect)
+        watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead)
 
     def _test_recovery(self, blank: Suspect, run: SampledRun, *, is_last: bool) -> None:
         """End the faults for a while, or for good. Raise RunEnds if the run should not go on after that."""
@@ -308,8 +321,7 @@ class Sampler:
             raise RunEnds from None
         if stuck is None:
             self._own.recoveries += 1
-        elif not stuck.is_excused or stuck.demand not in self._warned:
-            self._warned |= {stuck.demand} if stuck.is_excused else set()
+        else:
             suspect = evolve(blank, name=RECOVERS, reason=stuck.reason, moves=moves)
             self._suspects.append(evolve(suspect, ending=ending, stuck=stuck))
         if stuck is not None or run.checks.has_given_up:
@@ -318,7 +330,8 @@ class Sampler:
     def _audit(self, audited: Suspect) -> None:
         counts = MoveCounts(self._counts.clock)
         counts.end_s = self._counts.end_s
-        run = audited.variant.new_run(Mode.STEPPED, SLOT, Random(0), self._muted, counts, self._sightings)
+        run = audited.variant.new_run(Mode.STEPPED, SLOT, Random(0), (), counts, self._sightings)
+        run.checks.tolerated = self._tolerated
         self._watch_warnings(audited, run, may_look_ahead=True)
         try:
             with suppress(RunEnds):
@@ -327,37 +340,7 @@ class Sampler:
                     run.apply(move)
         except Found as found:
             self._suspects.append(evolve(audited, name=found.name, reason=found.reason, moves=tuple(run.moves)))
-
-    # Findings
-
-    def examine(self, stop: Callable[[], bool]) -> None:
-        """Turn the suspects into findings, also if the time is up. Minimising ends when *stop* returns True."""
-        with self._falling_back():
-            if self._suspects:
-                self._examine(stop)
-
-    def _examine(self, stop: Callable[[], bool]) -> None:
-        """Minimise one suspect of each name. A program that ends fails all its runs, so prefer one that repeats."""
-        suspects, self._suspects = sorted(self._suspects, key=lambda one: len(one.moves)), []
-        self.on_suspect()
-        groups: dict[tuple[str, bool, bool], list[Suspect]] = {}
-        for suspect in suspects:
-            is_resized = suspect.variant.variation.servers is not None
-            may_only_warn = is_resized and self._task.question.is_user_property(suspect.name)
-            groups.setdefault((suspect.name, suspect.is_warning, may_only_warn), []).append(suspect)
-        for (name, is_warning, _), group in groups.items():
-            current = (evolve(one, variant=self._variants[one.variant.variation]) for one in group)
-            shrinkers = [
-                Shrinker(one, self._variants, stop) for one in current if name not in self._muted_in(one.variant)
-            ]
-            real = [one for one in shrinkers if not one.is_false_alarm()]
-            self._false_alarms += len(shrinkers) - len(real)
-            if real and not self.is_done:
-                shrinker = next((one for one in real if len(real) > 1 and one.repeats()), real[0])
-                finding = shrinker.finding()
-                self._own.findings.append(evolve(finding, seed=self._seed, strategy=shrinker.suspect.strategy))
-                self._muted |= set() if finding.is_warning else {name}
-                self._muted_at_other_sizes |= set() if is_warning else {name}
+        self._note_tolerated(audited, run)
 
 
 def _is_audited(number: int) -> bool:
@@ -365,8 +348,3 @@ def _is_audited(number: int) -> bool:
     while audited < number:
         audited *= AUDIT_FACTOR
     return audited == number
-
-
-def end_of_minimising(now_s: float, end_s: float) -> float:
-    """Return the time at which minimising ends, if it begins at *now_s* and the search ends at *end_s*."""
-    return max(now_s + LEAST_MINIMISING_S, min(now_s + MINIMISING_S, end_s))

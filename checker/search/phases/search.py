@@ -1,11 +1,11 @@
-"""Runs a search without bounds: shares its time between sampled runs and complete searches, and builds the report."""
+"""Runs a random simulation: shares its time between sampled runs and complete searches, and builds the report."""
 
 from __future__ import annotations
 
 import math
 import time
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Sequence
 from contextlib import closing, suppress
 from typing import Any, Final
 
@@ -20,28 +20,30 @@ from checker.model.second_process import TIMEOUT_S, CannotCompare, begin, find_d
 from checker.model.state_space import FAULTS, validate_system
 from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation, System
 from checker.model.system_info import system_name
+from checker.search.counterexample import distinct
 from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Shortfall
 from checker.search.phases import CLOCK_BUDGETS, NO_BOUND
 from checker.search.phases.alarm import Alarm
-from checker.search.phases.findings import counterexample_of, witness_of
+from checker.search.phases.findings import Confirmations, witness_of
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.rounds import Explore, Rounds
-from checker.search.phases.sampler import Sampler, Tally, Task, end_of_minimising
+from checker.search.phases.sampler import Sampler, Tally, Task
 from checker.search.phases.shrink import Finding
+from checker.search.phases.triage import OVERTIME_SHARE
 from checker.search.phases.variants import Question
 from checker.search.phases.workers import SamplerPool
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.step_comparison import rule_against
 from checker.search.strategy import Unbounded
+from checker.traces.signature import Signature
 
 DEFAULT_TIME_S: Final = 30.0
 COMPLETE_SHARE: Final = 0.1  # of the time of the first worker; it buys the part of the answer that is certain
 COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and most bugs are found earlier
 WORKERS_AFTER_S: Final = 1.0  # unless they were asked for; they take a second to start, and many searches less
 TURN_S: Final = 0.1
-OVERTIME_SHARE: Final = 0.03  # of the time, after which a step that is under way is ended
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
 
@@ -81,7 +83,7 @@ def explore_unbounded(
     """Search *problem* until its time is up. *explore* searches a problem with bounds completely."""
     limits = problem.watch.limits
     if limits.depth is not None or limits.states is not None:
-        raise UsageError("a search without bounds ends by its time: leave the limits depth and states out")
+        raise UsageError("a random simulation ends by its time: leave the limits depth and states out")
     return _UnboundedSearch(problem, strategy, explore, tests_every_step=tests_every_step).run()
 
 
@@ -96,24 +98,27 @@ class _UnboundedSearch:
             predicates=problem.predicates,
             tests_every_step=tests_every_step,
         )
+        self._time_s = _time_s(problem.watch.limits, strategy)
         self._task = Task(
             question=self._question,
             runs=strategy.runs,
+            time_s=self._time_s,
             stop_at_first=problem.stop_at_first,
             checks_recovery=strategy.recovery,
         )
         self._clock = problem.watch.clock
         self._sampler = Sampler(self._task, strategy.seed, self._clock)
-        self._sampler.on_suspect = self._allow_minimising
+        self._confirmations = Confirmations(self._question)
+        self._collected = 0  # findings
+        self._announced: set[Signature] = set()
         self._guide = self._sampler.guide
         self._rounds = Rounds(problem, self._guide, explore)
         self._workers = SamplerPool(self._task, strategy.ray)
         self._decisive: list[Report] = []  # of complete searches that have found something
+        self._complete: list[Counterexample] = []  # their violations
         self._comparison: dict[str, Any] = {}
         self._differing: list[Finding] = []
-        self._time_s = _time_s(problem.watch.limits, strategy)
         self._begin_s = self._clock.wall() - problem.watch.elapsed_s
-        self._minimising_ends_s = 0.0
         self._compare_at_s = min(COMPARE_AFTER_S, self._time_s / 2)
         self._alarm = Alarm(self._clock, math.inf)
         memory = problem.watch.limits.memory_bytes
@@ -126,17 +131,39 @@ class _UnboundedSearch:
                 self._start_workers()
                 self._begin_s += self._clock.wall() - before_s  # Ray takes seconds to start
             self._problem.watch.start()
+            self._sampler.budget.end_s = self._end_s
             self._set_alarm()
             with suppress(TimeIsUp), self._alarm:
                 while not self._is_over():
                     self._take_turn()
-            self._sampler.examine(self._stops_minimising)
-            if not self._is_decided() and not self._is_interrupted():
-                self._workers.finish(min(1.0, OVERTIME_SHARE * self._time_s))
+            self._finish()
             self._workers.raise_failure()
             if not self._comparison and not self._is_decided() and self._limit_hit() is None:
                 self._compare()
             return self._report(self._tally())
+
+    def _finish(self) -> None:
+        """Collect the failures that still wait to be shrunk, here and in the workers."""
+        self._sampler.end()
+        self._sampler.sort_failures()
+        while self._sampler.should_shrink and self._wants_more():
+            self._announce(self._tally())
+            self._sampler.shrink(self._is_interrupted)
+        if self._wants_more():
+            self._workers.finish(0.0 if self._is_interrupted() else min(1.0, OVERTIME_SHARE * self._time_s))
+        self._announce(self._tally())
+
+    def _wants_more(self) -> bool:
+        return not (self._problem.stop_at_first and self._is_decided())
+
+    def _announce(self, tally: Tally) -> None:
+        """Tell the caller of each new violation."""
+        complete = [(found.signature(), found.reason) for found in self._complete]
+        for signature, reason in (*complete, *tally.notices):
+            is_needless = signature in self._announced or (self._problem.stop_at_first and self._announced)
+            if self._strategy.on_finding is not None and not is_needless:
+                self._announced.add(signature)
+                self._strategy.on_finding(signature, reason)
 
     def _start_workers(self) -> None:
         strategy = self._strategy
@@ -158,14 +185,6 @@ class _UnboundedSearch:
     def _set_alarm(self) -> None:
         self._alarm.end_s = self._end_s + OVERTIME_SHARE * self._time_s
 
-    def _allow_minimising(self) -> None:
-        """Let nothing interrupt a finding. Minimising ends soon, and its last run is taken whole."""
-        self._minimising_ends_s = end_of_minimising(self._clock.wall(), self._end_s)
-        self._alarm.end_s = math.inf
-
-    def _stops_minimising(self) -> bool:
-        return self._clock.wall() > self._minimising_ends_s or self._is_interrupted()
-
     def _is_interrupted(self) -> bool:
         return self._problem.watch.check_time() == "interrupted"
 
@@ -182,7 +201,7 @@ class _UnboundedSearch:
         goal = self._problem.predicates.goal
         others = (one for tally in self._workers.tallies.values() for one in tally.findings if not one.is_warning)
         found = [one.name for one in (*others, *self._differing)]
-        found += [one.property for report in self._decisive for one in report.violations]
+        found += [violation.property for violation in self._complete]
         is_reached = goal is not None and (goal.name in found or any(report.reached for report in self._decisive))
         return self._sampler.is_done or is_reached or bool(found and self._problem.stop_at_first)
 
@@ -213,21 +232,42 @@ class _UnboundedSearch:
         if not self._workers.has_started and (now_s - self._begin_s > WORKERS_AFTER_S or self._strategy.runs):
             self._start_workers()
         is_due = rounds.spent_s + rounds.next_s <= self._complete_share() * (now_s - self._begin_s)
-        if self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
+        if self._sampler.should_shrink:
+            self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
+            self._sampler.shrink(self._is_interrupted)
+        elif self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
             report = rounds.take_next(self._is_over)
             self._decisive += [report] if report.violations or report.reached else []
+            self._complete += [found for found in report.violations if not self._is_consequence(found)]
         elif self._samples_here():
-            self._sampler.work(lambda: self._clock.wall() > now_s + TURN_S, self._stops_minimising, self._end_s)
-            self._set_alarm()
+            self._sampler.sample(lambda: self._clock.wall() > now_s + TURN_S)
         else:
             time.sleep(TURN_S / 2)
+        self._collect()
         if now_s - self._begin_s > self._compare_at_s * 0.7 and not self._comparison:
             begin(self._system)  # it starts while the search goes on
-        if now_s - self._begin_s > self._compare_at_s and not self._is_over():
+        if now_s - self._begin_s > self._compare_at_s and not self._is_over() and not self._sampler.should_shrink:
             self._compare_at_s *= 2
             self._compare()
+
+    def _is_consequence(self, found: Counterexample) -> bool:
+        """Check whether a complete search has gone on from a violation that would have ended a random run."""
+        if self._problem.stop_at_first:
+            return False
+        fatal = self._guide.fatal_properties()
+        return any(other.property in fatal and other.step < len(found.trace.steps) for other in found.trace.others)
+
+    def _collect(self) -> None:
+        """Announce new failures and confirm new findings now, so that little is left for the end."""
+        self._alarm.end_s = math.inf
+        self._sampler.sort_failures()
         tally = self._tally()
+        self._announce(tally)
+        if len(tally.findings) > self._collected and not self._problem.stop_at_first:
+            self._collected = len(tally.findings)
+            self._confirmed(self._violations_in(tally))
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
+        self._set_alarm()
 
     def _compare(self) -> None:
         """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
@@ -243,7 +283,7 @@ class _UnboundedSearch:
         self._comparison = {"steps_compared": self._comparison.get("steps_compared", 0) + len(steps)}
         if difference is not None:
             rule, reason = rule_against(self._system, steps[difference.place], difference)
-            self._allow_minimising()
+            self._alarm.end_s = math.inf
             self._differing = [Finding(name=rule.name, reason=reason, actions=(), seed=self._strategy.seed)]
             self._differing = self._run_to(rule) or self._differing
 
@@ -253,7 +293,11 @@ class _UnboundedSearch:
         task = evolve(self._task, question=evolve(self._question, properties=properties), is_stepped=True)
         task = evolve(task, runs=self._sampler.tally().runs)
         with closing(Sampler(task, self._strategy.seed, self._clock)) as again:
-            again.work(self._stops_minimising, self._stops_minimising)
+            again.budget.end_s = self._end_s
+            while again.should_shrink or not (again.is_done or again.is_spent or self._is_interrupted()):
+                again.sample(self._is_interrupted)
+                again.sort_failures()
+                again.shrink(self._is_interrupted)
         return [finding for finding in again.findings if finding.name == rule.name]
 
     # The report
@@ -262,14 +306,15 @@ class _UnboundedSearch:
         problem, rounds, goal, limit = self._problem, self._rounds, self._problem.predicates.goal, self._limit_hit()
         every = sorted((*tally.findings, *self._differing), key=lambda one: len(one.actions))
         wanted = next((one for one in every if goal is not None and one.name == goal.name), None)
-        findings = [one for one in every if (goal is None or one.name != goal.name) and not one.is_warning]
-        complete = [one for report in self._decisive for one in report.violations]
-        violations = (*complete, *self._confirmed(findings, known={one.property for one in complete}))
+        findings = self._violations_in(tally)
+        if problem.stop_at_first:
+            findings = [] if self._complete else sorted(findings, key=lambda found: len(found.actions))[:1]
+        violations = distinct((*self._complete, *self._confirmed(findings)))
         reached = next((report.reached for report in self._decisive if report.reached), None)
         reached = reached or (None if wanted is None else witness_of(self._question, wanted))
         searched = [report for report in (rounds.report, *self._decisive) if report is not None]
         marks = sum((Counter(report.marks) for report in searched), tally.marks)
-        first = next(iter(findings), wanted) if not self._decisive else None
+        first = min(findings, key=lambda found: len(found.actions), default=wanted) if not self._decisive else None
         sampling = self._sampling(tally, marks, first)
         kinds = {kind.name for kind in self._system.local_kinds}
         events = {name: count for name, count in tally.events.items() if name in kinds}
@@ -280,12 +325,12 @@ class _UnboundedSearch:
             "tested_every_step": self._question.tests_every_step and all(one.tested_every_step for one in searched),
             "not_explored": self._system.not_explored() if isinstance(self._system, SupportsGaps) else None,
             "violations": violations[:1] if problem.stop_at_first else violations,
-            "departures": () if violations else self._confirmed(one for one in every if one.is_warning),
+            "departures": self._warnings(tally, violations),
             "reached": reached,
             "sometimes": {one.name: self._sometimes(one.name, tally) for one in problem.predicates.sometimes},
             "marks": dict(sorted(marks.items())),
             "events": dict(sorted((events | {f"deliver {name}": n for name, n in tally.delivered.items()}).items())),
-            "shortest": first is None and all(one.shortest for one in self._decisive),
+            "shortest": first is None and not findings and all(one.shortest for one in self._decisive),
             "sampling": sampling,
             "seconds": self._clock.wall() - self._begin_s,
         }
@@ -295,12 +340,23 @@ class _UnboundedSearch:
         )
         return SampledReport(**_counts_of(rounds.report) | self._comparison | own)
 
-    def _confirmed(self, findings: Iterable[Finding], known: Iterable[str] = ()) -> tuple[Counterexample, ...]:
-        """Return the counterexample of the first of *findings* with each name, but for the *known* names."""
-        by_name: dict[str, Finding | None] = dict.fromkeys(known)
-        for finding in findings:
-            by_name.setdefault(finding.name, finding)
-        return tuple(counterexample_of(self._question, one) for one in by_name.values() if one is not None)
+    def _violations_in(self, tally: Tally) -> list[Finding]:
+        goal = self._problem.predicates.goal
+        failing = (finding for finding in (*tally.findings, *self._differing) if not finding.is_warning)
+        return [finding for finding in failing if goal is None or finding.name != goal.name]
+
+    def _warnings(self, tally: Tally, violations: Sequence[Counterexample]) -> tuple[Counterexample, ...]:
+        """Return the warnings that none of *violations* shows already."""
+        if violations and self._problem.stop_at_first:
+            return ()
+        shown = {name for found in violations for name in (found.property, found.signature().rule)}
+        warnings = (finding for finding in tally.findings if finding.is_warning)
+        return self._confirmed([finding for finding in warnings if finding.stuck or finding.name not in shown])
+
+    def _confirmed(self, findings: Sequence[Finding]) -> tuple[Counterexample, ...]:
+        """Return a counterexample for each signature of *findings*, the shortest first."""
+        confirmed = self._confirmations.of(findings, is_late=self._limit_hit() is not None)
+        return distinct(sorted(confirmed, key=lambda found: len(found.schedule)))
 
     def _verdict(self, sampling: Sampling, *, is_broken: bool, is_reached: bool) -> Verdict:
         if is_broken:

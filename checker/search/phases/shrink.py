@@ -8,13 +8,14 @@ from contextlib import suppress
 from random import Random
 from typing import Any, Final, NamedTuple
 
-from attrs import evolve, frozen
+from attrs import Factory, evolve, frozen
 
 from checker.model.live import StaleState, TimeIsUp
-from checker.model.properties import StepRule, as_reason
+from checker.model.properties import StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
 from checker.model.system import Event, Local, State, Step
+from checker.model.tracebacks import exception_of
 from checker.runs.checks import Sightings
 from checker.runs.moves import DROP, LOCAL, Move
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
@@ -22,6 +23,7 @@ from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
 from checker.traces.minimise import minimise, remove_large_chunks
+from checker.traces.signature import Signature
 
 MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
 WARNING_SHARE: Final = 0.2  # of these moves for a warning, since the search has to go on
@@ -29,6 +31,16 @@ NEAR: Final = 6  # moves that are removed in pairs are at most so far apart; all
 SMALLEST_CHUNK: Final = 4  # of idle moves; single ones are tried later in any case
 SHORT: Final = 20  # moves, of which all pairs are tried
 SLOT: Final = 1_000  # of the live nodes, beyond those of the sampled runs
+
+
+class Symptom(NamedTuple):
+    """The facts that tell failing runs apart before they are shrunk."""
+
+    name: str
+    exception: str
+    demand: str
+    broken_rules: frozenset[str]
+    may_only_warn: bool
 
 
 @frozen(kw_only=True)
@@ -47,6 +59,26 @@ class Suspect:
     rule: StepRule | None = None
     mode: Mode = Mode.FAST  # in which it was found
     strategy: str = ""  # that chose the moves
+    broken_rules: list[str] = Factory(list)  # in order; the run appends to it
+    is_audit: bool = False  # it repeats a run that was counted already
+
+    @property
+    def signature(self) -> Signature:
+        """The provisional signature. Shrinking may show that its rule has nothing to do with the failure."""
+        demand = "" if self.stuck is None else self.stuck.demand
+        return Signature(self.name, next(iter(self.broken_rules), ""), exception_of(self.reason), demand)
+
+    @property
+    def symptom(self) -> Symptom:
+        """The key of its bucket."""
+        signature, rules = self.signature, frozenset(() if self.is_warning else self.broken_rules)
+        may_only_warn = self.is_warning or _is_other_size(self.variant, self.name)
+        return Symptom(self.name, signature.exception, signature.waits_for, rules, may_only_warn)
+
+    @property
+    def is_ambiguous(self) -> bool:
+        """True if another run with its symptom may have another signature."""
+        return not self.is_warning and bool(self.variant.guide.warnings)
 
     @property
     def is_warning(self) -> bool:
@@ -58,7 +90,8 @@ class Suspect:
 class Finding:
     """A minimised run that violates the property `name`, or reaches the goal of this name.
 
-    If the system is `stuck`, the faults end after the first `calm_from` of the `actions`.
+    If the system is `stuck`, the faults end after the first `calm_from` of the `actions`. It stands for `count`
+    runs with its `symptom`. If it `is_cut_short`, the time limit or an interrupt has ended the shrinking.
     """
 
     name: str
@@ -69,6 +102,10 @@ class Finding:
     is_warning: bool = False
     stuck: Stuck | None = None
     calm_from: int = 0
+    symptom: Symptom | None = None
+    number: int = 0  # among the findings of its worker with this symptom
+    count: int = 1
+    is_cut_short: bool = False
     strategy: str = ""
 
 
@@ -79,16 +116,27 @@ class _Failure(NamedTuple):
     stuck: Stuck | None = None
 
 
-def check_rules(run: SampledRun, rules: Sequence[StepRule], on_broken: Callable[[StepRule, str], None]) -> None:
-    """Let *run* check *rules* after each step, and tell *on_broken* the reason of each violation."""
+def _is_other_size(variant: Variant, name: str) -> bool:
+    """A user's property may count on the default size, as in "at most one server lacks a committed entry"."""
+    return variant.variation.servers is not None and variant.question.is_user_property(name)
+
+
+def watch_rules(
+    variant: Variant, run: SampledRun, on_broken: Callable[[StepRule, str], None], *, may_look_ahead: bool
+) -> None:
+    """Check the guide's rules after each step of *run*, each until the run has broken it."""
+    at_risk = variant.guide.warnings_at_risk
+    given = {rule.name for rule in variant.question.properties.step_rules}
+    rules = {rule.name: rule for rule in variant.guide.warnings if rule.name not in given}
+    looking_ahead = variant.guide.looking_ahead if may_look_ahead and run.can_fork else ()
 
     def on_step(actor: int, before: State, event: Event, step: Step) -> None:
-        for rule in rules:
-            reason = as_reason(rule.check(run.rules.actors[actor], before, event, step))
-            if reason is not None:
-                on_broken(rule, reason)
+        names = at_risk(before, event, step)
+        for name in (*names, *looking_ahead) if looking_ahead else names:
+            if name in rules and (reason := rules[name].check(run.rules.actors[actor], before, event, step)):
+                on_broken(rules.pop(name), str(reason))
 
-    run.on_step = on_step
+    run.on_step = on_step if rules else None
 
 
 class Shrinker:
@@ -98,8 +146,14 @@ class Shrinker:
         self.suspect, self._variants, self._stop = suspect, variants, stop
         self._variant, self._best = suspect.variant, suspect.moves
         self._counts = MoveCounts()
+        self._is_cut_short = False
         self._ending, self._is_hasty = suspect.ending, False
         self._most_moves = math.inf  # up to the end of the loop of a system that is stuck
+
+    @property
+    def moves(self) -> int:
+        """The moves of all attempts so far."""
+        return self._counts.moves
 
     def is_false_alarm(self) -> bool:
         """Check whether only the fast twin of the property objects to the run."""
@@ -137,22 +191,26 @@ class Shrinker:
         if stuck is not None:
             del run.moves[stuck.loop[1] :]
             stuck = evolve(stuck, loop=(len(run.actions(stuck.loop[0])), len(run.actions())))
-        # A user's property may count on the default size, as in "at most one server lacks a committed entry".
-        is_resized = self._variant.variation.servers is not None
         return Finding(
             name=suspect.name,
             reason=failure.reason,
             actions=tuple(run.actions()),
             variation=self._variant.variation,
-            is_warning=suspect.is_warning or (is_resized and self._variant.question.is_user_property(suspect.name)),
+            is_warning=suspect.is_warning or _is_other_size(self._variant, suspect.name),
             stuck=stuck,
             calm_from=len(run.actions(failure.length)),
+            strategy=suspect.strategy,
+            symptom=suspect.symptom,
+            is_cut_short=self._is_cut_short,
         )
 
     # Attempts
 
     def _is_over(self) -> bool:
-        return self._counts.moves > MOST_MOVES * (WARNING_SHARE if self.suspect.is_warning else 1) or self._stop()
+        if self.moves > MOST_MOVES * (WARNING_SHARE if self.suspect.is_warning else 1):
+            return True
+        self._is_cut_short = self._is_cut_short or self._stop()
+        return self._is_cut_short
 
     def _minimise(self) -> None:
         if self.repeats():
@@ -260,21 +318,36 @@ class Shrinker:
         run.checks.is_patient = True
 
         def on_broken(rule: StepRule, reason: str) -> None:
-            raise Found(run, StepViolation(rule.name, reason))
+            # A run that breaks a further rule may fail through another bug, and would hide this one.
+            if rule.name == suspect.name or not (suspect.is_warning or rule.name in suspect.broken_rules):
+                raise Found(run, StepViolation(rule.name, reason))
 
         if changes is not None:
             run.on_step = lambda _actor, before, _event, step: changes.append(variant.guide.has_effect(before, step))
-        elif suspect.rule is not None:
-            check_rules(run, [rule for rule in variant.guide.warnings if rule.name == suspect.name], on_broken)
+        elif mode is suspect.mode or suspect.rule is not None:
+            watch_rules(variant, run, on_broken, may_look_ahead=suspect.name in variant.guide.looking_ahead)
         try:
             run.begin()
             for move in moves:
-                run.apply(move)
+                self._apply(run, move, mode)
             return run, None if suspect.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
             return run, _Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
         except (RunEnds, Inconclusive):
             return run, None
+
+    def _apply(self, run: SampledRun, move: Move, mode: Mode) -> None:
+        """Apply *move*. Another exception than the suspect's is another bug: it only fails its own step."""
+        try:
+            run.apply(move)
+        except Found as found:
+            is_other = found.name == NO_HANDLER_ERROR and exception_of(found.reason) != exception_of(
+                self.suspect.reason
+            )
+            if not is_other or (self._variant.is_live and mode is not self.suspect.mode):
+                raise
+            if not run.can_fork:
+                raise RunEnds from None
 
     def _recovery(self, run: SampledRun) -> _Failure | None:
         length, wanted = len(run.moves), self.suspect.stuck

@@ -1,10 +1,11 @@
-"""Further workers of a search without bounds, as processes of this machine or of a Ray cluster.
+"""Further workers of a random simulation, as processes of this machine or of a Ray cluster.
 
 Workers share nothing but their task. Each samples with a seed of its own, and reports twice a second.
 """
 
 from __future__ import annotations
 
+import math
 import os
 import pickle
 import socket
@@ -16,13 +17,11 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final, Protocol
 
-from attrs import evolve
-
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
 from checker.errors import CheckerError, UsageError
 from checker.model.step_runner import describe_error
-from checker.search.phases.sampler import Sampler, Tally, Task, end_of_minimising
+from checker.search.phases.sampler import Sampler, Tally, Task
 
 SLICE_S: Final = 0.5
 
@@ -34,17 +33,19 @@ class RemoteSampler:
         sys.path += [folder for folder in path if folder not in sys.path]
         self._packed, self._seed = packed, seed
         self._sampler: Sampler | None = None
-        self._begin_s = self._end_s = REAL_CLOCK.wall()
 
-    def work(self) -> tuple[Tally, bool, str] | str:
+    def work(self, left_s: float) -> tuple[Tally, bool, str] | str:
         """Sample for a slice. Return the tally, whether more is to do, and the machine; or a sentence if it fails.
 
-        A suspect ends the slice, and is examined in the next one. So the search knows that it has to wait for it.
+        The search ends in *left_s*. A new failure ends the slice, and is shrunk in a later one. So the search can
+        announce it, and knows that it has to wait for it.
         """
         try:
             if self._sampler is None:
-                task = pickle.loads(self._packed)
-                self._sampler, self._end_s = Sampler(task, self._seed), self._begin_s + task.time_s
+                self._sampler = Sampler(pickle.loads(self._packed), self._seed)
+            self._sampler.budget.end_s = REAL_CLOCK.wall() + left_s
+            if left_s <= 0:
+                self._sampler.end()
             with relaxed_gc():
                 tally = self._work(self._sampler)
         except (Exception, SystemExit) as error:
@@ -52,13 +53,17 @@ class RemoteSampler:
         return tally, bool(tally.suspects) or not (self._sampler.is_done or self._sampler.is_spent), _machine()
 
     def _work(self, sampler: Sampler) -> Tally:
-        if sampler.tally().suspects:
-            end_s = end_of_minimising(REAL_CLOCK.wall(), self._end_s)
-            sampler.examine(lambda: REAL_CLOCK.wall() > end_s)
-        else:
-            end_s = REAL_CLOCK.wall() + SLICE_S
+        if sampler.should_shrink:
+            sampler.shrink()
+            return sampler.tally()
+        end_s, before = REAL_CLOCK.wall() + SLICE_S, sampler.tally()
+        while True:
             sampler.sample(lambda: REAL_CLOCK.wall() > end_s)
-        return sampler.tally()
+            sampler.sort_failures()
+            tally = sampler.tally()
+            has_news = tally.suspects > before.suspects
+            if has_news or sampler.is_spent or sampler.should_shrink or REAL_CLOCK.wall() > end_s:
+                return tally
 
 
 def _machine() -> str:
@@ -69,7 +74,7 @@ def _machine() -> str:
 class SamplerLink(Protocol):
     """The way to one `RemoteSampler`."""
 
-    def work(self) -> tuple[Tally, bool, str] | str:
+    def work(self, left_s: float) -> tuple[Tally, bool, str] | str:
         """Call its method `work`."""
 
     def close(self) -> None:
@@ -82,14 +87,14 @@ class _WorkerProcess:
         self._process = subprocess.Popen(  # in a session of its own, because Ctrl-C is for this process
             [sys.executable, "-c", program], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
         )
-        self._request: object = packed, (), seed
+        self._arguments: object = packed, (), seed
 
-    def work(self) -> Any:
+    def work(self, left_s: float) -> Any:
         assert self._process.stdin is not None, "it is a pipe"
         assert self._process.stdout is not None, "it is a pipe"
-        pickle.dump(self._request, self._process.stdin)
+        pickle.dump((self._arguments, left_s), self._process.stdin)
         self._process.stdin.flush()
-        self._request = None
+        self._arguments = None
         return pickle.load(self._process.stdout)
 
     def close(self) -> None:
@@ -107,11 +112,12 @@ def serve() -> None:
     os.dup2(nothing, 0)
     os.dup2(nothing, 1)
     with suppress(EOFError, BrokenPipeError):
-        sampler = RemoteSampler(*pickle.load(requests))
+        arguments, left_s = pickle.load(requests)
+        sampler = RemoteSampler(*arguments)
         while True:
-            answers.write(pack(sampler.work()))
+            answers.write(pack(sampler.work(left_s)))
             answers.flush()
-            pickle.load(requests)
+            _, left_s = pickle.load(requests)
 
 
 class _RayActor:
@@ -120,8 +126,8 @@ class _RayActor:
         actor = ray.remote(RemoteSampler).options(num_cpus=1, scheduling_strategy="SPREAD")
         self._actor = actor.remote(packed, sys.path, seed)
 
-    def work(self) -> Any:
-        return self._ray.get(self._actor.work.remote())
+    def work(self, left_s: float) -> Any:
+        return self._ray.get(self._actor.work.remote(left_s))
 
     def close(self) -> None:
         self._ray.kill(self._actor)
@@ -145,6 +151,7 @@ class SamplerPool:
         self.excuse: str | None = None
         self._task, self._ray = task, ray
         self._is_over, self._is_optional, self._failure = False, False, ""
+        self._end_s = math.inf
         self._cluster: Any = None
         self._connections: list[SamplerLink] = []
         self._threads: list[threading.Thread] = []
@@ -153,13 +160,14 @@ class SamplerPool:
         """Start one worker for each of *seeds*. Raise UsageError if they cannot start, unless that *is_optional*."""
         self.has_started, self._is_optional = True, is_optional
         try:
-            packed = pack(evolve(self._task, time_s=time_s)) if seeds else b""
+            packed = pack(self._task) if seeds else b""
         except Exception as error:
             self.excuse = f"the system or a property cannot be sent to a worker: {describe_error(error)}"
             if is_optional:
                 return
             raise UsageError(f"{self.excuse}; define it in a module, or search with one worker") from error
         self._connections = self._connect(packed, seeds, self._ray)
+        self._end_s = REAL_CLOCK.wall() + time_s
         self.tallies = {seed: Tally() for seed in seeds}
         pairs = zip(seeds, self._connections, strict=True)
         self._threads = [threading.Thread(target=self._follow, args=pair, daemon=True) for pair in pairs]
@@ -183,7 +191,7 @@ class SamplerPool:
         has_more = True
         while has_more and (not self._is_over or self.tallies[seed].suspects):
             try:
-                answer = connection.work()
+                answer = connection.work(self._end_s - REAL_CLOCK.wall())
             except Exception as error:
                 answer = f"it has ended ({describe_error(error):.200})"
             if isinstance(answer, str) and self._is_optional and not self.tallies[seed].moves:
@@ -209,6 +217,7 @@ class SamplerPool:
     def finish(self, patience_s: float) -> None:
         """Ask for no more work, and wait so long for the slices that have begun. Wait for each suspect."""
         self._is_over, end_s = True, REAL_CLOCK.wall() + patience_s
+        self._end_s = min(self._end_s, REAL_CLOCK.wall())
         for thread in self._threads:
             thread.join(max(0.0, end_s - REAL_CLOCK.wall()))
         while self.are_busy and not self._failure and any(tally.suspects for tally in self.tallies.values()):

@@ -1,8 +1,4 @@
-"""Compares the findings of `raftframe check` with a baseline.
-
-The search goes on after a finding, but reports only one run for each property. So a known finding can mask another
-signature of its property, such as a second exception. The verdict is `known-bug` only if that is impossible.
-"""
+"""Compares the findings of `raftframe check` with a baseline."""
 
 from __future__ import annotations
 
@@ -12,9 +8,7 @@ from pathlib import Path
 from attrs import evolve, field, frozen
 
 from checker.model.properties import PropertyMistake, without_states
-from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.search.confirm import FOUND_BY_COMPARING
-from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample, Report
 from checker.traces.departures import SupportsDepartures
 from scenarios.baseline import Baseline, open_baseline, project_baseline
@@ -87,8 +81,8 @@ def _doubts(report: Report, options: CheckOptions, *, is_interrupted: bool) -> I
         yield "the search was not finished"
     if options.deepen:
         yield "--deepen ends at the first bounds with a finding (give larger bounds instead)"
-    for violation in report.violations:
-        name = violation.property
-        if name in (NO_HANDLER_ERROR, RECOVERS) or isinstance(violation.space.system, SupportsDepartures):
-            way_out = "fix it" if name == NO_HANDLER_ERROR else f"fix it, or add --ignore {name}"
-            yield f"the known violation of {name} may mask another one ({way_out})"
+    if report.sampling is None:
+        for violation in report.violations:
+            if isinstance(violation.space.system, SupportsDepartures):
+                name = violation.property
+                yield f"the known violation of {name} may mask another one (fix it, or add --ignore {name})"

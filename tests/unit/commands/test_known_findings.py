@@ -83,15 +83,15 @@ def test_a_known_finding_does_not_excuse_an_unfinished_search_or_another_system(
     assert check(BOUND, *flags.split()).exit_code == exit_code
 
 
-def test_a_known_exception_that_masks_another_one_gives_no_verdict():
+def test_a_known_exception_hides_no_other_one():
     check("--system=counter.py:closing", "--bound=close=1", RECORD)
     flags = "--system=counter.py:dividing", "--known-failures=known.json", BOUND, "--bound=divide=1"
 
     masked, alone = check(*flags, "--bound=close=1"), check(*flags)
 
     assert list(findings()) == ["is_zero", "no_handler_error [NotImplementedError in Counter.close]"]
-    assert (masked.exit_code, alone.exit_code) == (3, 1)
-    assert "may mask another one" in masked.output
+    assert (masked.exit_code, alone.exit_code) == (1, 1)
+    assert "ZeroDivisionError" in masked.output
 
 
 def test_recording_keeps_each_why_and_refuses_a_broken_property():

@@ -1,0 +1,190 @@
+"""Sorts the failing runs of one worker into buckets by their symptom, and decides which run is shrunk when.
+
+A signature is known only after shrinking: a long run may break rules that have nothing to do with its failure. So
+several buckets may end with one signature, and the report merges them. One bucket may also hold two bugs, so further
+runs of it are shrunk as far as the budget allows.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from attrs import Factory, define, evolve
+
+from checker.engine.watchdog import never_stop
+from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.search.phases.shrink import Finding, Shrinker, Suspect, Symptom
+from checker.search.phases.variants import Variants
+from checker.traces.signature import Signature
+
+SHRINKING_SHARE: Final = 0.15  # of the sampled moves, while the simulation goes on
+WAITING_MOVES: Final = 20_000  # before a bucket is shrunk: a shorter run may arrive, or a violation may end the search
+MOST_SHRINKING_S: Final = 20.0  # for one run, if the search has a time limit
+RESERVE_SHARE, MOST_RESERVE_SHARE = 0.1, 0.35  # of the time limit, kept for each waiting bucket and for all
+CONFIRMING_SHARE: Final = 0.25  # of a bucket's time, for the slow replays through `System.step`
+OVERTIME_SHARE: Final = 0.03  # of the time limit, to finish a step or to shrink a last-minute failure
+MOST_OVERTIME_S: Final = 2.0
+
+
+@define
+class _Bucket:
+    """The `count` runs with one symptom. The first came after `first_move` sampled moves."""
+
+    first_move: int
+    count: int = 0
+    samples: list[Suspect] = Factory(list)  # not shrunk yet, shortest first
+    findings: list[Finding] = Factory(list)
+
+    def wants(self, suspect: Suspect) -> bool:
+        """Keep the runs 1, 2, 4, 8 ..., so that memory stays flat. Before the first finding, keep the shortest too."""
+        if self.findings and not suspect.is_ambiguous:
+            return False
+        is_shortest = not self.findings and all(len(suspect.moves) < len(kept.moves) for kept in self.samples)
+        return is_shortest or (self.count + 1).bit_count() == 1
+
+
+@define
+class TimeBudget:
+    """The time limit of a search: `total_s` seconds, which end at `end_s` of the clock `now`."""
+
+    now: Callable[[], float]
+    total_s: float = math.inf
+    end_s: float = math.inf
+
+    def is_short(self, buckets: int) -> bool:
+        """Check whether the remaining time is needed to shrink so many *buckets*."""
+        return self.end_s - self.now() < self.total_s * min(MOST_RESERVE_SHARE, RESERVE_SHARE * buckets)
+
+    def shrinking_deadline(self, buckets: int) -> float:
+        """Return the time at which the first of so many *buckets* has had its share."""
+        if self.end_s == math.inf:
+            return math.inf
+        now_s = self.now()
+        left_s = self.end_s + min(MOST_OVERTIME_S, OVERTIME_SHARE * self.total_s) - now_s
+        return now_s + min(MOST_SHRINKING_S, left_s * (1 - CONFIRMING_SHARE) / buckets)
+
+
+class Triage:
+    """The failing runs of one worker.
+
+    sampled_moves: the work of the simulation so far, of which shrinking gets a share.
+    false_alarms: the number of runs to which only the fast twin of a property has objected.
+    notices: the reason of each violation, by the signature that it has before it is shrunk.
+    """
+
+    def __init__(self, variants: Variants, budget: TimeBudget, *, stop_at_first: bool) -> None:
+        self._variants, self._budget, self._stop_at_first = variants, budget, stop_at_first
+        self._question = variants.given.question
+        self._buckets: dict[Symptom, _Bucket] = {}
+        self.sampled_moves = self._shrinking_moves = self.false_alarms = 0
+        self._has_crash = False  # an exception that happens again in a replay
+        self.notices: dict[Signature, str] = {}
+        self.is_done = False  # a finding has ended the search
+
+    def findings(self) -> Iterator[Finding]:
+        """Yield the shrunk runs. The first of each bucket stands for those that were only counted."""
+        for bucket in self._buckets.values():
+            if bucket.findings:
+                first, *others = bucket.findings
+                yield evolve(first, count=bucket.count - len(others))
+                yield from others
+
+    def add(self, suspects: Sequence[Suspect]) -> None:
+        """Count *suspects*, which have failed at the same time, and keep those that are worth shrinking."""
+        for suspect in self._without_bystanders(sorted(suspects, key=lambda run: (run.is_audit, len(run.moves)))):
+            bucket = self._bucket_of(suspect)
+            if suspect.is_audit and bucket.count:
+                continue
+            if bucket.wants(suspect):
+                if self._shrinker(suspect).is_false_alarm():
+                    self.false_alarms += 1
+                    continue
+                bucket.samples = sorted([*bucket.samples, suspect], key=lambda kept: len(kept.moves))
+            bucket.count += 1
+            self._buckets[suspect.symptom] = bucket
+            if not suspect.symptom.may_only_warn and not self._is_goal(suspect.name):
+                self.notices.setdefault(suspect.signature, suspect.reason)
+
+    def _bucket_of(self, suspect: Suspect) -> _Bucket:
+        return self._buckets.get(suspect.symptom) or _Bucket(self.sampled_moves)
+
+    def _without_bystanders(self, suspects: Sequence[Suspect]) -> Sequence[Suspect]:
+        """Leave out the runs that have failed only because another run has ended the program that they share."""
+        crashes = [suspect for suspect in suspects if suspect.name == NO_HANDLER_ERROR and suspect.variant.width > 1]
+        if len(crashes) == 1 and not self._bucket_of(crashes[0]).wants(crashes[0]):
+            return suspects
+        bystanders = {id(suspect) for suspect in crashes if not self._shrinker(suspect).repeats()}
+        self._has_crash |= len(bystanders) < len(crashes)
+        return [suspect for suspect in suspects if not self._has_crash or id(suspect) not in bystanders]
+
+    def leave_live_nodes(self, variants: Variants) -> None:
+        """Go on with *variants*. Forget the unconfirmed violations of properties that may have misread live nodes."""
+        self._variants = variants
+        for symptom, bucket in list(self._buckets.items()):
+            if not bucket.findings and self._question.is_user_property(symptom.name):
+                del self._buckets[symptom]
+
+    # Shrinking
+
+    @property
+    def waiting(self) -> int:
+        """The number of buckets that the report still needs a finding of."""
+        return len(self._waiting())
+
+    def _waiting(self) -> list[_Bucket]:
+        """Return the buckets without a finding, warnings last. The first violation may make all needless."""
+        buckets = [bucket for bucket in self._buckets.values() if not bucket.findings]
+        is_needless = self.is_done and self._stop_at_first
+        return [] if is_needless else sorted(buckets, key=lambda bucket: bucket.samples[0].symptom.may_only_warn)
+
+    def _is_goal(self, name: str) -> bool:
+        goal = self._question.predicates.goal
+        return goal is not None and name == goal.name
+
+    def _is_urgent(self, suspect: Suspect) -> bool:
+        """Check whether the finding may end the search, or show that a property cannot read live nodes."""
+        if suspect.is_warning:
+            return False
+        may_misread = suspect.variant.is_live and self._question.is_user_property(suspect.name)
+        return self._stop_at_first or may_misread or self._is_goal(suspect.name)
+
+    def _next(self, *, is_last: bool) -> _Bucket | None:
+        waiting = self._waiting()
+        if urgent := [bucket for bucket in waiting if self._is_urgent(bucket.samples[0])]:
+            return urgent[0]
+        if is_last or self.is_done or (self._buckets and self._budget.is_short(max(1, len(waiting)))):
+            return next(iter(waiting), None)
+        if self._shrinking_moves > SHRINKING_SHARE * self.sampled_moves:
+            return None
+        if waiting:
+            return next((old for old in waiting if self.sampled_moves - old.first_move > WAITING_MOVES), None)
+        ambiguous = (bucket for bucket in self._buckets.values() if bucket.samples and bucket.samples[0].is_ambiguous)
+        return min(ambiguous, key=lambda bucket: len(bucket.findings), default=None)
+
+    def is_due(self, *, is_last: bool) -> bool:
+        """Check whether a run should be shrunk now. If this chance *is_last*, every bucket needs a finding."""
+        return self._next(is_last=is_last) is not None
+
+    def shrink_next(self, stop: Callable[[], bool], *, is_last: bool) -> None:
+        """Turn the run that is due into a finding, also if the time is up or *stop* returns True."""
+        if (bucket := self._next(is_last=is_last)) is None:
+            return
+        suspect, budget = bucket.samples[0], self._budget
+        if self._stop_at_first and not suspect.is_warning:
+            end_s = budget.shrinking_deadline(1)
+        else:
+            end_s = budget.shrinking_deadline(max(1, self.waiting))
+            end_s = min(end_s, budget.now() + RESERVE_SHARE * budget.total_s)
+        shrinker = self._shrinker(suspect, lambda: budget.now() > end_s or stop())
+        finding = shrinker.finding()
+        self._shrinking_moves += shrinker.moves
+        del bucket.samples[0]
+        if not (bucket.findings and finding.is_cut_short):  # a needless rule would make it look like another bug
+            bucket.findings.append(evolve(finding, number=len(bucket.findings)))
+        self.is_done |= not finding.is_warning and (self._stop_at_first or self._is_goal(finding.name))
+
+    def _shrinker(self, suspect: Suspect, stop: Callable[[], bool] = never_stop) -> Shrinker:
+        """Return a shrinker on an open variant. That of *suspect* may have been closed."""
+        return Shrinker(evolve(suspect, variant=self._variants[suspect.variant.variation]), self._variants, stop)
