@@ -34,6 +34,14 @@ class SupportsCrashEffects(Protocol, metaclass=Ability):
         """Return the effect of each event that crashes an actor, such as `{"crash": LOSES_UNSYNCED}`."""
 
 
+@runtime_checkable
+class SupportsWarnings(Protocol, metaclass=Ability):
+    """Optional: notices that a node leaves the simulation, as with a real file."""
+
+    def take_warnings(self) -> list[str]:
+        """Return the warnings that no earlier call has returned."""
+
+
 class SystemInfo(NamedTuple):
     """The name of the system that ran, and its fault model. Both are empty if nothing ran."""
 
@@ -97,8 +105,11 @@ def variable_name(system: object, modules: Iterable[str]) -> str | None:
 
 def crash_effects_of(system: System) -> Mapping[str, str]:
     """Return the effect of each event of *system* that crashes an actor."""
-    if isinstance(system, SupportsCrashEffects):
-        return system.crash_effects()
+    return system.crash_effects() if isinstance(system, SupportsCrashEffects) else default_crash_effects(system)
+
+
+def default_crash_effects(system: System) -> Mapping[str, str]:
+    """Return the events of *system* that are crashes by their names, each with an unknown effect."""
     kinds = {kind.name for kind in system.local_kinds}
     return {name: SYSTEM_DECIDES for name in _CRASH_EVENTS if name in kinds}
 

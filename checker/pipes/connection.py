@@ -13,7 +13,7 @@ from checker.errors import NondeterminismError, UsageError
 from checker.model.system import ActorId
 from checker.pipes.histories import EventHistory
 from checker.pipes.program import Program, ProgramError, shorten
-from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer
+from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer, take_warnings
 from checker.programs import note_start
 
 REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
@@ -30,6 +30,8 @@ class PipeConnection:
         self.command, self.timeout_s, self._variables = command, timeout_s, variables
         self.ids = count()  # of the nodes of version 2
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
+        self.warnings: set[str] = set()  # a program prints each only once
+        self.taken_warnings: set[str] = set()
         self._program: Program | None = None
         self._resting: dict[bytes, int] = {}  # the ids of nodes by the digests of their histories, the oldest first
         self._dropped: list[int] = []  # the next line tells the program
@@ -56,7 +58,11 @@ class PipeConnection:
 
     def _exchange(self, line: str, kind: type, timeouts: int = 1, *, is_strict: bool = True) -> Any:
         try:
-            return decode(self.program().ask(line, timeouts), kind, is_strict=is_strict)
+            printed = self.program().ask(line, timeouts)
+            answers = decode(printed, kind, is_strict=is_strict)
+            if kind is list and b'"warnings"' in printed:
+                self.warnings.update(*map(take_warnings, answers))
+            return answers
         except BaseException:  # the true answer may follow, also after Ctrl-C
             self.close()
             raise

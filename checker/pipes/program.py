@@ -16,7 +16,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
-from checker.errors import ProgramInterrupt
+from checker.errors import CannotCheckError, ProgramInterrupt
 from checker.machine import require_unix
 from checker.model.tracebacks import MOST_FRAMES, with_details, with_exception
 from checker.pipes.stacks import exception_in, exception_in_log
@@ -28,8 +28,12 @@ MAX_LINE_BYTES: Final = 64 << 20
 MAX_LOG_BYTES: Final = 1_000_000
 MAX_SHOWN: Final = 200
 SHOWN_LINES: Final = 10  # of each end of a log: Go and Java name the cause first, and Python last
+REFUSAL: Final = "raftframe cannot model "  # the beginning of an error that is no violation
 _FAILURE: Final = re.compile(r"panic: |fatal error: |thread .* panicked at |Exception in thread |Traceback \(most")
 _FRAME: Final = re.compile(r"(.+?):(\d{1,9}) in (.+)")
+_DEPENDENCY: Final = re.compile(
+    r"@v\d+\.|/vendor/|/registry/src/|^\w+\.java:"
+)  # only a project's Java files have paths
 # These parts of a stack differ between two runs, and the same failure has to read the same.
 _VOLATILE: Final = re.compile(r" \+0x[0-9a-f]+|(?<=0x)[0-9a-f]{6,}\??|(?<=goroutine) \d+|(?<=') \(\d+\)(?= panicked)")
 
@@ -40,6 +44,10 @@ class ProgramError(Exception):
 
 class ProgramTimeoutError(ProgramError):
     """The program took too long."""
+
+
+class ProgramRefusalError(ProgramError, CannotCheckError):
+    """A node does something that its SDK cannot simulate. That is a usage error, and no violation."""
 
 
 class Program:
@@ -157,6 +165,8 @@ class Program:
         begin = max(self._log_size, os.fstat(self._log).st_size - MAX_LOG_BYTES)
         text = os.pread(self._log, MAX_LOG_BYTES, begin).decode(errors="replace")
         lines = _lines_from_failure(text)
+        if lines and REFUSAL in lines[0]:  # a real wait in Java can only end the program
+            return ProgramRefusalError(with_own_line(lines[0][lines[0].index(REFUSAL) :], "\n".join(lines[1:])))
         exception = exception_in_log(lines) if lines and _FAILURE.match(lines[0]) else f"exit code {code}"
         message = f"the program ended with exit code {code}{quote_log(text, ': ')}"
         return ProgramError(with_exception(message, exception))
@@ -202,6 +212,13 @@ def failure_text(error: str, stack: str) -> str:
         lines[MOST_FRAMES // 2 : -MOST_FRAMES // 2] = [f"  {len(lines) - MOST_FRAMES} more"]
     details = ["traceback, with the most recent call last:", *reversed(lines)]
     return with_exception(with_details(f"{error} ({places[0]})", details), exception_in(error, stack))
+
+
+def with_own_line(text: str, stack: str) -> str:
+    """Return *text* with the innermost call of *stack* that is not in a dependency, if there is one."""
+    lines = stack.splitlines()
+    own = next((place for place, line in enumerate(lines) if _FRAME.match(line) and not _DEPENDENCY.search(line)), 0)
+    return failure_text(text, "\n".join(lines[own:]))
 
 
 def _wait(ready: select.poll, timeout_s: float) -> bool:

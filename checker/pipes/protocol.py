@@ -19,7 +19,7 @@ from attrs import frozen
 
 from checker.errors import did_you_mean
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, EventKind, Local, Send, Step
-from checker.pipes.program import ProgramError, failure_text, shorten
+from checker.pipes.program import REFUSAL, ProgramError, ProgramRefusalError, failure_text, shorten, with_own_line
 
 VERSIONS: Final = (1, 2)
 MAX_DEPTH: Final = 200  # of the arrays and objects in a line; Python reads and copies them recursively
@@ -28,7 +28,7 @@ SEED: Final = "seed"  # the setting of a program that announces `seeds`
 
 _EXAMPLE: Final = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "timeout"}]}'
 _RESERVED_EVENTS: Final = (START, "message", "disconnected", "client")
-_EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected", "if"})
+_EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected", "if", "effect"})
 _ANNOUNCED: Final = frozenset({"version", "nodes", "events", "commands", "partial"})
 _ANNOUNCEMENT_FIELDS: Final = {1: _ANNOUNCED | {"replay"}, 2: _ANNOUNCED | {"settings", "seeds"}}
 _ANSWERED: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"})
@@ -149,6 +149,7 @@ class Announcement:
     """The first line of a program. If it `replays`, a state is reached by its events, and cannot be set.
 
     `conditions` has the field of the state without which an event is impossible, by the name of the event.
+    `crash_effects` says what each event that is a crash does to the disk.
     """
 
     version: int
@@ -159,11 +160,14 @@ class Announcement:
     replays: bool
     is_partial: bool
     conditions: Mapping[str, str]
+    crash_effects: Mapping[str, str]
 
     def rules_out(self, event: Event, state: Any) -> bool:
         """Check whether *event* is impossible in *state*. Raise FormatError if the field that tells it is missing."""
         field = self.conditions.get(event.kind) if type(event) is Local else None
         try:
+            if field is not None and field[-1] == "?" and field not in state:  # the state may lack such a field
+                return field[:-1] not in state or not state[field[:-1]]
             return field is not None and not state[field]
         except (LookupError, TypeError):
             raise FormatError(f'an event has "if": {encode(field)}, but the state has no such field') from None
@@ -201,13 +205,12 @@ def _announcement(fields: dict[str, Any]) -> Announcement:
         raise FormatError(f"the event {name!r} is announced twice")
     is_partial = _flag(fields, "partial")
     replays = _flag(fields, "replay") or is_partial or version > 1
-    conditions = {
-        kind["name"]: _field(kind, "if", str, "the name of a field")
-        for kind in fields.get("events") or ()
-        if kind.get("if")
-    }
+    conditions, effects = (
+        {kind["name"]: _field(kind, key, str, expected) for kind in fields.get("events") or () if kind.get(key)}
+        for key, expected in (("if", "the name of a field"), ("effect", "a text"))
+    )
     return Announcement(
-        version, nodes, kinds, _settings(fields), _flag(fields, "commands"), replays, is_partial, conditions
+        version, nodes, kinds, _settings(fields), _flag(fields, "commands"), replays, is_partial, conditions, effects
     )
 
 
@@ -304,6 +307,20 @@ def read_answer(answer: Any, before: Any, version: int) -> Step | None:
         raise FormatError(f"the program printed {shorten(encode(answer))}, which is no answer: {error}") from None
 
 
+def take_warnings(answer: Any) -> list[str]:
+    """Remove the warnings from *answer*, and return each as one line. Raise FormatError if they are malformed."""
+    expected = 'an array, as in [{"error": "a real file", "stack": "main.go:7 in save"}]'
+    given = (answer.pop("warnings", None) if type(answer) is dict else None) or []
+    if type(given) is not list or not all(type(warning) is dict and warning.get("error") for warning in given):
+        raise _wrong("warnings", given, expected)
+    lines = []
+    for warning in given:
+        _check_names(warning, ("error", "stack"), "a warning")
+        text = with_own_line(_field(warning, "error", str, "a text"), _field(warning, "stack", str, "a text"))
+        lines.append(" ".join(text.split()))
+    return lines
+
+
 def _is_possible(answer: dict[str, Any], version: int) -> bool:
     """Check whether the event has happened. Raise ProgramError if the node has failed."""
     if not _ANSWER_FIELDS[version].issuperset(answer):
@@ -311,6 +328,8 @@ def _is_possible(answer: dict[str, Any], version: int) -> bool:
     if answer.get("error") or answer.get("stack"):
         error = answer.get("error") or "the node failed"
         stack = _field(answer, "stack", str, "a text")
+        if type(error) is str and error.startswith(REFUSAL):
+            raise ProgramRefusalError(with_own_line(error, stack))
         raise ProgramError(failure_text(error if type(error) is str else encode(error), stack))
     if not _flag(answer, "impossible"):
         return True

@@ -31,6 +31,7 @@ from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
+from checker.model.system_info import default_crash_effects
 from checker.objects.ground.values import freeze
 from checker.pipes.connection import connection_for
 from checker.pipes.histories import EventHistory, history_of, split_events
@@ -136,6 +137,20 @@ class PipeSystem:
         """Return the program and the files among its arguments. The other arguments may be secret."""
         program, *arguments = self._connection.command
         return " ".join(["program", *map(os.path.basename, (program, *filter(os.path.isfile, arguments)))])
+
+    def crash_effects(self) -> Mapping[str, str]:
+        """Return what each kind of crash does to the disk, in the program's words if it announces them."""
+        return {**default_crash_effects(self), **self._announced.crash_effects}
+
+    def not_explored(self) -> str | None:
+        """Return the warnings that the program has printed so far."""
+        return "\n".join(sorted(self._connection.warnings)) or None
+
+    def take_warnings(self) -> list[str]:
+        """Return the program's new warnings. A suite shows each with the first scenario that meets it."""
+        new = self._connection.warnings - self._connection.taken_warnings
+        self._connection.taken_warnings |= new
+        return sorted(new)
 
     def with_settings(self, values: Mapping[str, Any]) -> PipeSystem:
         """Return the same system with *values* for some of its settings. Both share one program."""

@@ -14,7 +14,7 @@ from typing import Final
 
 from attrs import evolve
 
-from checker.model.system_info import record_for_pytest
+from checker.model.system_info import SupportsWarnings, record_for_pytest
 from checker.programs import programs_of
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
@@ -148,6 +148,10 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     The caller does this inside `importing_from(folders)`.
     """
     run.attempt(run.finish)
+    system = getattr(run.setup.system, "system", run.setup.system)  # the user's, if an adapter wraps it
+    if run.current and isinstance(system, SupportsWarnings):
+        for warning in system.take_warnings():
+            run.warn(warning, run.current)
     outdated = list(walk_all(saved_lines(run.instance))) if run.divergence else []  # their words are no typos
     for typo in typos_in(run.instance, run.cluster, run.misfits, folders) if run.to_line is None else ():
         if typo.statement not in outdated:

@@ -78,6 +78,9 @@ func (p Program) announcement() map[string]any {
 		if kind.If != "" {
 			event["if"] = kind.If
 		}
+		if kind.Name == "restart" && shared.CrashEffect != "" {
+			event["effect"] = shared.CrashEffect
+		}
 		events = append(events, event)
 	}
 	return map[string]any{
@@ -141,7 +144,7 @@ func (s *server) answer(before []byte, request *request) (printed []byte) {
 		if problem := recover(); problem != nil {
 			caught := shared.Catch(problem)
 			s.drop(request.ID)
-			printed = appendJSON(before, map[string]string{"error": fmt.Sprint("panic: ", caught.Value), "stack": caught.Stack})
+			printed = appendJSON(before, caught.Problem())
 		}
 	}()
 	if request.Drop {
@@ -168,6 +171,9 @@ func (s *server) answer(before []byte, request *request) (printed []byte) {
 	printed = appendArray(printed, `"sends":[`, step.sends)
 	printed = appendArray(printed, `"marks":[`, step.marks)
 	printed = appendArray(printed, `"outputs":[`, step.outputs)
+	if shared.Warnings != nil {
+		printed, shared.Warnings = append(appendJSON(append(printed, `"warnings":`...), shared.Warnings), ','), nil
+	}
 	if step.disconnects {
 		printed = append(printed, `"disconnects":true,`...)
 	}

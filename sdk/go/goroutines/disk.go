@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"raftframe/internal/shared"
+	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -57,8 +60,25 @@ func (n *Node) failWrite() bool {
 	}
 	failed := takeOne(n, &fallible)
 	n.writes = slices.DeleteFunc(n.writes, func(w *pendingWrite) bool { return w == failed })
+	n.failedWriteAt = n.steps
 	failed.result <- ErrWriteFailed
 	return true
+}
+
+// isFailStop reports whether a panic is the deliberate reaction to a failed write.
+func (n *Node) isFailStop(value any) bool {
+	switch value.(type) {
+	case runtime.Error, *shared.Panic:
+		return false
+	}
+	return n.failedWriteAt > 0 && (n.failedWriteAt == n.steps || strings.Contains(fmt.Sprint(value), ErrWriteFailed.Error()))
+}
+
+func crashEffect() string {
+	if shared.HasDiskFaults {
+		return "loses or keeps unsynced writes (setting unsynced_writes)"
+	}
+	return "loses unsynced writes (to let them survive or fail: raftframe.EnableDiskFaults)"
 }
 
 // IsWriting reports whether a goroutine waits for the disk.
@@ -118,7 +138,7 @@ func (n *Node) inherit(crashed *Node) {
 	for _, pending := range crashed.writes {
 		if mode == "kept" || mode == "drawn" && random.IntN(2) == 0 {
 			// The writer stays blocked, so nobody learns of its success. It goes on when the run is over.
-			crashed.run(func() { go scheduler.WithoutSwitches(pending.commit) })
+			crashed.run(func() { scheduler.EndStep(); go scheduler.WithoutSwitches(pending.commit) })
 			pending.commit = func() {}
 		}
 	}

@@ -7,7 +7,8 @@
 //  2. The service talks to others only through [Node.Call] and [Node.Go].
 //  3. It keeps what survives a crash in files ([Node.WriteFile]) or in [Node.Disk].
 //  4. Time passes only in [Node.Pass]. Call it in the events that stand for timers.
-//  5. The service uses no real file or socket, no crypto/rand, and changes no global variable.
+//  5. The service uses no crypto/rand, and changes no global variable. A real socket is refused. A change of a real
+//     file is a warning.
 //
 // A goroutine can wait across steps for a response, for the disk, or because it is paused. So other events come in the
 // middle of its work. [Main] announces these events, and two settings:
@@ -22,10 +23,12 @@
 //
 // [raftframe.EnableDiskFaults] adds the event "fail write", which fails a pending [Node.TryWrite] or [Node.TrySync], and
 // the setting unsynced_writes. In a crash, pending writes and unsynced changes are "lost" or "kept". With "drawn", the
-// seed decides for each write, and each file keeps any prefix of its changes.
+// seed decides for each write, and each file keeps any prefix of its changes. A service may panic at a failed write: its
+// node then restarts, and the step has the mark crashed_in_write.
 package goroutines
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -64,7 +67,9 @@ type bubbles interface {
 	RunBubble(f func())
 	SeedBubble(seed uint64)
 	SetHooks(onSwitch func(holdsLock bool) (yields bool), onPanic func(value any))
+	WatchRealIO(hook func(isSocket bool, calls []uintptr))
 	BeginStep(seed uint64)
+	EndStep()
 	Draw(count int) int
 	EndGoroutines(onlySleepers bool)
 	IsMain() bool
@@ -127,6 +132,7 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	if program.Seeds == 0 {
 		program.Seeds = 1 << 16
 	}
+	shared.CrashEffect = cmp.Or(shared.CrashEffect, crashEffect())
 	program.Partial = true // no state shows where the goroutines wait
 	program.New = func(first raftframe.Start) raftframe.Node { return &machine{first: first, start: start} }
 	program.Main()
@@ -141,26 +147,34 @@ type machine struct {
 
 func (m *machine) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	collectGarbage()
-	possible := true
 	if event.Name == "start" || event.Name == "restart" {
-		node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}}
-		if event.Name == "restart" {
-			node.inherit(m.lives[node.life-1])
-			step.Disconnect()
-		}
-		m.lives = append(m.lives, node)
-		node.begin()
-		node.step(event, step, func() bool { node.service = m.start(node); return true })
-	} else {
-		node := m.lives[len(m.lives)-1]
-		possible = node.step(event, step, func() bool { return node.handle(event) })
+		m.boot(event, step)
+		return true
 	}
-	return possible
+	node := m.lives[len(m.lives)-1]
+	possible := node.step(event, step, func() bool { return node.handle(event) })
+	if node.hasStopped {
+		step.Mark("crashed_in_write")
+		m.boot(raftframe.Event{Name: "restart"}, step)
+	}
+	return possible || node.hasStopped
+}
+
+// boot begins the next life.
+func (m *machine) boot(event raftframe.Event, step *raftframe.Step) {
+	node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}}
+	if event.Name == "restart" {
+		node.inherit(m.lives[node.life-1])
+		step.Disconnect()
+	}
+	m.lives = append(m.lives, node)
+	node.begin()
+	node.step(event, step, func() bool { node.service = m.start(node); return true })
 }
 
 func (m *machine) Show(state *raftframe.State) {
 	node := m.lives[len(m.lives)-1]
-	node.run(func() { node.service.Show(state) })
+	node.run(func() { scheduler.EndStep(); node.service.Show(state) })
 	state.Set("open_calls", len(node.calls))
 	state.Set("pending_writes", len(node.writes))
 	state.Set("paused_tasks", len(node.paused))

@@ -24,6 +24,9 @@ type Node struct {
 	unsyncedWrites string    // the setting; empty without disk faults
 	now            time.Time // at the end of the last step
 
+	failedWriteAt int  // the step of the last failed write, or 0
+	hasStopped    bool // see isFailStop
+
 	life, steps int
 	service     Service
 	files       map[string]*file
@@ -62,7 +65,7 @@ func (n *Node) Pass(duration time.Duration, enough func() bool) {
 	defer end.Stop()
 	n.resume()
 	for scheduler.WaitUntilBlocked(); enough == nil || !enough(); scheduler.WaitUntilBlocked() {
-		if len(n.paused) > 0 || len(n.writes) > writes || n.panic != nil {
+		if len(n.paused) > 0 || len(n.writes) > writes || n.panic != nil || n.hasStopped {
 			return
 		}
 		select {
@@ -185,9 +188,27 @@ func (n *Node) pause() {
 }
 
 func (n *Node) onPanic(value any) {
-	if n.panic == nil {
-		n.panic = shared.Catch(value)
+	if n.panic == nil && !n.hasStopped {
+		if n.hasStopped = n.isFailStop(value); !n.hasStopped {
+			n.panic = shared.Catch(value)
+		}
 		n.Wake()
+	}
+}
+
+// warned has the calls that have changed a real file.
+var warned = map[uintptr]bool{}
+
+// onRealIO refuses a socket, even if the service recovers, and warns of a file.
+func (n *Node) onRealIO(isSocket bool, calls []uintptr) {
+	if isSocket {
+		refusal := &shared.Panic{Value: shared.Unmodelled("a real socket; use Node.Call"), Stack: shared.Stack(calls)}
+		n.onPanic(refusal)
+		panic(refusal)
+	} else if !warned[calls[0]] {
+		warned[calls[0]] = true
+		text := "a node changes a real file, which all runs share and no crash affects; use Node.WriteFile"
+		shared.Warnings = append(shared.Warnings, shared.Problem{Error: text, Stack: shared.Stack(calls)})
 	}
 }
 
@@ -202,12 +223,13 @@ func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bo
 		if n.untilPause = 0; n.settings.Order == "paused" && n.service != nil && scheduler.Draw(3) == 0 {
 			n.untilPause = 1 + scheduler.Draw(2<<scheduler.Draw(5))
 		}
+		defer func() { n.now = time.Now() }()
 		possible = react()
 		if settler, ok := n.service.(Settler); ok && possible {
-			scheduler.WaitUntilBlocked()
-			settler.Settle()
+			if scheduler.WaitUntilBlocked(); !n.hasStopped {
+				settler.Settle()
+			}
 		}
-		n.now = time.Now()
 	})
 	if possible {
 		n.seen[now]++
@@ -244,6 +266,7 @@ func (n *Node) begin() {
 			if scheduler.SetHooks(nil, n.onPanic); n.settings.Order != "fixed" {
 				scheduler.SetHooks(n.onSwitch, n.onPanic)
 			}
+			scheduler.WatchRealIO(n.onRealIO)
 			n.news, n.over = make(chan struct{}, 1), make(chan struct{})
 			for f := range n.work {
 				n.recovering(f)

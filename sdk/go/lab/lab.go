@@ -10,6 +10,7 @@ import (
 	"os"
 	"raftframe"
 	"raftframe/goroutines"
+	"raftframe/internal/shared"
 	"raftframe/lab/labrpc"
 	"reflect"
 	"slices"
@@ -101,6 +102,7 @@ func Main(solution Solution) {
 		program.Settings["snapshot_every"] = []any{0, 2}
 	}
 	numberTypes(&solution)
+	shared.CrashEffect = "keeps only what the Persister has saved"
 	os.Stdout = os.NewFile(3, "answers")
 	goroutines.Main(program, func(node *goroutines.Node) goroutines.Service { return start(&solution, node) })
 }

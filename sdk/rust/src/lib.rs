@@ -103,6 +103,7 @@ pub struct Step {
     sends: Vec<Value>,
     marks: Vec<Value>,
     outputs: Vec<Value>,
+    warnings: Vec<Value>,
     disconnects: bool,
 }
 

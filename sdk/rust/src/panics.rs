@@ -14,6 +14,15 @@ pub struct Failure {
     pub stack: String,
 }
 
+/// The beginning of an error that the checker reports as a usage error.
+pub const REFUSAL: &str = "raftframe cannot model ";
+
+impl Failure {
+    pub fn is_refusal(&self) -> bool {
+        self.error.starts_with(REFUSAL)
+    }
+}
+
 thread_local! {
     static IS_IN_STEP: Cell<bool> = const { Cell::new(false) };
     /// The panics of this step. Only the hook of a panic sees its stack.
@@ -33,6 +42,7 @@ pub fn catch<T>(step: impl FnOnce() -> T) -> Result<T, Failure> {
     let mut panics = PANICS.take();
     result.map_err(|payload| match payload.downcast() {
         Ok(failure) => *failure,
+        Err(_) if panics.first().is_some_and(Failure::is_refusal) => panics.remove(0),
         Err(_) => panics.pop().unwrap_or(Failure { error: "panic: no text".into(), stack: String::new() }),
     })
 }
@@ -43,6 +53,24 @@ pub fn resume_caught() {
     if let Some(failure) = PANICS.take().into_iter().next() {
         panic::resume_unwind(Box::new(failure));
     }
+}
+
+/// Lets the step fail, without unwinding.
+#[cfg(feature = "tokio")]
+pub fn fail_later(failure: Failure) {
+    PANICS.with_borrow_mut(|all| all.push(failure));
+}
+
+/// Returns the user's calls of the function `entrance`. Without debug information, they have only names.
+#[cfg(feature = "tokio")]
+pub fn current_stack(entrance: &str) -> String {
+    let trace = Backtrace::force_capture().to_string();
+    let own = own_frames(frames(&trace).into_iter().skip_while(|(name, _)| !name.contains(entrance)).skip(1));
+    let lines = lines_of(&own);
+    if lines.is_empty() {
+        return own.iter().map(|(name, _)| *name).collect::<Vec<_>>().join("\n");
+    }
+    lines.join("\n")
 }
 
 fn record(panic: &PanicHookInfo) {
@@ -56,34 +84,48 @@ fn record(panic: &PanicHookInfo) {
 /// Returns a line `FILE:LINE in FUNCTION` for the `place` of a panic, and for each call that has debug information.
 /// If none has, it returns the place and the names of all functions.
 fn stack(place: String, trace: &str) -> String {
-    let mut frames: Vec<(&str, Option<&str>)> = Vec::new();
-    for line in trace.lines().map(str::trim_start) {
-        match (line.strip_prefix("at "), frames.last_mut()) {
-            (Some(at), Some(frame)) => frame.1 = at.rsplit_once(':').map(|(line, _)| line),
-            _ => frames.push((line.split_once(": ").map_or(line, |(_, function)| function), None)),
-        }
-    }
-    let is_foreign = |(function, at): &(&str, Option<&str>)| {
-        let path = function.trim_start_matches(['<', '&']);
-        FOREIGN.iter().any(|name| path.starts_with(name)) || at.is_some_and(|at| at.starts_with("/rustc/"))
-    };
-    let own = (frames.into_iter())
-        .skip_while(|(function, _)| !function.contains("__rust_end_short_backtrace"))
-        .take_while(|(function, _)| {
-            !["raftframe::panics::", "raftframe::serve::"].iter().any(|end| function.starts_with(end))
-        })
-        .take_while(|(function, _)| !function.contains("__rust_begin_short_backtrace"))
-        .filter(|frame| !is_foreign(frame));
-    let own: Vec<_> = own.collect();
-    let absolute = |at: &str| std::path::absolute(at).map_or(at.into(), |path| path.display().to_string());
-    let mut lines: Vec<_> =
-        own.iter().filter_map(|(name, at)| Some(format!("{} in {name}", absolute((*at)?)))).collect();
+    let own =
+        own_frames(frames(trace).into_iter().skip_while(|(name, _)| !name.contains("__rust_end_short_backtrace")));
+    let mut lines = lines_of(&own);
     match own.first() {
         Some((_, Some(at))) if at.ends_with(&place) => {}
         Some((name, _)) if !lines.is_empty() => lines.insert(0, format!("{place} in {name}")),
         _ => lines = [place].into_iter().chain(own.iter().map(|(name, _)| name.to_string())).collect(),
     }
     lines.join("\n")
+}
+
+/// A function, and its `FILE:LINE`.
+type Frame<'a> = (&'a str, Option<&'a str>);
+
+fn frames(trace: &str) -> Vec<Frame<'_>> {
+    let mut frames: Vec<Frame> = Vec::new();
+    for line in trace.lines().map(str::trim_start) {
+        match (line.strip_prefix("at "), frames.last_mut()) {
+            (Some(at), Some(frame)) => frame.1 = at.rsplit_once(':').map(|(line, _)| line),
+            _ => frames.push((line.split_once(": ").map_or(line, |(_, function)| function), None)),
+        }
+    }
+    frames
+}
+
+fn own_frames<'a>(frames: impl Iterator<Item = Frame<'a>>) -> Vec<Frame<'a>> {
+    let is_foreign = |(function, at): &Frame| {
+        let path = function.trim_start_matches(['<', '&']);
+        FOREIGN.iter().any(|name| path.starts_with(name)) || at.is_some_and(|at| at.starts_with("/rustc/"))
+    };
+    frames
+        .take_while(|(function, _)| {
+            !["raftframe::panics::", "raftframe::serve::"].iter().any(|end| function.starts_with(end))
+        })
+        .take_while(|(function, _)| !function.contains("__rust_begin_short_backtrace"))
+        .filter(|frame| !is_foreign(frame))
+        .collect()
+}
+
+fn lines_of(frames: &[Frame]) -> Vec<String> {
+    let absolute = |at: &str| std::path::absolute(at).map_or(at.into(), |path| path.display().to_string());
+    frames.iter().filter_map(|(name, at)| Some(format!("{} in {name}", absolute((*at)?)))).collect()
 }
 
 #[cfg(test)]

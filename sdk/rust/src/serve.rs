@@ -1,5 +1,6 @@
 //! The loop of the pipe, and the nodes that live in it.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::fs::File;
 use std::io::{self, BufRead, Write};
@@ -11,6 +12,11 @@ use crate::{panics, Event, EventKind, Node, Program, Start, Step};
 
 extern "C" {
     fn dup2(old: i32, new: i32) -> i32;
+}
+
+thread_local! {
+    /// What `restart` does to the disk, for the next announcement. A new field would break literals of `Program`.
+    pub static CRASH_EFFECT: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 impl Program {
@@ -50,7 +56,12 @@ impl Program {
     }
 
     fn announcement(&self) -> Value {
-        let events: Vec<Value> = self.events.iter().map(EventKind::announcement).collect();
+        let mut events: Vec<Value> = self.events.iter().map(EventKind::announcement).collect();
+        if let (Some(effect), Some(place)) =
+            (CRASH_EFFECT.take(), self.events.iter().position(|kind| kind.name == "restart"))
+        {
+            events[place]["effect"] = effect.into();
+        }
         json!({
             "version": 2, "nodes": self.nodes, "events": events, "settings": self.settings, "seeds": self.seeds,
             "commands": self.commands, "partial": self.partial,
@@ -96,6 +107,7 @@ fn answer<N: Node>(request: &Value, nodes: &mut HashMap<u64, LiveNode<N>>, new: 
         live.show(&mut answer, request["complete"] == true);
     }
     nodes.insert(id, live);
+    answer.extend((!step.warnings.is_empty()).then(|| ("warnings".into(), step.warnings.into())));
     if !step.is_quiet {
         let lists = [("sends", step.sends), ("marks", step.marks), ("outputs", step.outputs)];
         answer

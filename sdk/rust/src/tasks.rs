@@ -15,8 +15,9 @@
 //! | event `restart` | a crash and a new start. Unfinished writes are lost, and no destructor has an effect |
 //! | event `fail_call` | an open call fails: the oldest, unless the order is drawn. Its request may still arrive |
 //! | event `finish_write` | the oldest unfinished write becomes durable |
+//! | event `resume` | the paused tasks run |
 //! | setting `slow_disk` | with `true`, a write waits for `finish_write` |
-//! | setting `order` | `fixed` is tokio's order of tasks. With `drawn`, others may overtake a task at each `await` |
+//! | setting `order` | `fixed` is tokio's order of tasks. With `drawn`, others may overtake a task at each `await`. With `paused`, the tasks of an event may also wait for those of the next one |
 //! | setting `seed` | decides that order and `select!`; on Linux with glibc also `rand` and the order of a `HashMap` |
 
 #[cfg(not(any(tokio_unstable, doc, doctest)))]
@@ -26,6 +27,7 @@ compile_error!(
 );
 
 mod disk;
+mod guard;
 mod host;
 mod life;
 mod scheduler;
@@ -39,11 +41,14 @@ use std::thread::{self, JoinHandle};
 
 use serde_json::{json, Value};
 
+use crate::serve::CRASH_EFFECT;
 use crate::{Event, EventKind, Node, Program, Start, Step};
 pub use disk::Disk;
 use host::Identity;
 pub use host::{Call, CallError, Host};
 
+const FAIL_WRITE: &str = "fail write";
+const UNSYNCED_WRITES: &str = "unsynced_writes";
 const SEEDS: u32 = 1 << 16;
 const STACK_BYTES: usize = 8 << 20; // as much as a main thread has
 
@@ -81,19 +86,44 @@ impl Program {
         self.for_tasks().serve(requests, answers, NodeThread::new::<S>)
     }
 
+    /// Lets writes fail, and lets unfinished writes survive a crash.
+    ///
+    /// The event `fail write` fails a pending [`Disk::try_write`]. If the service panics at that, its node restarts. With
+    /// the setting `unsynced_writes`, unfinished writes are `lost`, `kept`, or kept up to a `drawn` one.
+    pub fn with_disk_faults(mut self) -> Program {
+        let kind = EventKind { budget: Some("failed_writes"), ..EventKind::new(FAIL_WRITE) };
+        self.events.push(EventKind { is_expected: false, condition: Some("pending_writes"), ..kind });
+        let known = ["lost", "kept", "drawn"];
+        match self.settings[UNSYNCED_WRITES].as_array() {
+            Some(given) => assert!(
+                given.iter().all(|value| known.iter().any(|name| value == name)),
+                "the setting {UNSYNCED_WRITES} has an unknown value; give some of {known:?}"
+            ),
+            None => self.settings[UNSYNCED_WRITES] = json!(known),
+        }
+        self
+    }
+
     fn for_tasks(mut self) -> Program {
+        CRASH_EFFECT.set(Some(match self.settings[UNSYNCED_WRITES] {
+            Value::Null => "loses unsynced writes (to let them survive or fail: Program::with_disk_faults)",
+            _ => "loses or keeps unsynced writes (setting unsynced_writes)",
+        }));
+        let has_own_resume = self.events.iter().any(|own| own.name == "resume");
+        let orders = if has_own_resume { json!(["fixed", "drawn"]) } else { json!(["fixed", "drawn", "paused"]) };
         let optional = |kind, condition| EventKind { is_expected: false, condition: Some(condition), ..kind };
         let fail_call = EventKind { budget: Some("failed_calls"), ..EventKind::new("fail_call") };
         for kind in [
             EventKind { budget: Some("restarts"), ..EventKind::new("restart") },
             optional(fail_call, "open_calls"),
             optional(EventKind { budget: None, ..EventKind::new("finish_write") }, "pending_writes"),
+            optional(EventKind { budget: None, ..EventKind::new("resume") }, "paused_tasks?"),
         ] {
             if self.events.iter().all(|own| own.name != kind.name) {
                 self.events.push(kind);
             }
         }
-        for (name, values) in [("slow_disk", json!([false, true])), ("order", json!(["fixed", "drawn"]))] {
+        for (name, values) in [("slow_disk", json!([false, true])), ("order", orders)] {
             if self.settings[name].is_null() {
                 self.settings[name] = values;
             }

@@ -23,6 +23,9 @@ const installation = "unpack " + knownRelease + " from https://go.dev/dl beside 
 //go:embed bubbles.go.txt
 var bubbles string
 
+//go:embed callers.go.txt
+var callers string
+
 //go:embed locks.go.txt
 var locks string
 
@@ -40,6 +43,10 @@ var changes = []change{
 	{"runtime/rand.go", "func rand() uint64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.seed | 1\n\t}"},
 	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i + 1)))"},
 	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+	// If the order is drawn, each range over a map begins at another place.
+	{"internal/runtime/maps/runtime.go", "func rand() uint64", "@\n\n//go:linkname rangeOffset\nfunc rangeOffset() uint64"},
+	{"internal/runtime/maps/table.go", "it.entryOffset = rand()", "it.entryOffset = rangeOffset()"},
+	{"internal/runtime/maps/table.go", "it.dirOffset = rand()", "it.dirOffset = it.entryOffset"},
 	// No goroutine is preempted because real time has passed.
 	{"runtime/proc.go", "func retake(now int64) uint32 {", "@\n\tif runsBubbles {\n\t\treturn 0\n\t}"},
 	// A goroutine may hold a mutex during a call. Those that wait for it are blocked, and starve by the bubble's clock.
@@ -69,7 +76,25 @@ var changes = []change{
 	{"runtime/time.go", "func timeSleep(ns int64) {", "@\n\tleaveEnded(true)"},
 	// A panic ends its node, and not the program.
 	{"runtime/panic.go", "\tpreprintpanics(&p)", "\tleaveBubble(e)\n@"},
+	// Real sockets and changes of real files are reported with the line of the service.
+	{"runtime/proc.go", "systemstack(func() {\n\t\tnewg := newproc1(fn, gp, pc, false, waitReasonZero)", "creator := creatorOf(pc)\n\t@\n\t\tnewg.creator = creator"},
+	{"net/dial.go", "import (", "@\n\t\"runtime\""},
+	{"net/dial.go", "DialContext(ctx context.Context, network, address string) (Conn, error) {", "@\n\t" + realSocket},
+	{"net/sock_posix.go", "import (", "@\n\t\"runtime\""},
+	{"net/sock_posix.go", "s, err := sysSocket(family, sotype, proto)", realSocket + "\n\t@"},
+	{"internal/poll/fd_poll_runtime.go", "import (", "@\n\t\"runtime\""},
+	{"internal/poll/fd_poll_runtime.go", "prepare(mode int, isFile bool) error {", "@\n\tif !isFile { " + realSocket + " }"},
+	{"os/file.go", "func OpenFile(name string, flag int, perm FileMode) (*File, error) {", "@\n\tif flag&(O_WRONLY|O_RDWR|O_CREATE) != 0 && name != DevNull { " + realFile + " }"},
+	{"os/file.go", "func Rename(oldpath, newpath string) error {", "@\n\t" + realFile},
+	{"os/file.go", "func Mkdir(name string, perm FileMode) error {", "@\n\t" + realFile},
+	{"os/file_unix.go", "func Remove(name string) error {", "@\n\t" + realFile},
+	{"os/file_unix.go", "func Truncate(name string, size int64) error {", "@\n\t" + realFile},
+	{"os/file_posix.go", "func (f *File) write(b []byte) (n int, err error) {", "@\n\tif !f.stdoutOrErr && f.name != DevNull { " + realFile + " }"},
+	{"os/file_posix.go", "func (f *File) pwrite(b []byte, off int64) (n int, err error) {", "@\n\t" + realFile},
+	{"os/file_posix.go", "func (f *File) Truncate(size int64) error {", "@\n\t" + realFile},
 }
+
+const realSocket, realFile = "runtime.NoteRealIO(true)", "runtime.NoteRealIO(false)"
 
 func main() {
 	path, err := run(os.Args[1:])
@@ -105,7 +130,7 @@ func write(version, source, folder string) (string, error) {
 	if !strings.HasPrefix(version+".", knownRelease+".") {
 		return "", fmt.Errorf("goroutines need %s, not %s; %s", knownRelease, version, installation)
 	}
-	texts := map[string]string{"runtime/bubbles.go": bubbles, "sync/locks.go": locks}
+	texts := map[string]string{"runtime/bubbles.go": bubbles, "runtime/callers.go": callers, "sync/locks.go": locks}
 	for _, change := range changes {
 		if _, isRead := texts[change.file]; !isRead {
 			data, err := os.ReadFile(filepath.Join(source, change.file))

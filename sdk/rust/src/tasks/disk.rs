@@ -1,10 +1,15 @@
 //! A disk whose writes can take time.
 
 use std::collections::VecDeque;
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::oneshot;
 use tokio::task::coop::consume_budget;
+
+use super::system;
+
+pub const WRITE_FAILED: &str = "simulated disk: input/output error";
 
 /// All that a crash leaves. Its clones are the same disk.
 ///
@@ -13,9 +18,14 @@ pub struct Disk<T>(Arc<Mutex<Contents<T>>>);
 
 struct Contents<T> {
     cached: Arc<T>,
-    /// For each unfinished write, the contents before it and its writer.
-    pending: VecDeque<(Arc<T>, oneshot::Sender<()>)>,
+    pending: VecDeque<PendingWrite<T>>,
     is_slow: bool,
+}
+
+struct PendingWrite<T> {
+    before: Arc<T>,
+    can_fail: bool,
+    writer: oneshot::Sender<io::Result<()>>,
 }
 
 impl<T> Clone for Disk<T> {
@@ -32,15 +42,28 @@ impl<T: Clone> Disk<T> {
 
     /// Changes the contents, and waits until that is durable. A write that has begun goes on without its future.
     pub async fn write<R>(&self, change: impl FnOnce(&mut T) -> R) -> R {
+        self.submit(change, false).await.expect("only try_write can fail")
+    }
+
+    /// Is a [`Disk::write`] that the event `fail write` can undo while it waits, together with all later writes. See
+    /// [`Program::with_disk_faults`](crate::Program::with_disk_faults).
+    pub async fn try_write<R>(&self, change: impl FnOnce(&mut T) -> R) -> io::Result<R> {
+        self.submit(change, true).await
+    }
+
+    async fn submit<R>(&self, change: impl FnOnce(&mut T) -> R, can_fail: bool) -> io::Result<R> {
         consume_budget().await; // another task may come first
         let (writer, finished) = oneshot::channel();
         let result = {
             let contents = &mut *self.contents();
-            contents.pending.extend(contents.is_slow.then(|| (contents.cached.clone(), writer)));
+            contents.pending.extend(contents.is_slow.then(|| PendingWrite {
+                before: contents.cached.clone(),
+                can_fail,
+                writer,
+            }));
             change(Arc::make_mut(&mut contents.cached))
         };
-        let _ = finished.await; // a fast disk has dropped `writer`
-        result
+        finished.await.unwrap_or(Ok(())).map(|()| result) // a fast disk has dropped `writer`
     }
 
     /// Returns the number of writes that have begun and are not durable yet.
@@ -58,12 +81,30 @@ impl<T: Clone> Disk<T> {
 
     /// Makes the oldest write durable. Returns false if there is none.
     pub(super) fn finish_write(&self) -> bool {
-        self.contents().pending.pop_front().map(|(_, writer)| writer.send(())).is_some()
+        self.contents().pending.pop_front().map(|write| write.writer.send(Ok(()))).is_some()
     }
 
-    pub(super) fn durable(&self) -> Arc<T> {
+    /// Fails the last writes, as far as they can fail: each builds on those before it. Returns false if none can.
+    pub(super) fn fail_writes(&self) -> bool {
+        let contents = &mut *self.contents();
+        let first = contents.pending.iter().rposition(|write| !write.can_fail).map_or(0, |place| place + 1);
+        let Some(oldest) = contents.pending.get(first) else { return false };
+        contents.cached = oldest.before.clone();
+        for write in contents.pending.drain(first..) {
+            let _ = write.writer.send(Err(io::Error::other(WRITE_FAILED)));
+        }
+        true
+    }
+
+    /// Returns what a crash leaves with this value of the setting `unsynced_writes`.
+    pub(super) fn after_crash(&self, unsynced_writes: Option<&str>) -> Arc<T> {
         let contents = self.contents();
-        contents.pending.front().map_or(&contents.cached, |(before, _)| before).clone()
+        let kept = match unsynced_writes {
+            Some("kept") => contents.pending.len(),
+            Some("drawn") => system::draw() as usize % (contents.pending.len() + 1),
+            _ => 0,
+        };
+        contents.pending.get(kept).map_or(&contents.cached, |write| &write.before).clone()
     }
 
     fn contents(&self) -> MutexGuard<'_, Contents<T>> {

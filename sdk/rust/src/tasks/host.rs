@@ -147,8 +147,9 @@ impl Host {
         scheduler::pass_until(duration, is_enough).await;
     }
 
-    pub(super) fn new(identity: Arc<Identity>, life: u64) -> Host {
-        Host { identity, life, mail: Arc::default() }
+    /// Returns the host of a life whose start continues `step`.
+    pub(super) fn new(identity: Arc<Identity>, life: u64, step: Step) -> Host {
+        Host { identity, life, mail: Arc::new(Mutex::new(Mail { step, ..Mail::default() })) }
     }
 
     pub(super) fn take_step(&self) -> Step {
@@ -196,7 +197,11 @@ impl Host {
     }
 
     pub(super) fn is_order_drawn(&self) -> bool {
-        self.settings()["order"] == "drawn"
+        self.settings()["order"] == "drawn" || self.may_pause()
+    }
+
+    pub(super) fn may_pause(&self) -> bool {
+        self.settings()["order"] == "paused"
     }
 
     /// Removes the call whose place `choose` returns. To drop it lets it fail.

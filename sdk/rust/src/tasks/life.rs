@@ -9,13 +9,18 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::sync::Arc;
 
 use serde_json::Value;
+use tokio::task::coop::unconstrained;
 
+use super::disk::WRITE_FAILED;
 use super::host::{Identity, Message};
 use super::scheduler::{self, Scheduler};
-use super::{system, Disk, Host, Service};
+use super::{guard, system, Disk, Host, Service, FAIL_WRITE, UNSYNCED_WRITES};
 use crate::panics::{self, Failure};
 use crate::serve::event_of;
 use crate::{Event, Step};
+
+/// Parts of the texts of panics that nobody raises on purpose.
+const RUNTIME_ERRORS: [&str; 4] = ["out of bounds", "out of range", "panic: attempt to ", "on a `None` value"];
 
 /// What an event has done and the state after it, or `None` if it is impossible.
 pub type Outcome = Result<Option<(Step, Value)>, Failure>;
@@ -23,14 +28,18 @@ pub type Outcome = Result<Option<(Step, Value)>, Failure>;
 /// Sends the outcome of the start, and then of each event, until the events end or the service fails.
 pub fn run<S: Service>(identity: Arc<Identity>, events: Receiver<Value>, outcomes: Sender<Outcome>) {
     system::simulate(identity.seed);
-    let mut stored = Arc::default();
+    let (mut stored, mut step) = (Arc::default(), Step::default());
     for number in 0.. {
-        let (host, disk) = (Host::new(identity.clone(), number), Disk::new(stored));
+        let (host, disk) = (Host::new(identity.clone(), number, std::mem::take(&mut step)), Disk::new(stored));
         let scheduler = Scheduler::new(host.seed(), host.is_order_drawn());
-        let mut life = Life::<S> { host, disk, service: None };
-        let restarts = panics::catch(|| scheduler.block_on(life.live(number > 0, &events, &outcomes)));
+        let mut life = Life::<S> { host, disk, service: None, is_paused: false, is_failing_write: false };
+        let mut restarts = panics::catch(|| scheduler.block_on(life.live(number > 0, &events, &outcomes)));
+        if restarts.as_ref().is_err_and(|failure| life.is_fail_stop(failure)) {
+            life.host.mark("crashed_in_write");
+            (step, restarts) = (life.host.take_step(), Ok(true));
+        }
         // The destructors reach only the host of this life, and its own copy of the disk.
-        let durable = life.disk.durable();
+        let durable = life.disk.after_crash(identity.settings[UNSYNCED_WRITES].as_str());
         let _ = panics::catch(|| scheduler.drop_with(life));
         match restarts {
             Ok(true) => stored = durable,
@@ -44,6 +53,9 @@ struct Life<S: Service> {
     host: Host,
     disk: Disk<S::Stored>,
     service: Option<Rc<S>>,
+    /// The tasks of the last event have not run yet. They run together with those of the next one.
+    is_paused: bool,
+    is_failing_write: bool,
 }
 
 impl<S: Service> Life<S> {
@@ -53,23 +65,51 @@ impl<S: Service> Life<S> {
         self.service = Some(service.clone()); // it must outlive this future
         self.disk.set_slow(self.host.settings()["slow_disk"] == true);
         let (mut is_possible, mut disconnects) = (true, is_restart);
+        scheduler::rest().await;
         loop {
-            scheduler::rest().await;
-            let outcome = is_possible.then(|| (Step { disconnects, ..self.host.take_step() }, self.state(&service)));
-            let _ = outcomes.send(Ok(outcome));
+            let step = || Step { disconnects, warnings: guard::take_warnings(), ..self.host.take_step() };
+            let _ = outcomes.send(Ok(is_possible.then(|| self.state(&service)).map(|state| (step(), state))));
             match events.recv() {
                 Ok(fields) if fields["name"] != "restart" => {
-                    scheduler::begin_step();
-                    (is_possible, disconnects) = (self.handle(&service, &event_of(&fields)).await, false);
+                    (is_possible, disconnects) = (self.step(&service, &event_of(&fields)).await, false);
                 }
                 last => return last.is_ok(),
             }
         }
     }
 
+    /// Handles an event, and runs the tasks unless they are paused. Returns false if the event is impossible.
+    async fn step(&mut self, service: &Rc<S>, event: &Event<'_>) -> bool {
+        scheduler::begin_step();
+        self.is_failing_write = event.name == FAIL_WRITE && !self.host.settings()[UNSYNCED_WRITES].is_null();
+        let is_possible = if self.is_paused {
+            // Impossible events must not use up the budget. A handler that has waited for paused tasks had an effect.
+            unconstrained(self.handle(service, event)).await || scheduler::has_polled()
+        } else {
+            self.handle(service, event).await
+        };
+        if is_possible {
+            let may_pause = self.host.may_pause() && event.name != "resume" && !self.is_failing_write;
+            self.is_paused = may_pause && scheduler::runnable_tasks() > 0 && system::draw().is_multiple_of(3);
+        }
+        if !self.is_paused {
+            scheduler::rest().await;
+        }
+        panics::resume_caught();
+        is_possible
+    }
+
+    /// Returns true if `failure` is the deliberate reaction to a failed write.
+    fn is_fail_stop(&self, failure: &Failure) -> bool {
+        let is_deliberate = !failure.is_refusal() && !RUNTIME_ERRORS.iter().any(|text| failure.error.contains(text));
+        self.service.is_some() && is_deliberate && (self.is_failing_write || failure.error.contains(WRITE_FAILED))
+    }
+
     async fn handle(&self, service: &Rc<S>, event: &Event<'_>) -> bool {
         match event.name {
             "finish_write" => return self.disk.finish_write(),
+            FAIL_WRITE if self.is_failing_write => return self.disk.fail_writes(),
+            "resume" if self.host.may_pause() => return self.is_paused,
             "fail_call" => return self.host.fail_call(),
             "disconnected" => {
                 self.host.fail_calls_to(event.from);
@@ -94,6 +134,9 @@ impl<S: Service> Life<S> {
         assert!(state.is_object(), "the state of a service must be a JSON object, not {state}");
         state["open_calls"] = self.host.open_calls().into();
         state["pending_writes"] = self.disk.pending_writes().into();
+        if self.host.may_pause() {
+            state["paused_tasks"] = scheduler::runnable_tasks().into();
+        }
         state
     }
 }

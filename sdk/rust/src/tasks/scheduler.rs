@@ -12,11 +12,11 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use tokio::runtime::{Builder, LocalOptions, LocalRuntime, RngSeed};
+use tokio::runtime::{Builder, Handle, LocalOptions, LocalRuntime, RngSeed};
 use tokio::task::coop;
 use tokio::time::{timeout, timeout_at, Instant};
 
-use super::system;
+use super::{guard, system};
 use crate::panics;
 
 const FULL_BUDGET: u64 = 128; // tokio gives it to a task before each poll
@@ -26,7 +26,7 @@ const LONGEST_START: Duration = Duration::from_secs(600);
 const BUSY: &str = "the tasks never all wait; one of them loops without a timer, a call or a write";
 const STUCK: &str = "Service::handle waits for a call, a write or a timer; let a task wait, or use Host::pass";
 const SLOW_START: &str = "Service::start waits for ever; no message arrives meanwhile, so let a task wait";
-const THREAD: &str = "spawn_blocking and tokio::fs need a thread, which no run can repeat; use a task, or the Disk";
+const THREAD: &str = "the threads of spawn_blocking and tokio::fs; use a task, or the Disk";
 
 /// What the step waits for.
 #[derive(Clone, Copy, PartialEq)]
@@ -67,7 +67,7 @@ impl Scheduler {
             .rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()))
             .on_before_task_poll(|_| SHARED.with(Shared::before_task))
             .on_thread_park(|| SHARED.with(Shared::before_parking))
-            .thread_name_fn(|| panic!("{THREAD}"))
+            .thread_name_fn(refuse_thread)
             .build_local(LocalOptions::default());
         Scheduler(runtime.expect("a runtime without I/O needs nothing of the system"))
     }
@@ -127,6 +127,22 @@ impl Shared {
         self.wait.set(None);
         self.step.borrow().iter().for_each(Waker::wake_by_ref);
     }
+}
+
+#[inline(never)]
+fn refuse_thread() -> String {
+    guard::refuse("refuse_thread", THREAD);
+    panic!("{THREAD}")
+}
+
+/// Returns the number of tasks that can run.
+pub fn runnable_tasks() -> usize {
+    Handle::current().metrics().worker_local_queue_depth(0)
+}
+
+/// Returns true if a task has run in this step.
+pub fn has_polled() -> bool {
+    SHARED.with(|shared| shared.polls.get() > 0)
 }
 
 /// Awaits the start of a service, and lets time pass for it.

@@ -35,7 +35,7 @@ pub fn draw() -> u64 {
 }
 
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64"))]
-mod glibc {
+pub mod glibc {
     use std::mem::transmute;
     use std::ptr::null_mut;
     use std::sync::atomic::{AtomicPtr, Ordering::Relaxed};
@@ -47,8 +47,13 @@ mod glibc {
     /// All clocks begin here, so that a service can subtract a timeout from now.
     const FIRST_SECOND: i64 = 1_700_000_000;
 
+    /// Returns true in the thread of a node.
+    pub fn is_simulated() -> bool {
+        ELAPSED.get().is_some()
+    }
+
     /// Returns the function that the one with this name hides. A lock would need `syscall` itself.
-    unsafe fn hidden(name: &std::ffi::CStr, known: &AtomicPtr<c_void>) -> *mut c_void {
+    pub unsafe fn hidden(name: &std::ffi::CStr, known: &AtomicPtr<c_void>) -> *mut c_void {
         if known.load(Relaxed).is_null() {
             known.store(libc::dlsym(libc::RTLD_NEXT, name.as_ptr()), Relaxed);
         }
@@ -85,7 +90,7 @@ mod glibc {
         f: c_long,
     ) -> c_long {
         static REAL: AtomicPtr<c_void> = AtomicPtr::new(null_mut());
-        if number == libc::SYS_getrandom && ELAPSED.get().is_some() {
+        if number == libc::SYS_getrandom && is_simulated() {
             // That crate first tries with no bytes, once for all threads. So that must not draw a number.
             (0..b as usize).for_each(|place| (a as *mut u8).add(place).write(draw() as u8));
             return b;
