@@ -19,7 +19,7 @@ from checker.model.live import Answer, Chooser, History, LiveNodes, Request
 from checker.model.system import ActorId, Deliver, Event, Local, Send, State, Step
 from checker.pipes.connection import PipeConnection
 from checker.pipes.program import Program, ProgramError, ProgramTimeoutError
-from checker.pipes.protocol import START, WHOLE, encode, event_fields, read_answer
+from checker.pipes.protocol import START, WHOLE, encode, encode_quickly, event_fields, read_answer
 
 MAX_REMEMBERED: Final = 4_096  # events of a node; an older one is lost with its program, so that memory stays flat
 
@@ -100,7 +100,7 @@ class PipeNodes(LiveNodes):
 
     def _encode(self, event: Event) -> str:
         if type(event) is Deliver:
-            return f'{self._openings[event.source]}{encode(event.message)},"name":"message"}}'
+            return f'{self._openings[event.source]}{encode_quickly(event.message)},"name":"message"}}'
         return _encode_local(event.kind, event.number) if type(event) is Local else encode(event_fields(event))
 
     def _answers(self, pairs: list[_Request]) -> list[Answer]:

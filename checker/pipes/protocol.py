@@ -11,7 +11,7 @@ import json
 import warnings
 import zlib
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import accumulate
 from typing import Any, Final
 
@@ -39,6 +39,19 @@ _SQUARE_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 _NO_BRACKET_OR_QUOTE: Final = bytes(set(range(256)) - set(b'[]{}"'))
 
 encode: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), sort_keys=True, check_circular=False).encode
+
+
+def _reused_encoder() -> Callable[[Any], str]:
+    """Return what `encode` does, with one C encoder for all calls. To make one costs more than a short message."""
+    try:
+        make, default = vars(json.encoder)["c_make_encoder"], json.JSONEncoder().default
+        chunks = make(None, default, json.encoder.encode_basestring, None, ":", ",", True, False, True)
+    except (KeyError, TypeError):  # it is private
+        return encode
+    return lambda value: "".join(chunks(value, 0))
+
+
+encode_quickly: Final = _reused_encoder()
 
 
 class FormatError(ProgramError):
@@ -366,10 +379,12 @@ def _sends(answer: dict[str, Any], version: int) -> tuple[Send, ...]:
         return ()
     if type(sends) is not list:
         raise _wrong("sends", sends, 'an array, as in [{"to": "b", "message": "hello"}]')
+    found = []
     for send in sends:
         if type(send) is not dict or len(send) != 2 or type(send.get("to")) is not str or "message" not in send:
             _check_send(send, version)
-    return tuple([Send(send["to"], send["message"]) for send in sends])
+        found.append(Send(send["to"], send["message"]))
+    return tuple(found)
 
 
 def _check_send(send: Any, version: int) -> None:

@@ -159,6 +159,8 @@ class Checks:
                 self._fail(rule.name, str(as_reason(said)))
         if broken is not None:
             raise Violated(broken)
+        if not self._conditions:
+            return
         if step.state is not before or earlier is not self._histories or not self._plan.compares_views:
             self._judge_changes(actor, step.state, earlier)
 

@@ -101,6 +101,7 @@ class RunRules:
             kind.name: kind for kind in getattr(space.system, "scripted_kinds", ())
         }
         self.prefix = Prefix(space.start.prefix, self.actors) if isinstance(space.start, ReachedState) else None
+        self.permitted = space.allow.local
         self.is_ordered, self.is_tcp = network.is_ordered, network.has_connections
         self.used: dict[str | None, int] = {} if self.start is None else {**dict(self.start.used)}
         self.allowed: dict[str | None, int] = {
@@ -200,7 +201,9 @@ class SampledRun:
         """Let the local event *name* happen at *actor*. Return False if it is impossible, or the system has none."""
         rules = self.rules
         kind = rules.kinds.get(name) or rules.scripted_kinds.get(name)
-        if kind is None or not self.may_spend(kind.budget) or not rules.space.allow.allows(name, rules.actors[actor]):
+        if kind is None or (used := self.used.get(kind.budget, 0)) >= rules.allowed.get(kind.budget, 0):
+            return False
+        if rules.permitted is not None and (name, rules.actors[actor]) not in rules.permitted:
             return False
         if self.held and (actor, name) in self.held:
             return False
@@ -208,7 +211,7 @@ class SampledRun:
             if not rules.guide.permits(self.states, kind, actor):
                 return False
             self.lose_all()
-        event = _local(name, self.used.get(kind.budget, 0) if kind.numbered else 0)
+        event = _local(name, used if kind.numbered else 0)
         return self._take(LOCAL, actor, kind, event, like)
 
     # Messages
@@ -273,13 +276,10 @@ class SampledRun:
             self.counts.events[FAULT_EVENTS[DROPS]] += len(self.flight)
             self.flight.clear()
 
-    def _arrive(self, packet: Packet) -> None:
-        if self.rules.is_ordered:
-            for other in self.ahead_of(packet):
-                self._lose(other)
-            self._forget_arrivals(packet)
-        del self.flight[packet]
-        self.arrived[packet] = None
+    def _clear_queue(self, packet: Packet) -> None:
+        for other in self.ahead_of(packet):
+            self._lose(other)
+        self._forget_arrivals(packet)
 
     def _lose(self, packet: Packet) -> None:
         del self.flight[packet]
@@ -416,10 +416,13 @@ class SampledRun:
         return True
 
     def _commit(self, move: Move, subject: Any, step: Step) -> None:
-        verb, actor, number = move[:3]
+        verb, actor, number = move.verb, move.actor, move.number
         counts, rules = self.counts, self.rules
         if verb == DELIVER:
-            self._arrive(subject)
+            if rules.is_ordered:
+                self._clear_queue(subject)
+            del self.flight[subject]
+            self.arrived[subject] = None
         elif verb == DUPLICATE:
             self._spend(DUPLICATES)
         else:
@@ -434,7 +437,9 @@ class SampledRun:
         for position, send in enumerate(step.sends):
             target = rules.places[send.target]
             if target not in dead:
-                self._post(Packet(actor, target, Deliver(rules.actors[actor], send.message), number, state, position))
+                packet = Packet(actor, target, Deliver(rules.actors[actor], send.message), number, state, position)
+                self.flight[packet] = None
+                self.sent.append(packet)
         for mark in step.marks:
             counts.marks[mark] += 1
         self.outputs += step.outputs
@@ -455,6 +460,14 @@ class SampledRun:
         if verb == LOCAL:
             return self.happen(actor, move.kind, move)
         if verb in (DELIVER, DUPLICATE):
+            same = _find(self.flight if verb == DELIVER else self.arrived, move)
+            if (
+                same is not None
+                and isinstance(same.message, dict)
+                and same.event == move.event
+                and self.deliver(same, move)
+            ):
+                return True  # describing messages, as below, is slower than a step
             return any(self.deliver(packet, move) for packet in self._alike(move))
         if verb == DISCONNECT:
             return self.disconnect(actor, peer, like=move)
@@ -470,9 +483,6 @@ class SampledRun:
     def _alike(self, move: Move) -> Iterator[Packet]:
         """Yield the messages between the same actors as that of *move*, the most similar first."""
         both = (self.flight, self.arrived) if move.verb == DELIVER else (self.arrived, self.flight)
-        same = _find(both[0], move)
-        if same is not None and type(move.message) is dict and same.message == move.message:
-            yield same
         pools = [[one for one in pool if one.source == move.peer and one.target == move.actor] for pool in both]
         label, wanted = self.rules.label, self.rules.label(move)
         siblings = [one for pool in pools for one in pool if one.cause == move.cause and label(one) == wanted]
