@@ -44,6 +44,9 @@ EXPIRIES: Final = (EXPIRE_LEADER, EXPIRE_TRANSFER, EXPIRE_QUORUM)
 """The three meanings of `expire`. A system may offer each as an event."""
 FAIL_CALL: Final = "fail_call"
 """A system's own event: an open call ends with an error. It implies the feature failing_calls, and the habit calls."""
+ELAPSE: Final = "elapse"
+"""One tick passes on the clock of a server in any role, and the timers that are due fire. It needs the opt-in clock."""
+ELAPSES: Final = "clock_ticks"  # its budget
 MOST_OPEN_CALLS: Final = 64  # that a scheduler gives up in a row
 _POSITION: Final = "the position of a server among the actors, from 0"
 EVENTS: Final[Mapping[str, RaftEvent]] = {
@@ -140,6 +143,9 @@ PORTABLE_FEATURES: Final = tuple(name for name, feature in FEATURES.items() if f
 OPT_INS: Final[Mapping[str, str]] = {
     "guarded_commands": "`command` also goes to servers that do not lead",
     "ticks": "your event `tick` is a fraction of an election timeout",
+    "clock": "time passes in every role, and recovery is timed",
+    "strict_recovery": "after faults, idle members catch up, transfers succeed, and every voter can campaign",
+    "answers": "after faults, the field `open_requests` becomes empty",
 }
 """Demands that an earlier release did not make on adapters. An adapter accepts one by listing it in `features`.
 

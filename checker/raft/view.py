@@ -38,6 +38,7 @@ class ServerView:
     members, outgoing: the new and the old voters of a joint configuration. Otherwise `outgoing` is empty.
     data: the state of the application.
     executed: the numbers of the commands that have taken effect, in order, if the Raft shows them.
+    open_requests: the requests that the server has accepted and not answered, if the Raft shows them.
     """
 
     role: str
@@ -51,6 +52,7 @@ class ServerView:
     learners: tuple[str, ...] = ()
     outgoing: tuple[str, ...] = ()
     executed: tuple[int, ...] | None = None
+    open_requests: tuple[str, ...] | None = None
 
     @property
     def is_up(self) -> bool:

@@ -1,7 +1,8 @@
-"""An event that moves a node's clocks first, and tells how long it took. No search makes one."""
+"""An event that moves a node's clocks, and tells how long it took. Only `RaftAdapter` makes one."""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 
 from attrs import frozen
@@ -14,13 +15,17 @@ from checker.objects.world.node import Node
 class TimedEvent(Local):
     """The clocks move by `shift_s`, which may be negative. Then the event `kind` happens, unless `kind` is empty.
 
+    With `due_within_s`, the event is impossible unless the node's next timer is due within that time.
     The last output of the step is the number of seconds that this event has taken.
     """
 
     shift_s: float = 0.0
+    due_within_s: float | None = None
 
     def happen(self, node: Node, handle: Callable[[], bool]) -> bool:
         """Let *node* *handle* the event at the shifted time. Return False if that is impossible."""
+        if self.due_within_s is not None and _until_next_timer_s(node) > self.due_within_s:
+            return False
         node.now += self.shift_s
         node.memory.jumped_s = round(node.memory.jumped_s + self.shift_s, 6)
         begin = node.now
@@ -28,3 +33,8 @@ class TimedEvent(Local):
             return False
         node.replies.append(round(node.now - begin, 6))
         return True
+
+
+def _until_next_timer_s(node: Node) -> float:
+    runtime = node.memory.runtime
+    return math.inf if runtime is None else round(float(runtime.next_deadline()) + node.lead_s - node.now, 6)

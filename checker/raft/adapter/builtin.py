@@ -154,7 +154,7 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
         server=_server,
         message=read_message,
         reply=_reply,
-        features=(*features, *OPT_INS),
+        features=(*features, *(name for name in OPT_INS if name not in ("clock", "answers"))),
         settings={OUTSIDERS: (0, 1, 2)} if "membership" in features else None,
     )
 

@@ -43,6 +43,9 @@ class ChangeReader:
         done = 0 if applied is None else applied
         if not (type(term) is type(commit) is type(done) is int and term >= 0 and commit >= 0 and done >= 0):
             raise ValueError
+        requests = view.open_requests
+        if requests is not None and now("open_requests") is not then("open_requests"):
+            requests = tuple(sorted(map(str, list.copy(state["open_requests"]))))  # any other type raises TypeError
         return ServerView(
             self._roles[state["role"]],
             term,
@@ -55,6 +58,7 @@ class ChangeReader:
             view.learners,
             view.outgoing,
             view.executed,
+            requests,
         )
 
     def _log(self, entries: list[Any], earlier: list[Any], log: Log) -> Log:

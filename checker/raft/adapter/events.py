@@ -9,7 +9,7 @@ from typing import Final
 from checker.errors import did_you_mean
 from checker.model.system import EventKind, Feature, System
 from checker.raft.adapter.views import AdapterError
-from checker.raft.features import EVENTS, EXPIRIES, FAIL_CALL
+from checker.raft.features import ELAPSE, ELAPSES, EVENTS, EXPIRIES, FAIL_CALL
 from checker.raft.view import EventView
 
 _OTHER_NAMES: Final = {  # the first one that the system has is taken
@@ -63,9 +63,13 @@ def find_timer(system: System, events: Mapping[str, str]) -> str | None:
 
 
 def replaced_events(system: System) -> tuple[str, ...]:
-    """Return the events of *system* that another one stands for: `deadline` ends a call too, but for free."""
+    """Return the events of *system* that are never passed through.
+
+    `deadline` ends a call as `fail_call` does, but for free. The `elapse` of an SDK needs the opt-in clock.
+    """
     names = {kind.name: kind.budget for kind in system.local_kinds}
-    return ("deadline",) if FAIL_CALL in names and names.get("deadline", "") is None else ()
+    deadline = ("deadline",) if FAIL_CALL in names and names.get("deadline", "") is None else ()
+    return (*deadline, ELAPSE) if names.get(ELAPSE) == ELAPSES else deadline
 
 
 def adapted_events(events: Collection[str], names: Sequence[str]) -> dict[str, EventView]:
@@ -104,7 +108,7 @@ def adapted_kinds(system: System, events: Mapping[str, str], meanings: Mapping[s
 def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[EventKind]) -> Iterator[Feature]:
     """Yield each event of *system* that no kind of the adapter takes, with the way to get it."""
     own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in _RESERVED]
-    taken = {*events.values(), find_timer(system, events), *own, *replaced_events(system)}
+    taken = {*events.values(), find_timer(system, events), *own, *replaced_events(system), ELAPSE}
     for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
         feature = EVENTS[name].feature if name in EVENTS and name not in events else None
         if feature is not None:

@@ -24,6 +24,7 @@ from checker.model.system import (
     as_steps,
 )
 from checker.objects.world.output import OUTPUT
+from checker.raft.adapter.clock import ServerClock
 from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
@@ -35,7 +36,7 @@ from checker.raft.adapter.timers import (
     sequences,
 )
 from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation, Reader, Waiting, impossible_value
-from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES, FAIL_CALL
+from checker.raft.features import ELAPSE, EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES, FAIL_CALL
 from checker.raft.view import (
     APPENDED,
     CANDIDATE,
@@ -62,6 +63,7 @@ class Stepper:
     ) -> None:
         self.system, self.reader, self.events = system, reader, events
         self.timer = find_timer(system, events)
+        self.clock: ServerClock | None = None  # the adapter sets it
         self.features, self.has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
@@ -85,7 +87,7 @@ class Stepper:
     @cached_property
     def free_kinds(self) -> tuple[str, ...]:
         """The events that spend no budget: a server's own work, such as a write to its disk. `timer` is the last."""
-        taken = {*self.events.values(), "timer", *replaced_events(self.system)}
+        taken = {*self.events.values(), "timer", *replaced_events(self.system), *[ELAPSE] * ("clock" in self.features)}
         own = (kind.name for kind in self.system.local_kinds if kind.budget is None and kind.name not in taken)
         return (*own, *([] if self.timer is None else ["timer"]))
 
@@ -127,6 +129,8 @@ class Stepper:
 
     def _local(self, name: str, server: AdaptedServer, event: Local) -> Steps:
         leads, state = server.role == LEADER, server.state
+        if event.kind == ELAPSE and self.clock is not None:
+            return self.clock.tick(self.system, self._actors[name], state)
         if event.kind in self.orders:
             is_possible = leads and not self.is_pointless(name, server.view, event.kind)
             return self._own(name, state, self.orders[event.kind]) if is_possible else ()

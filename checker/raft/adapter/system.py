@@ -39,6 +39,7 @@ from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.changes import ChangeReader
+from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
 from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft, ReadChange
@@ -46,11 +47,12 @@ from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.settings import OUTSIDERS, check_outsiders, check_settings, chosen_values
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.ticks import PASS_TIME, Ticker, find_ticker
+from checker.raft.adapter.ticks import PASS_TIME, Ticker, election_timeout_s, find_ticker
 from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import (
     FEATURE_FIELDS,
     NO_OPS,
+    OPT_IN_FIELDS,
     AdaptedServer,
     AdapterError,
     AdapterReader,
@@ -58,7 +60,17 @@ from checker.raft.adapter.views import (
     Reader,
     ReadFields,
 )
-from checker.raft.features import EVENTS, FAIL_CALL, FEATURES, OPT_INS, PORTABLE_FEATURES, SIZES, declared_features
+from checker.raft.features import (
+    ELAPSE,
+    ELAPSES,
+    EVENTS,
+    FAIL_CALL,
+    FEATURES,
+    OPT_INS,
+    PORTABLE_FEATURES,
+    SIZES,
+    declared_features,
+)
 from checker.raft.habits import HABITS
 from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
@@ -208,13 +220,23 @@ class RaftAdapter:
         if plain is not self and isinstance(self.system, PipeSystem):
             reader = plain.stepper.reader  # it has read much already
         else:
-            fields = {} if self._has_pipe_version_2 else FEATURE_FIELDS
+            fields = OPT_IN_FIELDS if self._has_pipe_version_2 else FEATURE_FIELDS
             unread = [name for name, feature in fields.items() if feature not in self._declared]
             reader = Reader(self.system, *self._readers, self._first_index, self._outsiders, unread)
         has_replies = self._readers[2] is not None or "reads" in self._declared
         kind: Any = HoldingStepper if self.has_threads else Stepper
         stepper: Stepper = kind(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
+        if "clock" in self._declared:
+            if (tick := find_clock_event(self.system, events)) is None:
+                raise AdapterError(f"features has 'clock', but {NO_CLOCK}")
+            has_seconds = tick == "timer" and isinstance(self.system, ObjectSystem)
+            stepper.clock = ServerClock(tick, (lambda: self._original._election_timeout_s) if has_seconds else None)
         return stepper
+
+    @cached_property
+    def _election_timeout_s(self) -> float:
+        with OUTPUT.discarded(), PREEMPTION.only_if(False):
+            return election_timeout_s(self.with_servers(3).stepper)
 
     @property
     def _outsiders(self) -> int:
@@ -239,6 +261,10 @@ class RaftAdapter:
         settled = {*self._declared, *(HABITS[habit].usual for habit in self.habits)}
         if self._has_pipe_version_2 or not self._has_event("tick") or "tick" in self.stepper.events.values():
             settled.add("ticks")
+        if find_clock_event(self.system, self.stepper.events) is None:
+            settled.add("clock")
+        if not self.stepper.has_replies:  # the adapter itself answers the clients
+            settled.add("answers")
         return tuple(name for name in OPT_INS if name not in settled)
 
     def _has_event(self, name: str) -> bool:
@@ -419,7 +445,10 @@ class RaftAdapter:
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """The events of Raft, each with a budget of its own, and the system's other events."""
-        return tuple(adapted_kinds(self.system, self.stepper.events, self.stepper.meanings))
+        kinds = tuple(adapted_kinds(self.system, self.stepper.events, self.stepper.meanings))
+        if self.stepper.clock is None:
+            return kinds
+        return *(kind for kind in kinds if kind.name != ELAPSE), EventKind(ELAPSE, ELAPSES, is_expected=False)
 
     def initial(self, actor: ActorId) -> AdaptedServer:
         """Return the server *actor* before its first event."""

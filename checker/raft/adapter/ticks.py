@@ -73,15 +73,27 @@ def find_ticker(stepper: Stepper) -> Ticker | None:
     """Return ticks of which the follower of a first leader takes several before it stands, or None."""
     if len(stepper.reader.founders) < 2:
         return None
-    servers, (leader, name) = {one: stepper.initial(one) for one in stepper.names}, stepper.names[:2]
-    stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("timeout")))
-    stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("heartbeat")))
-    for ticker in _tickers(stepper, name, servers[name]):
-        ticks = next((ticks for ticks, _, _ in ticker.until_election(name, servers[name])), 0)
+    name, follower = _first_follower(stepper)
+    for ticker in _tickers(stepper, name, follower):
+        ticks = next((ticks for ticks, _, _ in ticker.until_election(name, follower)), 0)
         is_only_a_tick = ticker.kind not in stepper.events.values()  # so a follower that stands at once has a bug
         if ticks >= (1 if is_only_a_tick else LEAST_TICKS_TO_STAND):
             return ticker
     return None
+
+
+def election_timeout_s(stepper: Stepper) -> float:
+    """Return the seconds after which the follower of a first leader campaigns, or 0. Only objects have seconds."""
+    name, follower = _first_follower(stepper)
+    return _time_to_stand(Ticker(stepper, stepper.events["timeout"]), stepper.actor_of(name), follower.state)
+
+
+def _first_follower(stepper: Stepper) -> tuple[str, AdaptedServer]:
+    servers, leader = {name: stepper.initial(name) for name in stepper.names}, stepper.names[0]
+    stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("timeout")))
+    stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("heartbeat")))
+    name = stepper.names[:2][-1]
+    return name, servers[name]
 
 
 def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Ticker]:

@@ -44,8 +44,9 @@ from raftframe import Entry, Log
 ROLES: Final = {name: name for name in (LEADER, CANDIDATE, PRE_CANDIDATE, FOLLOWER)} | {"learner": FOLLOWER}
 
 _VIEW_FIELDS: Final = ("role", "term", "vote", "commit", "applied", "log", "members", "learners", "data")
-SERVER_FIELDS: Final = (*_VIEW_FIELDS, "snapshot", "outgoing_voters", "executed")
-FEATURE_FIELDS: Final = {"executed": "sessions", "outgoing_voters": "membership"}
+SERVER_FIELDS: Final = (*_VIEW_FIELDS, "snapshot", "outgoing_voters", "executed", "open_requests")
+OPT_IN_FIELDS: Final = {"open_requests": "answers"}  # no version of the pipe protocol reserves these names
+FEATURE_FIELDS: Final = {"executed": "sessions", "outgoing_voters": "membership", **OPT_IN_FIELDS}
 """Without its feature, an attribute of such a name may mean anything. Every new field of a server needs a row here."""
 MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit", "grant")
 REPLY_FIELDS: Final = ("command", "read", "value")
@@ -381,6 +382,7 @@ class Reader:
             self._names(fields, "learners", "learner"),
             self._names(fields, "outgoing_voters", "outgoing voter"),
             executed,
+            None if "open_requests" in self._unread else _open_requests(fields),
         )
 
     def _members(self, fields: _Fields) -> tuple[str, ...] | None:
@@ -434,6 +436,14 @@ class Reader:
             None if grant is None or not kind.endswith("Response") else bool(grant),
             terms,
         )
+
+
+def _open_requests(fields: _Fields) -> tuple[str, ...]:
+    given = fields.get("open_requests")
+    if isinstance(given, str | bytes) or not isinstance(given, Collection):
+        way_out = "the feature 'answers' needs a list with a name for each request that has no answer yet"
+        raise fields.wrong(f"open_requests = {show(given)}", way_out)
+    return tuple(sorted(map(str, given)))
 
 
 def _executed(fields: _Fields) -> tuple[int, ...] | None:

@@ -77,6 +77,14 @@ func (n *Node) Pass(duration time.Duration, enough func() bool) {
 	}
 }
 
+// Elapse lets exactly the duration pass. Unlike [Node.Pass], it stops for no pause or write, so the clocks of several
+// nodes stay in step.
+func (n *Node) Elapse(duration time.Duration) {
+	for end := time.Now().Add(duration); time.Now().Before(end) && n.panic == nil; {
+		n.Pass(time.Until(end), nil)
+	}
+}
+
 // Wake lets a [Node.Pass] that is under way ask now whether it is enough.
 func (n *Node) Wake() {
 	select {

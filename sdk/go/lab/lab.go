@@ -93,6 +93,7 @@ func Main(solution Solution) {
 		Events: []raftframe.EventKind{
 			{Name: "timeout"}, {Name: "heartbeat"}, {Name: "restart"}, {Name: "command", Numbered: true},
 			{Name: "tick", Budget: "ticks", Optional: true},
+			{Name: "elapse", Budget: "clock_ticks", Optional: true},
 		},
 		// A solution writes under its mutex, so a slow write would show fields in the middle of a change.
 		Settings: map[string][]any{"patience": {3, 1, 6}, "slow_disk": {false}},
@@ -152,6 +153,8 @@ func (s *server) Handle(event raftframe.Event) bool {
 		s.heartbeat()
 	case event.Name == "tick" && !leads:
 		s.Pass(tickLength, nil)
+	case event.Name == "elapse":
+		s.Elapse(tickLength)
 	case event.Name == "command":
 		go s.service.propose(event.Number)
 	case event.Name == "compact":

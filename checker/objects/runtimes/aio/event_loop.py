@@ -238,6 +238,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             if after is not None:
                 STEP.waiting.append(task)
 
+    def next_deadline(self) -> float:
+        """Return the monotonic time of the next timer, or infinity."""
+        return self.timers[0].when() if self.timers else float("inf")
+
     def fire(self, in_order: bool) -> None:
         """Advance the clock to the deadline of a timer, and make its callback ready.
 

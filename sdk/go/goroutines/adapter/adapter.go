@@ -99,6 +99,7 @@ type Node struct {
 	lastCampaign Request         // the last of them
 	replicated   map[string]bool // see hasReplicated
 	transfers    int             // those that are not over
+	requests     []string        // of clients and operators, which have no answer yet
 	stalledAt    int             // the number of steps after the last timeout in vain
 	view         View            // at the end of the last step
 	termBefore   uint64          // its last term in another role than Candidate
@@ -118,6 +119,7 @@ func Main[S Server](program Program, start func(*Node) S) {
 	announce(false, "timeout", "heartbeat", "expire", "restart")
 	announce(true, "command")
 	events = append(events, raftframe.EventKind{Name: "tick", Budget: "ticks", Optional: true})
+	events = append(events, raftframe.EventKind{Name: "elapse", Budget: "clock_ticks", Optional: true})
 	server := any(*new(S))
 	if _, ok := server.(Reader); ok {
 		announce(true, "read")
@@ -180,6 +182,8 @@ func (s service) Handle(event raftframe.Event) bool {
 		s.Pass(s.program.Transfer, func() bool { return s.transfers == 0 })
 	case event.Name == "tick" && !leads:
 		s.Pass(s.program.Heartbeat, nil)
+	case event.Name == "elapse":
+		s.Elapse(min(s.program.Heartbeat/2, s.program.Election/20))
 	case event.Name == "compact" && s.server.(Compactor).CanCompact():
 		go s.server.(Compactor).Compact()
 	default:
@@ -226,33 +230,43 @@ func (n *Node) lead(event raftframe.Event) bool {
 	peer := n.Nodes[event.Number%len(n.Nodes)]
 	switch event.Name {
 	case "command":
-		go func() {
+		n.request("command "+strconv.Itoa(event.Number), func() {
 			if n.server.Command(event.Number) == nil {
 				n.Output(map[string]any{"command": event.Number})
 			}
-		}()
+		})
 	case "read":
 		if n.HasPaused() || !n.server.(Reader).CanRead() { // the application may be behind the index that Raft shows
 			return false
 		}
-		go func() {
+		n.request("read "+strconv.Itoa(event.Number), func() {
 			if last, err := n.server.(Reader).Read(); err == nil {
 				n.Output(map[string]any{"read": event.Number, "value": last})
 			}
-		}()
+		})
 	case "transfer":
 		n.transfers++
-		go func() {
+		n.request("transfer to "+peer, func() {
 			n.server.(Transferrer).Transfer(peer)
 			n.transfers--
 			n.Wake()
-		}()
+		})
 	case "add", "remove", "demote":
-		go n.server.(Administrator).Change(event.Name, peer)
+		n.request(event.Name+" "+peer, func() { n.server.(Administrator).Change(event.Name, peer) })
 	default:
 		return false
 	}
 	return true
+}
+
+// request starts a goroutine that waits for an answer. Until it ends, the field open_requests lists the name.
+func (n *Node) request(name string, await func()) {
+	n.requests = append(n.requests, name)
+	go func() {
+		await()
+		place := slices.Index(n.requests, name)
+		n.requests = slices.Delete(n.requests, place, place+1)
+	}()
 }
 
 // Settle reads the server. A pause can come between the changes of two fields that belong together.
@@ -287,6 +301,7 @@ func (s service) Show(state *raftframe.State) {
 	state.Set("learners", view.Learners)
 	state.Set("applied", view.Applied)
 	state.Set("data", view.Data)
+	state.Set("open_requests", append([]string{}, s.requests...))
 	if state.Whole() || view.LogVersion == 0 || view.LogVersion != s.shownVersion {
 		log := [][2]any{}
 		for _, entry := range s.server.Log() {

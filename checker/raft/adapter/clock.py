@@ -1,0 +1,69 @@
+"""Advances the clock of one adapted server by a tick, in any role. This is the event `elapse`.
+
+A tick is the system's own event `elapse`, or else its `tick`. For objects with timers, it is a fixed fraction of their
+election timeout. No tick looks ahead, so a live node never replays its history for one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from itertools import islice
+from typing import Final, cast
+
+from attrs import evolve, frozen
+
+from checker.model.preemption import PREEMPTION
+from checker.model.step_runner import MAX_OUTCOMES
+from checker.model.system import ActorId, Local, State, Step, Steps, System, as_steps
+from checker.objects.steps.timed_event import TimedEvent
+from checker.objects.system import ObjectSystem
+from checker.raft.adapter.timers import MOST_TICKS, joined
+from checker.raft.features import ELAPSE
+
+TICKS_PER_TIMEOUT: Final = 8  # for objects with timers
+NO_CLOCK: Final = "the servers have no clock: add an event `elapse` that lets a fixed, short time pass in every role"
+
+
+def find_clock_event(system: System, events: Mapping[str, str]) -> str | None:
+    """Return the event of *system* that lets time pass in every role, or None."""
+    kinds = {kind.name for kind in system.local_kinds if not kind.numbered}
+    if ELAPSE in kinds:
+        return ELAPSE
+    timer = events["timeout"]
+    # The `timer` of a program jumps to its next deadline, and does not tell how far.
+    if timer == events["heartbeat"] and (timer != "timer" or isinstance(system, ObjectSystem)):
+        return timer
+    return "tick" if "tick" in kinds else None
+
+
+@frozen
+class ServerClock:
+    """Ticks with the event `kind`. If that event fires the next timer, `timeout_s` returns the election timeout."""
+
+    kind: str
+    timeout_s: Callable[[], float] | None = None
+
+    def tick(self, system: System, actor: ActorId, state: State) -> Steps:
+        """Return the outcomes of one tick."""
+        length_s = 0.0 if self.timeout_s is None else round(self.timeout_s() / TICKS_PER_TIMEOUT, 6)
+        with PREEMPTION.only_if(False):
+            if not length_s:
+                return as_steps(system.step(actor, state, Local(self.kind)))
+            return tuple(islice(self._fire_timers(system, actor, state, length_s), MAX_OUTCOMES))
+
+    def _fire_timers(self, system: System, actor: ActorId, state: State, length_s: float) -> Iterator[Step]:
+        """Fire the timers that are due within *length_s*, and move the clock to the end of that time.
+
+        After a send, later timers wait for the next tick. Otherwise an RPC could time out in the step that makes it.
+        """
+        pending = [(Step(state), length_s, 0)]
+        while pending:
+            done, left_s, count = pending.pop()
+            timer = TimedEvent(self.kind, due_within_s=0.0 if done.sends else left_s)
+            fired = as_steps(system.step(actor, done.state, timer)) if count < MOST_TICKS else ()
+            for step in reversed(fired):
+                rest_s = max(0.0, round(left_s - cast(float, step.outputs[-1]), 6))
+                pending.append((joined(done, evolve(step, outputs=step.outputs[:-1])), rest_s, count + 1))
+            if not fired:
+                (shift,) = as_steps(system.step(actor, done.state, TimedEvent("", shift_s=left_s)))
+                yield joined(done, evolve(shift, outputs=()))
