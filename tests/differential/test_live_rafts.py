@@ -94,7 +94,10 @@ def states_of_a_program():
             log = [[entry.term, entry.command] for entry in view.log]
             fields = {"role": view.role.title(), "term": view.term, "vote": view.vote, "commit": view.commit}
             fields |= {
-                "log": log,
+                "log": log[view.commit // 2 :],
+                "snapshot": [view.commit // 2, view.log.term_at(view.commit // 2)],
+                "executed": [command for _, command in log[: view.commit]],
+                "open_requests": ["read"] * (len(log) - view.commit),
                 "applied": view.commit,
                 "data": log[: view.commit],
                 "members": ["s2", "s1"][: 1 + seed % 2],
@@ -105,19 +108,19 @@ def states_of_a_program():
             yield (state := {**state, **changes})
 
 
-def test_the_changes_of_a_server_are_read_like_the_whole_server():
-    reader = Reader(RaftAdapter(small_raft.cluster).system, None, None, None, 1)
-    reader._read = lambda state, question: question(state)
-    fast, (earlier, *states) = ChangeReader(reader, 0), states_of_a_program()
-    view = reader.read_server(earlier)
+@pytest.mark.parametrize(("translate", "first_index"), [(None, 1), (dict, 0)])
+def test_the_changes_of_a_server_are_read_like_the_whole_server(translate, first_index):
+    reader = Reader(RaftAdapter(small_raft.cluster).system, translate, None, None, first_index)
+    reader.ask = lambda state, question: question(state)
+    fast, states = ChangeReader(reader, is_printed=True), [*states_of_a_program()]
 
     for state in states:
-        view, earlier = fast.read(state, earlier, view), state
-        assert view == reader.read_server(state)
+        assert fast.read(state) == reader.read_server(state)
     assert max(len(state["log"]) for state in states) > 2
-    for wrong in ({"commit": -1}, {"term": "1"}, {"role": "boss"}, {"vote": "s9"}, {"log": [7]}):
+    rare = {"snapshot": [1]}, {"executed": ["1"]}, {"log": [["1", 2]]}, {"open_requests": "read"}
+    for wrong in ({"commit": -2}, {"term": "1"}, {"role": "boss"}, {"vote": "s9"}, {"log": [7]}, *rare):
         with pytest.raises(AdapterError):
-            fast.read({**earlier, **wrong}, earlier, view)
+            fast.read({**states[-1], **wrong})
 
 
 class WideNodes(SteppedNodes):
@@ -162,4 +165,13 @@ def test_a_reader_remembers_a_limited_number_of_messages(monkeypatch):
     terms = [reader.live_message({"type": "append", "term": term}).term for term in range(40)]
 
     assert terms == [*range(40)]
-    assert len(reader._message_views) <= 7
+    assert max(len(reader._message_views), len(reader._plain_messages)) <= 7
+
+
+def test_live_messages_are_read_like_saved_ones():
+    reader = Reader(RaftAdapter(small_raft.cluster).system, None, None, None, 1)
+    shapes = None, 1, [], [1], [[1, "a"]], [[2, "a"]], [{"term": 3, "command": 1}], [{"term": 4, "command": 1}]
+    changes = {}, {"term": 5}, {"index": 5}, {"log_term": 5}, {"commit": 5}, {"grant": False}, {"type": "append"}
+
+    for message in ({"type": "append_reply", "grant": True, "entries": e} | c for e in shapes for c in changes):
+        assert reader.live_message(message) == reader.read_message(message)

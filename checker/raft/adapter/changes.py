@@ -1,82 +1,120 @@
-"""Reads the servers of a program behind a pipe by what a step has changed. `Reader.read_server` is the slow twin.
+"""Reads a live server by what its step has changed. `Reader.read_server` is the slow twin.
 
-Such a state is plain JSON that nobody modifies, and a field that a step has left alone is the same object after it.
 Whatever is not the usual case goes to the slow twin, which also words every mistake.
 """
 
 from __future__ import annotations
 
+import marshal
 from typing import Any, Final
 
+from checker.objects.memory.messages import pack
 from checker.raft.adapter.views import Reader
 from checker.raft.view import ServerView
 from raftframe import Entry, Log
 
-_RARE_FIELDS: Final = ("snapshot", "members", "learners", "outgoing_voters", "executed")
-_MOST_ENTRIES: Final = 10_000
+_PLAIN_COMMANDS: Final = frozenset({str, int, bytes, type(None)})
+_ONLY_INT: Final = frozenset({int})
 
 
 class ChangeReader:
-    """Reads what *reader* would read without a function `server`. *shift* is added to each index."""
+    """Follows one server. While its fields stay equal, its view and its log stay the same objects.
 
-    def __init__(self, reader: Reader, shift: int) -> None:
-        self._reader, self._shift = reader, shift
-        self._roles: dict[str, str] = {}  # these three have what the slow twin has made of each value
-        self._votes: dict[object, str | None] = {}
-        self._entries: dict[tuple[object, ...], Entry] = {}
+    If *is_printed*, each state is plain JSON from a program, which nobody modifies.
+    """
 
-    def read(self, state: Any, earlier: Any, view: ServerView) -> ServerView:
-        """Return the view of *state*, which follows the state *earlier* with the view *view*."""
-        if state is earlier:
-            return view
+    _view: ServerView
+
+    def __init__(self, reader: Reader, *, is_printed: bool) -> None:
+        self._reader, self._shift, self._translate = reader, reader.shift, reader.translate_server
+        self._is_own_fields = is_printed and self._translate is None
+        self._fields: Any = None  # of `_view`, as a dict that nobody modifies
+
+    def read(self, state: Any) -> ServerView:
+        """Return the view of the server's next *state*."""
+        if self._is_own_fields:
+            fields = state
+        elif self._translate is None or (fields := self._reader.ask(state, self._copy_fields)) is None:
+            return self._reader.read_server(state)
+        if fields is not self._fields:
+            try:
+                view = self._fields and self._patched(fields, self._fields, self._view)
+            except (AttributeError, KeyError, TypeError, ValueError):
+                view = None
+            self._view, self._fields = view or self._read_whole(state, fields), fields
+        return self._view
+
+    def _copy_fields(self, server: Any) -> Any:
+        """Return a copy of the result of the adapter's `server` function, or None if it is no dict of plain data."""
+        assert self._translate is not None
         try:
-            return self._changed(state, earlier, view)
-        except (KeyError, TypeError, ValueError):
-            return self._whole(state)
+            fields = self._translate(server)
+            if type(fields) is dict:
+                return self._fields if fields == self._fields else marshal.loads(marshal.dumps(fields))
+        except Exception:  # the slow twin raises it again, if the function is to blame
+            pass
+        self._translate = None
+        return None
 
-    def _changed(self, state: dict[str, Any], earlier: dict[str, Any], view: ServerView) -> ServerView:
-        now, then = state.get, earlier.get
-        for name in _RARE_FIELDS:
-            if now(name) is not then(name):
-                raise KeyError(name)
-        term, commit, applied, data = state["term"], state["commit"], now("applied"), now("data")
-        done = 0 if applied is None else applied
-        if not (type(term) is type(commit) is type(done) is int and term >= 0 and commit >= 0 and done >= 0):
+    def _patched(self, fields: dict[str, Any], earlier: dict[str, Any], view: ServerView) -> ServerView:
+        now, then, reader = fields.get, earlier.get, self._reader
+        if now("members") != then("members") or now("learners") != then("learners"):
             raise ValueError
-        requests = view.open_requests
-        if requests is not None and now("open_requests") is not then("open_requests"):
-            requests = tuple(sorted(map(str, list.copy(state["open_requests"]))))  # any other type raises TypeError
+        if now("outgoing_voters") != then("outgoing_voters") or not (self._is_own_fields or [*fields] == [*earlier]):
+            raise ValueError
+        term, commit, applied = fields["term"], fields["commit"], now("applied")
+        done, shift = 0 if applied is None else applied, self._shift
+        if not (type(term) is type(commit) is type(done) is int and term >= 0 <= commit + shift and done + shift >= 0):
+            raise ValueError
+        log, executed, data, requests = view.log, view.executed, now("data"), view.open_requests
+        if (fields["log"] is not earlier["log"] and fields["log"] != earlier["log"]) or now("snapshot") != then(
+            "snapshot"
+        ):
+            log = self._log(fields, earlier, log)
+        if now("executed") != then("executed"):
+            executed = tuple(list.copy(fields["executed"]))  # any other type raises TypeError
+            if not _ONLY_INT.issuperset(map(type, executed)):
+                raise ValueError
+        if requests is not None and now("open_requests") != then("open_requests"):
+            requests = tuple(sorted(map(str, list.copy(fields["open_requests"]))))
+        data = executed if data is None else view.data if data is then("data") or data == then("data") else pack(data)
+        role, vote = reader.roles[fields["role"]], reader.votes[now("vote")]
+        commit, applied = commit + shift, None if applied is None else applied + shift
+        is_same = log is view.log and data is view.data and executed is view.executed and requests is view.open_requests
+        if is_same and (role, term, vote, commit, applied) == (
+            view.role,
+            view.term,
+            view.vote,
+            view.commit,
+            view.applied,
+        ):
+            return view
         return ServerView(
-            self._roles[state["role"]],
-            term,
-            self._votes[now("vote")],
-            commit + self._shift,
-            None if applied is None else applied + self._shift,
-            view.log if state["log"] is then("log") else self._log(state["log"], earlier["log"], view.log),
-            view.members,
-            view.data if data is then("data") else view.executed if data is None else data,
-            view.learners,
-            view.outgoing,
-            view.executed,
-            requests,
+            role, term, vote, commit, applied, log, view.members, data, view.learners, view.outgoing, executed, requests
         )
 
-    def _log(self, entries: list[Any], earlier: list[Any], log: Log) -> Log:
-        count = len(earlier)
-        if entries[:count] == earlier:
-            return log.followed_by([self._entries[(*entry,)] for entry in entries[count:]])
-        return Log(tuple([self._entries[(*entry,)] for entry in entries]), log.base_index, log.base_term)
+    def _log(self, fields: dict[str, Any], earlier: dict[str, Any], log: Log) -> Log:
+        pairs, count, base, term = fields["log"], len(earlier["log"]), log.base_index, log.base_term
+        if fields.get("snapshot") != earlier.get("snapshot"):
+            base, term = fields["snapshot"][:]
+            if not (type(base) is type(term) is int and base >= 0 and term >= 0):
+                raise ValueError
+            base += self._shift
+        if type(pairs) is not list:
+            raise TypeError
+        if pairs[:count] == earlier["log"]:
+            return Log(log.entries + tuple(map(_entry, pairs[count:])), base, term)
+        return Log(tuple(map(_entry, pairs)), base, term)
 
-    def _whole(self, state: Any) -> ServerView:
+    def _read_whole(self, state: Any, fields: Any) -> ServerView:
         view = self._reader.read_server(state)
-        if type(state) is not dict or type(state["role"]) is not str or type(state["log"]) is not list:
-            return view
-        self._roles[state["role"]] = view.role
-        if isinstance(state.get("vote"), str | int | None):
-            self._votes[state.get("vote")] = view.vote
-        if len(self._entries) > _MOST_ENTRIES:
-            self._entries.clear()
-        for given, entry in zip(state["log"], view.log, strict=True):
-            if type(given) is list and type(given[1]) in (str, int, type(None)):
-                self._entries[(*given,)] = entry
+        if type(fields) is dict and type(fields["role"]) is str and isinstance(fields.get("vote"), str | int | None):
+            self._reader.roles[fields["role"]], self._reader.votes[fields.get("vote")] = view.role, view.vote
         return view
+
+
+def _entry(pair: Any) -> Entry:
+    term, command = pair
+    if type(pair) not in (list, tuple) or type(term) is not int or term < 0:
+        raise ValueError
+    return Entry(term, command if type(command) in _PLAIN_COMMANDS else pack(command))

@@ -9,21 +9,22 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property
-from typing import Any, Final, TypeAlias, cast
+from functools import cached_property, partial
+from typing import Any, Final, cast
 
 from attrs import evolve
 
 from checker.model.live import Chooser, History, LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.pipes.live import PipeNodes
+from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.ticks import PASS_TIME, Ticker
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
 from checker.raft.view import ServerView
 
-ReadChange: TypeAlias = Callable[[Any, Any, ServerView], ServerView]  # of a state, the one before, and that one's view
 _HOLDING_RATE: Final = 1 / 8
 _REPEATS_FOR_HOLDS: Final = 1  # event, on average for each timeout or heartbeat, however long the run is
 
@@ -31,12 +32,13 @@ _REPEATS_FOR_HOLDS: Final = 1  # event, on average for each timeout or heartbeat
 class _LiveServer:
     """One live node of the user's, in the run `slot` of its live nodes. `spare` is the slot for taking events again."""
 
-    __slots__ = ("actor", "adapted", "chooser", "now", "slot", "spare", "state")
+    __slots__ = ("actor", "adapted", "chooser", "now", "reader", "slot", "spare", "state")
     adapted: AdaptedServer
     chooser: Chooser
     now: Moment
 
-    def __init__(self, actor: ActorId, state: State, slot: int, spare: int) -> None:
+    def __init__(self, actor: ActorId, state: State, slot: int, spare: int, reader: ChangeReader) -> None:
+        self.reader = reader
         self.actor, self.state, self.slot, self.spare = actor, state, slot, spare
 
 
@@ -51,7 +53,7 @@ class Moment:
         state: object = server.state
         self._printed = state if type(state) is dict else None  # by a program; no later step changes it
         self._steps: dict[Event, Step | None] = {}
-        self._impossible: tuple[Event, ...] = ()  # events of the adapter; to find that out has cost the way back
+        self._impossible: tuple[Event, ...] = ()  # cached, because the test needs a replay
 
     def _history(self) -> History:
         history, moment = [], self
@@ -75,8 +77,8 @@ class Moment:
 class _MomentSystem:
     """The user's live *nodes* with the method `step` of a system, whose states are moments."""
 
-    def __init__(self, nodes: LiveNodes, read: ReadChange, *, is_partial: bool) -> None:
-        self._nodes, self._read, self._is_partial = nodes, read, is_partial
+    def __init__(self, nodes: LiveNodes, *, is_partial: bool) -> None:
+        self._nodes, self._is_partial = nodes, is_partial
 
     def visible(self, moment: Moment) -> object:
         """Return what *moment* shows, as `timers.py` asks. Other programs than `partial` ones have unseen `details`."""
@@ -115,7 +117,7 @@ class _MomentSystem:
             chooser = ""
         step = self._nodes.step(server.slot, server.actor, server.state, event, chooser)
         if step is not None:
-            view = self._read(step.state, server.state, server.now._view)
+            view = server.reader.read(step.state)
             server.state = step.state
             server.now = Moment(server, view, server.now, event, step.choice)
             if step.choice and isinstance(server.chooser, str):  # an event of the adapter joins several choices
@@ -146,17 +148,15 @@ class _MomentReader:
 class LiveRaft(LiveNodes):
     """The live nodes of the adapter with *stepper*. *nodes* are those of the user's system.
 
-    *read* is a faster way to read their states, if there is one.
+    *ticker* returns the way to let time pass. It is slow, and called only for that.
     """
 
-    def __init__(
-        self, stepper: Stepper, nodes: LiveNodes, read: ReadChange | None, ticker: Callable[[], Ticker | None]
-    ) -> None:
+    def __init__(self, stepper: Stepper, nodes: LiveNodes, ticker: Callable[[], Ticker | None]) -> None:
         self.width, self._ticker = nodes.width, ticker
         self._nodes, self._reader = nodes, stepper.reader
         self._actors = {name: actor for actor, name in stepper.reader.names.items()}
-        read = read or (lambda state, *_: self._reader.read_server(state))
-        self._system = _MomentSystem(nodes, read, is_partial=getattr(stepper.system, "is_partial", False))
+        self._new_reader = partial(ChangeReader, stepper.reader, is_printed=isinstance(nodes, PipeNodes))
+        self._system = _MomentSystem(nodes, is_partial=getattr(stepper.system, "is_partial", False))
         for name, member in vars(Stepper).items():
             if isinstance(member, cached_property):  # it is measured on a new server, which moments do not offer
                 getattr(stepper, name)
@@ -164,6 +164,8 @@ class LiveRaft(LiveNodes):
         vars(self._stepper).update(system=self._system, reader=_MomentReader(stepper.reader))
         if stepper.fails_calls:  # its timers may idle during each call, and only saved states show that they repeat
             self._stepper.most_ticks = stepper.patience
+        self._background = {*stepper.free_kinds} - {"timer", "start", *stepper.meanings}
+        self._conditions = nodes.line.announcement.conditions if isinstance(nodes, PipeNodes) else {}
         self._runs: dict[int, dict[Any, _LiveServer]] = {}
 
     def begin(self, run: int) -> Mapping[ActorId, State]:
@@ -171,8 +173,8 @@ class LiveRaft(LiveNodes):
         slot = run * (len(self._actors) + 1)
         states, servers = self._nodes.begin(slot), {}
         for place, (name, actor) in enumerate(self._actors.items(), 1):
-            server = servers[name] = _LiveServer(actor, states[actor], slot, slot + place)
-            view = self._reader.read_server(server.state)
+            server = servers[name] = _LiveServer(actor, states[actor], slot, slot + place, self._new_reader())
+            view = server.reader.read(server.state)
             server.now = Moment(server, view, None, None, "")
             server.adapted = AdaptedServer(server.now, view)
         self._runs[run] = servers
@@ -184,7 +186,8 @@ class LiveRaft(LiveNodes):
         for place, (name, actor) in enumerate(self._actors.items()):
             adapted, slot = server_of(states[place]), run * (len(states) + 1) + place + 1
             model = cast(Moment, adapted.state)
-            server = servers[name] = _LiveServer(actor, self._nodes.replay(slot, actor, model._history()), slot, slot)
+            state = self._nodes.replay(slot, actor, model._history())
+            server = servers[name] = _LiveServer(actor, state, slot, slot, self._new_reader())
             server.now = Moment(server, model._view, model._earlier, model._event, model._choice)
             server.adapted = evolve(adapted, state=server.now)
         self._runs[run] = servers
@@ -193,21 +196,30 @@ class LiveRaft(LiveNodes):
     def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
         """Return the reaction of the server *actor*."""
         server = self._runs[run][actor]
-        server.chooser = chooser
+        server.chooser, before = chooser, server.adapted
+        if type(event) is Local:
+            is_direct = event.kind in self._background
+            if is_direct and (field := self._conditions.get(event.kind)) and not server.state.get(field, True):
+                return None  # strategies ask for background work after each step, and mostly there is none
+        else:
+            is_direct = type(event) is Deliver and self._stepper.keeps_names
         try:
-            return self._step(str(actor), server, event)
+            if not (is_direct and before.is_up):
+                return self._step(str(actor), server, event)
+            own = self._system.take(server, event)  # the stepper would only pass this event on
+            if own is None and type(event) is Local:
+                return None
+            own = own or Step(None)
+            for send in own.sends:
+                self._reader.live_message(send.message)
+            step = self._stepper.adapted(before, event, own, server.now._view, server.now)
         except ImpossibleValueError as error:
             raise ValueError(error.fact) from None  # a finding: the adapter has passed its trial
+        server.adapted = step.state  # type: ignore[assignment]  # `server_of` would cost a call
+        return step
 
     def _step(self, name: str, server: _LiveServer, event: Event) -> Step | None:
         before = server.adapted
-        if type(event) is Deliver and before.is_up and self._stepper.keeps_names:  # as below, with fewer objects
-            own = self._system.take(server, event) or Step(None)
-            for send in own.sends:
-                self._reader.live_message(send.message)
-            delivery = self._stepper.adapted(before, event, own, server.now._view, server.now)
-            server.adapted = server_of(delivery.state)
-            return delivery
         moment = server.now
         if before.is_up and event in moment._impossible:
             return None

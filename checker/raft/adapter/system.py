@@ -38,11 +38,10 @@ from checker.model.system_info import KEEPS_UNSYNCED, SYSTEM_DECIDES, crash_effe
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
-from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
 from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
-from checker.raft.adapter.live import LiveRaft, ReadChange
+from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.settings import OUTSIDERS, check_outsiders, check_settings, chosen_values
@@ -337,14 +336,7 @@ class RaftAdapter:
         nodes = shared_nodes(self.system)
         if isinstance(nodes, SteppedNodes):
             return None
-        return LiveRaft(self.stepper, nodes, self._read_change, lambda: self.ticker)
-
-    @cached_property
-    def _read_change(self) -> ReadChange | None:
-        if not isinstance(self.system, PipeSystem) or self._readers[0] is not None:
-            return None
-        plain = self._without_system_settings(OUTSIDERS)
-        return ChangeReader(self.stepper.reader, 1 - self._first_index).read if plain is self else plain._read_change
+        return LiveRaft(self.stepper, nodes, lambda: self.ticker)
 
     def _without_system_settings(self, *kept: str) -> RaftAdapter:
         own = {name: value for name, value in self.chosen_settings.items() if name in (*self._own_settings, *kept)}

@@ -19,6 +19,7 @@ from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Message, Send, State, SupportsReading, System
 from checker.objects.ground.values import FrozenDict, FrozenList
 from checker.objects.memory.messages import pack, unpack
+from checker.objects.memory.paths import identity
 from checker.objects.world.network.packets import PACKETS, content_of
 from checker.raft.view import (
     APPEND,
@@ -255,12 +256,15 @@ class Reader:
         unread: Collection[str] = (),
     ) -> None:
         self._unread = unread
-        self._server, self._message, self._reply, self._shift = server, message, reply, 1 - first_index
-        self._read = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
+        self.translate_server, self._message, self._reply, self.shift = server, message, reply, 1 - first_index
+        self.ask = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
         self.has_background = any(kind.budget is None for kind in system.local_kinds)
         self.founders = tuple(self.names.values())[: len(self.names) - outsiders]
         self._by_text = {str(actor): name for actor, name in self.names.items()}
+        self.roles: dict[str, str] = {}  # these two have the meaning of each value that a `ChangeReader` has met
+        self.votes: dict[object, str | None] = {}
+        self._plain_messages: dict[tuple[object, ...], MessageView] = {}
         self._servers: dict[State, ServerView] = {}
         self._messages: dict[Message, MessageView] = {}
         self._recent: dict[int, tuple[object, MessageView]] = {}  # each message is kept, so that its id stays its own
@@ -284,12 +288,12 @@ class Reader:
 
     def message(self, message: Message) -> MessageView:
         """Return the view of *message*."""
-        if (recent := self._recent.get(id(message))) is not None:
+        if (recent := self._recent.get(identity(message))) is not None:
             return recent[1]
         try:
             view = self._messages.get(message)
         except TypeError:  # a message of live nodes need not be hashable
-            return self.read_message(message)
+            return self.live_message(message)
         if view is None:
             if len(self._messages) == _MOST_CACHED:
                 self._messages.clear()
@@ -298,21 +302,35 @@ class Reader:
 
     def live_message(self, message: Any) -> MessageView:
         """Return the view of a message of live nodes. Recent ones are remembered by identity, which needs no hash."""
-        recent = self._recent.get(id(message))
-        if recent is None:
-            if len(self._recent) == _MOST_RECENT:
-                self._recent.clear()
-            view = None
-            if self._message is None and type(message) in (dict, FrozenDict):  # a dict is its own fields
-                plain = unpack(message) if type(message.get("entries")) is FrozenList else message
-                fields = [*map(plain.get, MESSAGE_FIELDS)]
-                view = self._message_views.result(fields, self.read_message, message)
-            recent = self._recent[id(message)] = message, view or self.read_message(message)
-        return recent[1]
+        key = identity(message)
+        if (recent := self._recent.get(key)) is not None:
+            return recent[1]
+        if len(self._recent) == _MOST_RECENT:
+            self._recent.clear()
+        is_plain = self._message is None and type(message) in (dict, FrozenDict)  # a dict is its own fields
+        view = self._read_plain_message(message) if is_plain else self.read_message(message)
+        self._recent[key] = message, view
+        return view
+
+    def _read_plain_message(self, message: dict[str, Any]) -> MessageView:
+        """Do what `read_message` does, once for all messages that differ only in commands and unread fields."""
+        get, entries = message.get, message.get("entries")
+        try:
+            if type(entries) in (list, FrozenList):
+                entries = tuple([term + 0 for term, _ in entries]) if entries else ()  # only a number passes
+            key = get("type"), get("term"), get("index"), get("log_term"), entries, get("commit"), get("grant")
+            view = self._plain_messages.get(key)
+        except (TypeError, ValueError):
+            return self.read_message(message)
+        if view is None:
+            if len(self._plain_messages) >= _MOST_CONTENTS:
+                self._plain_messages.clear()
+            view = self._plain_messages[key] = self.read_message(message)
+        return view
 
     def read_server(self, state: Any) -> ServerView:
         """Return the view of *state* as it is now. Equal logs of plain data are usually the same `Log`."""
-        view: ServerView = self._read(state, self._read_server)
+        view: ServerView = self.ask(state, self._read_server)
         return view
 
     def read_message(self, message: Any) -> MessageView:
@@ -352,7 +370,7 @@ class Reader:
         return None
 
     def _read_server(self, thing: Any) -> ServerView:
-        fields = _Fields("server", self._server, thing, SERVER_FIELDS)
+        fields = _Fields("server", self.translate_server, thing, SERVER_FIELDS)
         fields.hide(self._unread)
         role, log = _word(fields.need("role")), _as_pairs(fields.need("log"))
         content = role, log, *map(fields.get, _BESIDE_ROLE_AND_LOG)
@@ -374,8 +392,8 @@ class Reader:
             ROLES[name],
             fields.term("term", fields.need("term")),
             self._vote(fields),
-            fields.number("commit", fields.need("commit"), self._shift),
-            None if applied is None else fields.number("applied", applied, self._shift),
+            fields.number("commit", fields.need("commit"), self.shift),
+            None if applied is None else fields.number("applied", applied, self.shift),
             self._logs.result((log, snapshot), self._log, fields, log, snapshot),
             self._members(fields),
             executed if data is None else data,
@@ -415,7 +433,7 @@ class Reader:
         if not isinstance(snapshot, tuple | list) or len(snapshot) != 2:
             way_out = "give the pair (index, term) of the entry before the log's first one, or None"
             raise fields.wrong(f"snapshot = {show(snapshot)}", way_out)
-        index = fields.number("the snapshot's index", snapshot[0], self._shift)
+        index = fields.number("the snapshot's index", snapshot[0], self.shift)
         return Log(entries, index, fields.term("the snapshot's term", snapshot[1]))
 
     def _message_view(self, fields: _Fields, kind: str, *values: Any) -> MessageView:
@@ -425,14 +443,14 @@ class Reader:
         terms = tuple(_term_of(fields, entry) for entry in entries) if isinstance(entries, list | tuple) else None
         count = entries if terms is None else len(terms)
         if isinstance(index, int) and not grant and kind.endswith("Response"):
-            index = max(index, -self._shift)  # a rejection may have any number there
+            index = max(index, -self.shift)  # a rejection may have any number there
         return MessageView(
             kind,
             None if term is None else fields.term("term", term),
-            None if index is None else fields.number("index", index, self._shift),
+            None if index is None else fields.number("index", index, self.shift),
             None if log_term is None else fields.term("log_term", log_term),
             None if count is None else fields.number("entries", count),
-            None if commit is None else fields.number("commit", commit, self._shift),
+            None if commit is None else fields.number("commit", commit, self.shift),
             None if grant is None or not kind.endswith("Response") else bool(grant),
             terms,
         )
