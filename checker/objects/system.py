@@ -30,6 +30,7 @@ from checker.model.system import (
     as_result,
 )
 from checker.model.system_info import KEEPS_UNSYNCED, LOSES_UNSYNCED, SYSTEM_DECIDES, variable_name
+from checker.model.write_faults import CRASH, CRASHED_IN_WRITE, FAIL, REPAIR_DISK, SEARCHED_FAULTS
 from checker.objects.audit.differences import explain_difference
 from checker.objects.audit.judge import Judge
 from checker.objects.audit.superfluous import find_superfluous
@@ -87,6 +88,8 @@ class ObjectSystem:
 
     The event `restart` spends the budget `restarts`: the object is made anew, and finds what it has flushed to its
     files. After a `power_failure`, which spends `power_failures`, it is sure to find only what it has synced.
+    With *disk_faults*, searches also crash a node between the writes of one step (budget `tears`), and let a write
+    raise OSError (`failed_writes`). A node that does not catch that error restarts.
     """
 
     IS_ENVIRONMENT = True  # a global variable may hold it; a snapshot that put it back would undo the search
@@ -109,6 +112,7 @@ class ObjectSystem:
         explore_random: bool = False,
         interleave: str = "awaits",
         files: Iterable[Any] | Mapping[Any, str | bytes] = (),
+        disk_faults: bool = False,
     ) -> None:
         self.actors: tuple[ActorId, ...] = as_tuple("names", names)
         if not isinstance(events, Mapping):
@@ -118,6 +122,12 @@ class ObjectSystem:
         own = _event_kinds(self._events, as_tuple("unbounded", unbounded))
         crashes = [EventKind(name, f"{name}s") for name in (RESTART, POWER_FAILURE) if name not in self._events]
         self._kinds: tuple[EventKind, ...] = (*own, *crashes, EventKind(TIME_JUMP, TIME_JUMPS))
+        self.counts_writes = RESTART not in self._events  # with its own restart, it has its own model of a disk
+        if disk_faults:
+            if not self.counts_writes:
+                raise UsageError("disk_faults restarts a node from its files; remove your own event `restart`")
+            faults = (*SEARCHED_FAULTS[CRASH], *SEARCHED_FAULTS[FAIL], REPAIR_DISK)
+            self._kinds += tuple(kind for kind in faults if kind.name not in self._events)
         self.ignored = as_tuple("ignore", ignore)
         if timers not in ("in order", "any order"):
             raise UsageError(f"timers={timers!r} is unknown; write 'in order' or 'any order'")
@@ -289,7 +299,7 @@ class ObjectSystem:
         if outcome is None:
             return None
         after, reaction = outcome
-        crashes = self.runner.driver.is_crash(event)
+        crashes = self.runner.driver.is_crash(event) or CRASHED_IN_WRITE in reaction.marks
         step = Step(after, reaction.sends, reaction.marks, reaction.replies, reaction.choice, crashes)
         if DEBUGGING.calls is not None:
             self._note_call(DEBUGGING.calls, record, event, step)

@@ -17,7 +17,20 @@ from scenarios.language.terms import (
     RoleIs,
     Selector,
 )
-from scenarios.language.tree import Cut, For, Heal, Hold, Isolate, Let, Partition, Release
+from scenarios.language.tree import (
+    Cut,
+    Explore,
+    For,
+    Heal,
+    Hold,
+    Isolate,
+    Let,
+    Partition,
+    Reach,
+    Release,
+    Sweep,
+    walk_all,
+)
 from scenarios.language.vocabulary import MODES, Vocabulary
 
 
@@ -27,6 +40,7 @@ def check(
     """Run every check on the statements of an instance."""
     for entry in entries:
         _check_modes(entry, [mode for mode in MODES if mode in modes])
+        _check_sweep(entry)
     for lint in vocabulary.lints:
         lint(entries, header)
     if vocabulary.is_open:
@@ -68,6 +82,14 @@ def _check_holds(entries: Sequence[AssembledStatement]) -> None:
             hint = suggest(statement.name, {name for name in known if name}) if known - {None} else ""
             hint = hint or "hold messages first: hold P as name"
             entry.reader.error(f"no hold is named `{statement.name}`", statement.span, hint)
+
+
+def _check_sweep(entry: AssembledStatement) -> None:
+    body = entry.statement.body if isinstance(entry.statement, Sweep) else ()
+    for node in walk_all(body):
+        if isinstance(node, Sweep | Explore | Reach):
+            verb = entry.reader.vocabulary.verb_of(node).name
+            entry.reader.error(f"this block cannot contain `{verb}`", entry.statement.span, "move it below the block")
 
 
 def _check_modes(entry: AssembledStatement, modes: list[str]) -> None:

@@ -556,6 +556,10 @@ class LineReader:
             self.error(f"`{count}` is not a number of times", self._at(count), hint)
         return {"count": None}
 
+    def _sweep(self, _span: Span, fault: Token, server: Selector, point: Count | None) -> Parts:
+        word = self._choose("fault", fault, ("crash", "fail"))
+        return {"fault": word, "server": self._one_server(server), "point": point}
+
     def _for(self, _span: Span, name: Token, *items: Value) -> Parts:
         return {"name": str(name), "items": items}
 

@@ -389,6 +389,19 @@ class When(Statement):
 
 
 @frozen
+class Sweep(Statement):
+    """Run the scenario once for each write of *server* in *body*, or only for the write *point*.
+
+    *fault* is `crash`, which comes after the write and ends the block, or `fail`.
+    """
+
+    fault: str
+    server: Selector
+    point: Count | None
+    body: tuple[Statement, ...]
+
+
+@frozen
 class Case(Statement):
     """One of several alternatives. The loader makes an instance for each, so a tree has at most one `Case`."""
 

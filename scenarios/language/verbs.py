@@ -153,6 +153,14 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             rule="actors",
         ),
         Verb(
+            "sweep crash|fail n [at k]",
+            tree.Sweep,
+            "sweep crash ann\n  want ann",
+            "run the scenario once for each write of n in the block: n crashes after it, or it fails",
+            modes=SIM,
+            block="statements",
+        ),
+        Verb(
             "partition A | B, partition A -> B",
             tree.Partition,
             "partition ann | bob cy",

@@ -17,6 +17,7 @@ from attrs import evolve, frozen
 from checker.model.properties import Property, as_property
 from checker.model.system import System
 from checker.model.system_info import SystemInfo, describe_fault_model, system_name
+from checker.model.write_faults import FINISH_WRITE
 from checker.traces.recording import describe_state
 from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language import tree
@@ -24,6 +25,7 @@ from scenarios.language.terms import Condition
 from scenarios.language.vocabulary import NETWORK_BUDGETS, Vocabulary
 from scenarios.runner.cluster.controlled import Cluster, describe_envelope
 from scenarios.runner.cluster.setup import Setup
+from scenarios.runner.cluster.write_faults import ArmedFault, PendingWriteFault, WriteFault
 from scenarios.runner.conditions import Conditions
 from scenarios.runner.replay import Replayer
 from scenarios.runner.resolving import Resolver
@@ -77,6 +79,12 @@ class Dialect(Setup):
     def searched_properties(self) -> tuple[Property, ...]:
         """The standard properties that end a search."""
         return self.standard_properties
+
+    @property
+    def write_fault_class(self) -> type[WriteFault]:
+        """The way in which a `sweep` reaches the writes of this system."""
+        counts_writes = getattr(self.system, "counts_writes", False) and FINISH_WRITE not in self.kinds
+        return ArmedFault if counts_writes else PendingWriteFault
 
     def own_property(self, given: Any, name: str) -> Property:  # Any: the user's object
         """Return the property *name* that a header names. Raise UsageError if *given* is none."""

@@ -21,6 +21,7 @@ from scenarios.language.terms import Condition, InvariantHolds, Selector, Span, 
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.values import Plain
+from scenarios.runner.cluster.write_faults import WriteFault
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition
 from scenarios.runner.dialect import Dialect, Handlers
@@ -28,6 +29,7 @@ from scenarios.runner.errors import ActionError, NotReached, Undecided, Unresolv
 from scenarios.runner.reporting import Reporter
 from scenarios.runner.resolving import Resolver, Variables
 from scenarios.runner.results import EXPECTATIONS, Exploration, ExploredRun, Failure, UnmetPremise
+from scenarios.runner.sweep_points import SweepPoints
 from scenarios.runner.typos import Misfits, Typo
 
 ClusterT = TypeVar("ClusterT", bound=Cluster, covariant=True)
@@ -104,6 +106,8 @@ class Run(Generic[ClusterT]):
     divergence: tuple[tree.Statement, str] | None = None  # the first saved step that has not applied, and why
     has_checked_temporal: bool = False  # the properties of the header `eventually:`
     loop: EndlessLoop | None = None  # if the run has come to one
+    sweep_points: SweepPoints | None = None  # None if nobody repeats the run for the other points
+    sweep_faults: list[tuple[tree.Sweep, WriteFault]] = field(factory=list)
     current: tree.Statement | None = None
     baseline: ClusterState = field(init=False)
     baseline_step: int = 0
@@ -259,10 +263,18 @@ class Run(Generic[ClusterT]):
             since=self.baseline_step,
             until=broken,
             chain=tuple(reversed(self.chain)),
-            extra=(*details_of(label), *extra),
+            extra=(*self._sweep_notes(), *details_of(label), *extra),
         )
         outermost = self.chain[0].span.line if self.chain else statement.span.line
         self.failures.append(Failure(check, outermost, broken, diagnostic, because, explored, is_mistake))
+
+    def _sweep_notes(self) -> list[str]:
+        return [
+            f"sweep: {fault} (to run only this point, end line {sweep.span.line} with `at {fault.point}`)"
+            if sweep.point is None
+            else f"sweep: {fault}"
+            for sweep, fault in self.sweep_faults
+        ]
 
     def _relies_on_premise(self, check: str, statement: tree.Statement) -> bool:
         """Check whether *check* belongs to a line. A property, or an earlier `always`, must hold in any run."""

@@ -21,6 +21,7 @@ from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Bounds, SupportsNetworkValidation, System
 from checker.model.temporal import Eventually, TemporalProperty
+from checker.model.write_faults import SLOW_DISK
 from checker.programs import programs_of
 from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
@@ -28,6 +29,7 @@ from scenarios.language.header import property_name, settings_text
 from scenarios.language.loaded import Header, Instance
 from scenarios.language.loader import vocabulary_without_import
 from scenarios.language.terms import Span
+from scenarios.language.tree import Sweep, walk_all
 from scenarios.language.vocabulary import Vocabulary
 from scenarios.runner.dialect import Dialect, Overrides
 from scenarios.runner.errors import SetupError
@@ -159,8 +161,22 @@ def dialect_of(instance: Instance, overrides: Overrides = NO_OVERRIDES) -> Diale
     with importing_from(code_folders(instance, overrides.state_map)):
         header = evolve(header, invariants=distinct_invariants(header, instance.path))
         if header.system is not None:
-            return own_dialect(header, instance.path, instance.needs)
+            dialect = own_dialect(header, instance.path, instance.needs)
+            if _sweeps_fast_disks(instance, dialect):
+                header = evolve(header, settings=(*header.settings, (SLOW_DISK, "true")))
+                dialect = own_dialect(header, instance.path, instance.needs)
+                dialect.completes_writes = True
+            return dialect
         return cast(Dialect, imported(STANDARD_DIALECT).of(evolve(instance, header=header), overrides))
+
+
+def _sweeps_fast_disks(instance: Instance, dialect: Dialect) -> bool:
+    """Check whether *instance* has a `sweep`, and leaves open the setting that makes writes visible."""
+    system = dialect.system
+    if SLOW_DISK in dict(dialect.header.settings) or not isinstance(system, SupportsSettings):
+        return False
+    is_off = [*system.settings.get(SLOW_DISK, ())] == [False, True]
+    return is_off and any(isinstance(node, Sweep) for node in walk_all(instance.statements))
 
 
 def distinct_invariants(header: Header, path: str) -> tuple[str, ...]:

@@ -18,6 +18,7 @@ from attrs import evolve, frozen
 from checker.errors import CheckerError
 from checker.model.live import TimeIsUp
 from checker.model.system import ActorId, ClientCommand, Deliver, Disconnected, Event, Local, Send
+from checker.model.write_faults import CRASHED_IN_WRITE, REPAIR_DISK, WRITE_FAILED, armed_by
 from checker.objects.ground.choices import Chosen, NodeEvent, without_options
 from checker.objects.ground.redirects import outside
 from checker.objects.memory.key_parts import Marker
@@ -34,12 +35,13 @@ from checker.objects.world import disk
 from checker.objects.world.guard import GUARD, StepInterrupted
 from checker.objects.world.network.addresses import AddressBook
 from checker.objects.world.network.calls import DEADLINE, FAIL_CALL
-from checker.objects.world.network.packets import PACKETS
+from checker.objects.world.network.packets import PACKETS, Segment
 from checker.objects.world.network.sockets import Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.randomness import FIXED
 from checker.objects.world.time_jumps import TIME_JUMP, jump, restart_monotonic_clock
+from checker.objects.world.write_faults import CrashImage, is_fail_stop
 
 RESTART: Final = "restart"
 POWER_FAILURE: Final = "power_failure"
@@ -362,6 +364,30 @@ class NodeDriver:
 
     def handle(self, node: Node, chosen: NodeEvent, unpack: Callable[[Any], Any]) -> bool:
         """Let the object handle an event. Return False if that is impossible. *unpack* copies a message."""
+        if node.memory.armed_fault is None and not node.memory.has_failed_write:
+            return self._handle(node, chosen, unpack)
+        try:
+            is_possible = self._handle(node, chosen, unpack)
+            if node.crash_image is None:
+                return is_possible or WRITE_FAILED in node.marks
+        except (Exception, SystemExit) as error:
+            if isinstance(error, CheckerError) or not (node.crash_image or is_fail_stop(node, error)):
+                raise
+        self._restart_from(node, node.crash_image or CrashImage(node))
+        return True
+
+    def _restart_from(self, node: Node, image: CrashImage) -> None:
+        """End a step with a crash of the process at the moment of *image*, and with its restart."""
+        choices = {**vars(node.choices)}
+        self._crash(node)
+        vars(node.choices).update(choices)
+        image.restore_disk(node)
+        if self.program.on_disconnect is None:  # data on a connection is lost with it
+            node.sends = [send for send in image.sends if type(send.message) is not Segment]
+        node.replies, node.marks = image.replies, [*image.marks, CRASHED_IN_WRITE]
+        self._start(node)
+
+    def _handle(self, node: Node, chosen: NodeEvent, unpack: Callable[[Any], Any]) -> bool:
         FIXED.begin_step()
         self.control.variables.forget_reading()
         event = without_options(chosen)
@@ -381,6 +407,8 @@ class NodeDriver:
             self._start_again(node, chosen)
             return True
         node.choices.begin(chosen)
+        if type(event) is Local and event.kind not in self.program.events and _is_about_faults(event.kind):
+            return _arm(memory, armed_by(event.kind))
         if memory.unsent:
             node.sends += memory.unsent
             del memory.unsent
@@ -436,6 +464,18 @@ class NodeDriver:
         if program.on_disconnect is None:
             return concerns
         return _always_possible(program.on_disconnect, memory.object, peer)
+
+
+def _is_about_faults(kind: str) -> bool:
+    return kind == REPAIR_DISK.name or armed_by(kind) is not None
+
+
+def _arm(memory: NodeMemory, fault: tuple[str, int] | None) -> bool:
+    """Arm *fault*, or with None disarm the node. Return False if the node is already armed, or already disarmed."""
+    if (fault is None) == (memory.armed_fault is None):
+        return False
+    disk.set_or_forget(memory, "armed_fault", fault)
+    return True
 
 
 def _always_possible(handler: Callable[..., Any], *given: Any) -> Any:

@@ -21,6 +21,7 @@ from checker.errors import CannotCheckError, UsageError
 from checker.model.live import Answer, Chooser, History, LiveNodes, Request
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Disconnected, Event, Local, State, Step
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.objects.ground.choices import NodeEvent, next_choice, too_many_choices
 from checker.objects.memory.lifetimes import collect_garbage
 from checker.objects.memory.messages import deliver, pack_lazily
@@ -204,7 +205,7 @@ class LiveNode:
         if not self._handle_or_undo(event, chosen):
             return None
         self._control.save(node)
-        crashes = type(event) is Local and event.kind in driver.crashes
+        crashes = (type(event) is Local and event.kind in driver.crashes) or CRASHED_IN_WRITE in node.marks
         if variables is not node.memory.variables and not crashes:
             self._check_variables(variables)
         if node.choices.missed is not None:

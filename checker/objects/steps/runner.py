@@ -13,6 +13,7 @@ from attrs import define
 
 from checker.errors import CannotCheckError, UsageError
 from checker.model.system import ActorId, Local, Send
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.objects.ground.choices import NodeEvent, Taken, without_options
 from checker.objects.memory import lifetimes
 from checker.objects.memory.awaitables import Contents
@@ -152,7 +153,9 @@ class ObjectRunner:
             finally:
                 self.taken = node.choices.taken
             snapshot = self._snapshot(node, before, event)
-            if variables is not node.memory.variables and not self._driver.is_crash(event):
+            if variables is not node.memory.variables and not (
+                self._driver.is_crash(event) or CRASHED_IN_WRITE in node.marks
+            ):
                 node.gaps.update(
                     filter(None, [self._control.sharing.check(node.name, variables, node.memory.variables)])
                 )

@@ -20,6 +20,7 @@ from checker.objects.world.disk import File, OpenFile, fail, find, names, opened
 from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file, set_mode
 from checker.objects.world.guard import refuse
 from checker.objects.world.randomness import unique_bytes
+from checker.objects.world.write_faults import crash_point, failure_point
 
 ACCESS: Final = os.O_RDONLY | os.O_WRONLY | os.O_RDWR
 STANDARD_STREAMS: Final = (0, 1, 2)
@@ -99,6 +100,7 @@ def unlink(path: Any, *, dir_fd: int | None = None) -> None:
     if find(name, path) is None:
         fail(errno.EISDIR, path)
     del names()[name]
+    crash_point()
 
 
 def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
@@ -111,14 +113,18 @@ def rename(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int
     if source not in table or target.startswith(source + os.sep):
         fail(errno.EINVAL, src)
     if file is None:
+        failure_point()
         _move_folder(source, target)
+        crash_point()
         return
     if os.fsdecode(dst).endswith(os.sep):
         fail(errno.ENOTDIR, src)
     if disk.is_folder(target):
         fail(errno.ENOTEMPTY if source.startswith(target + os.sep) else errno.EISDIR, src)
+    failure_point()
     disk.add(target, file)
     del table[source]
+    crash_point()
 
 
 def _move_folder(source: str, target: str) -> None:
@@ -147,6 +153,7 @@ def link(src: Any, dst: Any, *, src_dir_fd: int | None = None, dst_dir_fd: int |
     if file is None or disk.exists(target):
         fail(errno.EEXIST if disk.exists(target) else errno.EPERM, src)
     disk.add(target, file)
+    crash_point()
 
 
 def _with_both_names(function: Any) -> Any:
@@ -176,6 +183,7 @@ def truncate(path: Any, length: int) -> None:
     if file is None:
         fail(errno.EISDIR, path)
     file.resize(length)
+    crash_point()
 
 
 def getcwd() -> str:
@@ -237,6 +245,7 @@ def file_to_open(name: str, given: Any, flags: int, mode: int) -> File | None:
     disk.settle_maps()
     if flags & os.O_TRUNC:
         file.resize(0)
+        crash_point()
     return file
 
 
@@ -250,6 +259,7 @@ def _missing_file(name: str, given: Any, flags: int, mode: int) -> File | None:
         if not flags & (os.O_TRUNC | os.O_EXCL) and flags & os.O_RDWR:
             disk.note_real(name)
         disk.add(name, file := _new_file(mode))
+        crash_point()
         return file
     if disk.is_real_folder(name):
         disk.add(name, None)
@@ -331,10 +341,12 @@ def write_to(target: OpenFile, data: Any) -> int:
         fail(errno.EBADF)
     if written and target.path != os.devnull:
         position = len(file.data) if flags & os.O_APPEND else target.position
+        failure_point()
         file.write(position, written)
         target.position = position + len(written)
         if flags & _SYNCS:
             disk.sync_file(file)
+        crash_point()
     return len(written)
 
 
@@ -384,10 +396,12 @@ def lockf(fd: int, command: int, _length: int, /) -> None:
 def fsync(fd: Any) -> None:
     """Make a file, or the names in a folder, survive a power failure."""
     target = opened(fd if isinstance(fd, int) else fd.fileno())
+    failure_point()
     if target.file is None:
         disk.sync_folder(target.path)
     else:
         disk.sync_file(target.file)
+    crash_point()
 
 
 def _expect_file(path: Any, *_given: Any, dir_fd: int | None = None, **_named: Any) -> None:

@@ -13,6 +13,7 @@ from typing import Any, Final
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world import disk
 from checker.objects.world.file_calls import ACCESS
+from checker.objects.world.write_faults import crash_point, failure_point
 
 REAL_MAP: Final = mmap.mmap
 _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE", 2)
@@ -198,7 +199,9 @@ class MemoryMap(bytearray):
                 disk.fail(errno.EINVAL)
             file, old, start = self._file, self._file.synced, self._offset + offset
             end = start + size + -size % mmap.PAGESIZE
+            failure_point()
             disk.sync_file(file)
+            crash_point()
             old = old[: len(file.data)].ljust(len(file.data), b"\0")
             file.synced = old[:start] + file.data[start:end] + old[end:]
 

@@ -66,6 +66,7 @@ class Node:
         self.sends: list[Send] = []
         self.marks: list[str] = []
         self.replies: list[Any] = []
+        self.crash_image: Any = None  # a `CrashImage`, once an armed crash has fired
         self.choices.end()
 
     def send(self, target: Hashable, message: Any) -> None:

@@ -11,7 +11,10 @@ from typing import Any, Final
 from checker.model.system import Send
 from checker.objects.memory.variables import Changes, IgnoredChanges
 
-_OF_THE_PROCESS: Final = ("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask")
+_OF_THE_PROCESS: Final = (
+    *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask"),
+    *("armed_fault", "has_failed_write"),
+)
 
 
 class NodeMemory:
@@ -39,6 +42,8 @@ class NodeMemory:
     umask = 0o022
     folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual
     inodes = 0  # that files have got
+    armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires
+    has_failed_write = False
 
     def __init__(self) -> None:
         self.files: dict[str, Any] = {}  # by absolute path; None is a folder

@@ -12,6 +12,7 @@ from typing import Final, Literal, TypeAlias
 from attrs import frozen
 
 from raftframe import effects as fx
+from scenarios.runner.cluster.write_faults import WriteFault
 
 FAULTS: Final[Mapping[str, tuple[type, ...]]] = {
     "append": (fx.AppendToLog, fx.TruncateLog),
@@ -51,3 +52,15 @@ class Fault:
     def delay_ms(self, effects: Iterable[fx.Effect]) -> int:
         """Return the delay of the messages in *effects*."""
         return SLOW_MS if self.action == "slow" and any(isinstance(effect, fx.Sync) for effect in effects) else 0
+
+
+class EffectFault(WriteFault):
+    """The fault of a `sweep` on the built-in Raft, whose writes are the effects of its steps."""
+
+    _completed = 0
+
+    def writes_until_fault(self, effects: Iterable[fx.Effect]) -> list[fx.Write]:
+        """Count the writes among *effects*. If the fault is due at one, return it with those before it."""
+        writes, left = [effect for effect in effects if isinstance(effect, fx.Write)], self.point - self._completed
+        self._completed += len(writes)
+        return writes[:left] if 0 < left <= len(writes) else []

@@ -11,6 +11,7 @@ from attrs import evolve
 from checker.model.properties import Property
 from checker.model.step_runner import describe_error, describe_raised
 from checker.model.system import Local
+from checker.model.write_faults import CRASH
 from checker.raft.failed_writes import FAIL_WRITE, handles_failed_writes
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer
 from raftframe import effects as fx
@@ -19,7 +20,7 @@ from raftframe.marks import Mark
 from raftframe.protocol import StepResult as ProtocolStep
 from raftframe.protocol import first_timers
 from scenarios.raft.builtin.cluster import BuiltInCluster, HandledEvent
-from scenarios.raft.builtin.disks import LATER_KINDS, Fault, LaterKind
+from scenarios.raft.builtin.disks import LATER_KINDS, EffectFault, Fault, LaterKind
 from scenarios.raft.builtin.setup import RaftParts
 from scenarios.raft.clock import RaftClock
 from scenarios.raft.cluster import TIMER_VERBS
@@ -68,6 +69,8 @@ class SimCluster(BuiltInCluster):
             self.recorder.remember_reaction(self.servers[name], event, describe_error(error))
             self._record_exception(name, describe_raised(error), cause.label, cause.envelope)
             return ()
+        if self._meets_sweep(name, step, cause):
+            return ()
         fault = self.disks.get(name)
         problem = fault.problem_with(step.effects) if fault is not None else None
         if problem is not None:
@@ -78,6 +81,25 @@ class SimCluster(BuiltInCluster):
             sent.delay_ms = fault.delay_ms(step.effects) if fault is not None else 0
         self._forward(name, fresh if cause.send_at_once else [], replies)
         return tuple(map(str, step.marks))
+
+    def _meets_sweep(self, name: str, step: ProtocolStep, cause: StepCause) -> bool:
+        """Replace *step* by the fault of a `sweep`, if that is due at one of its writes."""
+        fault = self.write_fault
+        if not isinstance(fault, EffectFault) or fault.server != name:
+            return False
+        writes = fault.writes_until_fault(step.effects)
+        if not writes:
+            return False
+        if fault.fault == CRASH:
+            self.recorder.step(cause.kind, cause.label, name, message=cause.envelope)
+            written = evolve(self.servers[name], disk=self.servers[name].disk.after(*writes))
+            self._go_down(name, "crashed", self.system.crashed(written, losing_unsynced=False))
+        else:
+            self._fail(name, f"{type(writes[-1]).__name__}: the disk fails", step, cause)
+            if not self.is_up(name):
+                self.start(name)
+        fault.fire()
+        return True
 
     # Deferred writes and applications (option `async_storage`)
 
@@ -200,7 +222,7 @@ class SimCluster(BuiltInCluster):
         except (Exception, SystemExit) as error:
             self._record_exception(name, describe_raised(error), cause.label, None)
             return False
-        if survived is None or self.disks[name].problem_with(survived[1].effects) is not None:
+        if survived is None or (name in self.disks and self.disks[name].problem_with(survived[1].effects)):
             return False
         self._take_by(lambda: survived, name, Local(FAIL_WRITE), cause)
         return True

@@ -60,6 +60,7 @@ from scenarios.runner.cluster.pauses import Moment, Pauses, ScenarioPausePoint
 from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.cluster.trace_recorder import COMMAND, TraceRecorder, choice_in_line, name_of
 from scenarios.runner.cluster.values import Plain
+from scenarios.runner.cluster.write_faults import WriteFault, follow_step
 from scenarios.runner.errors import ActionError, NothingToActOn
 
 MOST_TURNS: Final = 200_000  # of the scheduler, for one line
@@ -140,6 +141,7 @@ class Cluster:
         self.violating_steps: dict[str, Reaction] = {}  # by property
         self.recorder = self.recorder_class(setup, title, self.servers)
         self.moves: list[RecordedMove] = []  # a search repeats them on live nodes
+        self.write_fault: WriteFault | None = None  # within the block of a `sweep`
         self.observers: list[Callable[[], None]] = []
         self._outcomes: dict[str, tuple[State, dict[ExactMessage, Outcomes]]] = {}
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
@@ -168,6 +170,10 @@ class Cluster:
     def is_running(self, name: str) -> bool:
         """Return whether *name* can take a step: it is up, and not paused."""
         return name not in self.down and name not in self.pauses.paused
+
+    def is_work_held(self, name: str, kind: str) -> bool:
+        """Return whether a line holds the background event *kind* at *name*."""
+        return False
 
     @property
     def outsiders(self) -> Sequence[str]:
@@ -539,6 +545,7 @@ class Cluster:
         if name in self.down and "crash" in self.setup.kinds and not self.setup.is_down(name, step.state):
             del self.down[name]  # it has recovered by an event of its own
         self._after_step(name, before, step, fresh if cause.send_at_once else [])
+        follow_step(self, name, cause, step.marks)
         return step.marks
 
     def _after_step(self, name: str, before: State, step: Step, fresh: Collection[Envelope]) -> None:

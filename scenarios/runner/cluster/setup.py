@@ -11,6 +11,7 @@ from checker.model.properties import Property
 from checker.model.step_runner import StepObservers, run_step
 from checker.model.system import ActorId, EventKind, Local, Message, State, System
 from checker.model.temporal import TemporalProperty
+from checker.model.write_faults import FINISH_WRITE
 from checker.traces.lines import kind_of
 from checker.traces.recording import describe_message, describe_state
 from checker.traces.trace import FieldChange
@@ -47,6 +48,12 @@ class Setup:
         self.temporal_properties: tuple[TemporalProperty, ...] = ()
         self.references: Sequence[tuple[str, str]] = ()  # the headers that name code, with whole paths
         self.headers: dict[str, str] = {}
+        self.completes_writes = False  # at once, because only a `sweep` has made the disks slow
+
+    @property
+    def write_kinds(self) -> Sequence[str]:
+        """The events that complete a pending write."""
+        return (FINISH_WRITE,) if FINISH_WRITE in self.kinds else ()
 
     @property
     def standard_properties(self) -> tuple[Property, ...]:

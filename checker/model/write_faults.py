@@ -1,0 +1,50 @@
+"""The events and marks through which a system shows its writes, so that crashes and failures can be aimed at them.
+
+A system shows writes in one of two ways:
+
+* A write is pending until the event `finish_write` completes it, or `fail write` fails it. The SDKs do this.
+* Writes happen within steps, as in an `ObjectSystem`. The events `crash after write N` and `fail write N` then arm a
+  fault, which fires at the node's Nth write from now. `repair disk` and a restart disarm it.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Final
+
+from checker.model.system import EventKind
+
+SLOW_DISK: Final = "slow_disk"  # the setting that makes writes wait for FINISH_WRITE
+FINISH_WRITE: Final = "finish_write"
+FAIL_WRITE: Final = "fail write"
+REPAIR_DISK: Final = EventKind("repair disk", "repairs", is_expected=False)
+
+CRASHED_IN_WRITE: Final = "crashed_in_write"
+"""The mark of a step in which the node crashed at a write, or stopped after a failed one, and then restarted."""
+WRITE_FAILED: Final = "write_failed"
+"""The mark of a step in which an armed failure fired."""
+FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})
+
+CRASH: Final = "crash"
+FAIL: Final = "fail"
+_ARMING: Final = re.compile(r"(crash) after write (\d+)|(fail) write(?: (\d+))?")
+
+
+def arming_kind(fault: str, write: int) -> EventKind:
+    """Return the event that arms *fault*, which is CRASH or FAIL, for the one-based *write* from now."""
+    if fault == CRASH:
+        return EventKind(f"crash after write {write}", "tears", is_expected=False)
+    return EventKind(FAIL_WRITE if write == 1 else f"{FAIL_WRITE} {write}", "failed_writes", is_expected=False)
+
+
+def armed_by(kind: str) -> tuple[str, int] | None:
+    """Return the arguments with which `arming_kind` makes the event *kind*, or None for any other event."""
+    match = _ARMING.fullmatch(kind)
+    return None if match is None else (match[1] or match[3], int(match[2] or match[4] or 1))
+
+
+SEARCHED_FAULTS: Final = {
+    CRASH: tuple(arming_kind(CRASH, write) for write in range(1, 13)),
+    FAIL: tuple(arming_kind(FAIL, write) for write in range(1, 9)),
+}
+"""The events that searches use. They reach past two atomic file replacements in one step. A sweep has no limit."""

@@ -1,0 +1,77 @@
+"""Fires an armed fault at a write of the running node. `checker/model/write_faults.py` has the events that arm one.
+
+A crash point follows each creation, truncation, write, rename, removal and sync of a file, and each SQLite commit.
+Writes, renames and syncs can fail.
+
+A crash raises no exception, because `finally` blocks would then write what a real crash loses. It saves the disk and
+the output so far instead. The step runs to its end, and the driver restarts the node from that `CrashImage`.
+"""
+
+from __future__ import annotations
+
+import copy
+import errno
+from typing import Final
+
+from checker.model.write_faults import CRASH, FAIL, WRITE_FAILED
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.world import disk
+from checker.objects.world.node import Node
+
+INJECTED: Final = " (injected by raftframe)"  # in the text of the error
+
+
+class CrashImage:
+    """The disk of *node*, and the output of its step, at this moment."""
+
+    def __init__(self, node: Node) -> None:
+        disk.settle_maps()
+        tables = {name: vars(node.memory)[name] for name in ("files", "synced") if node.memory.has(name)}
+        copies = {file: copy.copy(file) for table in tables.values() for file in table.values()}
+        self._tables = {name: {path: copies[file] for path, file in table.items()} for name, table in tables.items()}
+        self.sends, self.replies, self.marks = [*node.sends], [*node.replies], [*node.marks]
+
+    def restore_disk(self, node: Node) -> None:
+        """Undo all later writes of *node*."""
+        vars(node.memory).pop("synced", None)
+        vars(node.memory).update(self._tables)
+
+
+def crash_point() -> None:
+    """Count a write that has happened."""
+    node = RUNNING.node
+    if node.memory.armed_fault is not None and _is_due(node, CRASH):
+        node.crash_image = CrashImage(node)
+
+
+def write_fails() -> bool:
+    """Count a write that is about to happen, and check whether it must fail."""
+    node = RUNNING.node
+    if node.memory.armed_fault is None or not _is_due(node, FAIL):
+        return False
+    node.mark(WRITE_FAILED)
+    node.memory.has_failed_write = True
+    return True
+
+
+def failure_point() -> None:
+    """Raise OSError if `write_fails`."""
+    if write_fails():
+        disk.fail(errno.EIO, hint=INJECTED)
+
+
+def is_fail_stop(node: Node, error: BaseException | None) -> bool:
+    """Check whether *error*, which ends a step, is the node's way to stop after a failed write."""
+    if WRITE_FAILED in node.marks:
+        return True
+    while error is not None and INJECTED not in str(error) and "disk I/O error" not in str(error):  # as SQLite says
+        error = error.__cause__ or error.__context__
+    return error is not None and node.memory.has_failed_write
+
+
+def _is_due(node: Node, fault: str) -> bool:
+    armed, writes = node.memory.armed_fault or ("", 0)
+    if armed != fault or not node.choices.is_open:  # a property that reads the node consumes no fault
+        return False
+    disk.set_or_forget(node.memory, "armed_fault", (fault, writes - 1) if writes > 1 else None)
+    return writes == 1

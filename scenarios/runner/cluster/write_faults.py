@@ -1,0 +1,117 @@
+"""Injects the fault of a `sweep` at one write of a server. There is a class for each way in which writes show."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from checker.model.write_faults import CRASH, FAIL_WRITE, FAULT_MARKS, REPAIR_DISK, arming_kind
+from scenarios.runner.errors import ActionError
+
+if TYPE_CHECKING:
+    from scenarios.runner.cluster.controlled import Cluster, StepCause
+
+MOST_WRITES: Final = 1_000  # in a row, of a server that never stops writing
+
+
+class CrashPointReached(Exception):
+    """Ends the block of a `sweep crash`."""
+
+
+class WriteFault:
+    """A crash of *server* after its write number *point* from now, or the failure of that write."""
+
+    def __init__(self, cluster: Cluster, server: str, fault: str, point: int) -> None:
+        self.cluster, self.server, self.fault, self.point = cluster, server, fault, point
+        self.has_fired = False
+
+    def __str__(self) -> str:
+        if self.fault == CRASH:
+            return f"{self.server} crashes after write {self.point}"
+        return f"write {self.point} of {self.server} fails"
+
+    def begin(self) -> None:
+        """Prepare the fault, before the block."""
+
+    def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
+        """Observe a step of the server. *kind* is that of a local event."""
+
+    def end(self) -> None:
+        """Take the last chance to fire, after the block."""
+
+    def fire(self) -> None:
+        """Record that the fault has come. Raise CrashPointReached for a crash."""
+        self.has_fired = True
+        self.cluster.note(f"sweep: {self}")
+        if self.fault == CRASH:
+            raise CrashPointReached
+
+
+class ArmedFault(WriteFault):
+    """For a system that writes within its steps, and counts the writes itself."""
+
+    def begin(self) -> None:
+        kind, setup = arming_kind(self.fault, self.point), self.cluster.setup
+        setup.kinds = {**setup.kinds, kind.name: kind}
+        if not self.cluster.outcomes(self.server, self.cluster.local_event(kind.name)):
+            self.cluster.local(self.server, REPAIR_DISK.name)  # an earlier line has armed another fault
+        self.cluster.local(self.server, kind.name)
+
+    def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
+        if not FAULT_MARKS.isdisjoint(marks):
+            self.fire()
+        elif kind in ("crash", "restart", "power_failure"):
+            raise ActionError(f"a restart of {self.server} would disarm the sweep; move this line out of its block")
+
+
+class PendingWriteFault(WriteFault):
+    """For a system whose writes complete in events of their own."""
+
+    _completed = 0
+
+    def begin(self) -> None:
+        self.after_step(None, ())
+
+    def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
+        cluster = self.cluster
+        self._completed += kind in cluster.setup.write_kinds
+        if self.fault == CRASH:
+            if self._completed == self.point:
+                self.fire()
+        elif self._completed >= self.point - 1 and _is_possible(cluster, self.server, FAIL_WRITE):
+            self.fire()
+            cluster.local(self.server, FAIL_WRITE)
+            cluster.flush(self.server)
+
+    def end(self) -> None:
+        complete_writes(self.cluster, self.server)
+
+
+def follow_step(cluster: Cluster, server: str, cause: StepCause, marks: Sequence[str]) -> None:
+    """Show a step to the sweep. If the disks are slow only for its sake, complete the writes of that step."""
+    fault, kind = cluster.write_fault, getattr(cause.checker_event, "kind", None)
+    if fault is not None and fault.server == server and not fault.has_fired:
+        fault.after_step(kind, marks)
+    is_due = cluster.setup.completes_writes and kind not in cluster.setup.write_kinds
+    if is_due and complete_writes(cluster, server) and cause.send_at_once:
+        cluster.flush(server)
+
+
+def complete_writes(cluster: Cluster, server: str) -> bool:
+    """Complete the pending writes of *server*, unless its disk is held. Return whether there were any."""
+    for count in range(MOST_WRITES):
+        kinds = (kind for kind in cluster.setup.write_kinds if not cluster.is_work_held(server, kind))
+        kind = next((kind for kind in kinds if _is_possible(cluster, server, kind)), None)
+        if kind is None:
+            return count > 0
+        cluster.local(server, kind)
+        if "raised" in cluster.recorder.steps[-1].marks:
+            return True
+    raise ActionError(f"{server} is still writing after {MOST_WRITES:,} writes")
+
+
+def _is_possible(cluster: Cluster, server: str, kind: str) -> bool:
+    if kind not in cluster.setup.kinds or not cluster.is_running(server):
+        return False
+    outcomes, state = cluster.outcomes(server, cluster.local_event(kind)), cluster.servers[server]
+    return any(outcome.violations or outcome.step.state != state for outcome in outcomes)

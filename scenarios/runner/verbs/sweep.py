@@ -1,0 +1,57 @@
+"""`sweep`: one fault point of a block. `execution.py` repeats the scenario for the others."""
+
+from __future__ import annotations
+
+from scenarios.language import tree
+from scenarios.runner.cluster.write_faults import CrashPointReached, WriteFault
+from scenarios.runner.dialect import Handlers
+from scenarios.runner.errors import ActionError
+from scenarios.runner.results import UnmetPremise
+from scenarios.runner.run import AnyRun, StopRun
+from scenarios.runner.verbs.acting import acting, not_running
+
+
+def sweep(run: AnyRun, statement: tree.Sweep) -> None:
+    """Run the block with a fault at one write. If it has no such write, the run ends as not exercised."""
+    servers = acting(run, statement, (statement.server,), not_running(run))
+    if len(servers) != 1:
+        raise ActionError(f"a sweep is about one server, and this line selects {', '.join(servers)}")
+    fault = run.setup.write_fault_class(run.cluster, servers[0], statement.fault, _point(run, statement))
+    line = run.chain[0].span.line if run.chain else statement.span.line
+    run.sweep_faults.append((statement, fault))
+    _run_block(run, statement, fault)
+    if fault.has_fired:
+        return
+    write = "write" + f" {fault.point}" * (fault.point > 1) + " that can fail" * (statement.fault == "fail")
+    run.unmet_premise = run.unmet_premise or UnmetPremise(line, f"the block shows no {write} at {fault.server}")
+    raise StopRun
+
+
+def _point(run: AnyRun, statement: tree.Sweep) -> int:
+    if statement.point is not None:
+        if (point := run.resolver().number(statement.point)) < 1:
+            raise ActionError("writes are counted from 1")
+        return point
+    if run.sweep_points is None:
+        raise ActionError("a session cannot repeat its lines; select one write, as in `sweep crash s2 at 1`")
+    return run.sweep_points.take()
+
+
+def _run_block(run: AnyRun, statement: tree.Sweep, fault: WriteFault) -> None:
+    cluster, depth = run.cluster, len(run.chain)
+    cluster.write_fault = fault
+    try:
+        fault.begin()
+        run.execute_all(statement.body)
+        if not fault.has_fired:
+            fault.end()
+    except CrashPointReached:
+        del run.chain[depth:]
+        if cluster.is_up(fault.server):
+            cluster.flush(fault.server)  # these messages left before the crash
+            cluster.crash(fault.server)
+    finally:
+        cluster.write_fault = None
+
+
+HANDLERS: Handlers = {tree.Sweep: sweep}
