@@ -133,6 +133,7 @@ _OF_BUILT_IN_RAFT: Final = {
     ),
 }
 _EXAMPLES: Final = {
+    "sweep": "sweep crash s2\n  elect s1",
     "deliver": "deliver RequestVote s1 -> s2",
     "drop": "drop AppendEntries s1 -> s2 entries>0",
     "duplicate": "duplicate RequestVoteResponse s2 -> s1 grant",

@@ -17,6 +17,7 @@ from raftframe import ServerState
 from raftframe.server_state import CandidateData, LeaderData, PreCandidateData
 from scenarios.language.loaded import Header, Instance
 from scenarios.raft.builtin.cluster import BuiltInCluster
+from scenarios.raft.builtin.disks import EffectFault
 from scenarios.raft.builtin.replay import BuiltInReplayer
 from scenarios.raft.builtin.setup import RaftParts, errors_in_parts, parts_from_statements, parts_of
 from scenarios.raft.builtin.simulated import SimCluster
@@ -66,6 +67,10 @@ class BuiltInRaft(RaftDialect):
             name if mode == "sim" else name.replace("(", f"(mode {mode}, ", 1),
             f"{crashes}; {describe_network(self.network)}",
         )
+
+    @property
+    def write_fault_class(self) -> type[EffectFault]:
+        return EffectFault
 
     def may_shrink(self) -> bool:
         return not self.system.states.options.lease_reads

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from scenarios.runner.dialect import Handlers
-from scenarios.runner.verbs import checks, faults, flow, messages, search, structure
+from scenarios.runner.verbs import checks, faults, flow, messages, search, structure, sweep
 
 HANDLERS: Handlers = {
     **messages.HANDLERS,
@@ -12,4 +12,5 @@ HANDLERS: Handlers = {
     **checks.HANDLERS,
     **structure.HANDLERS,
     **search.HANDLERS,
+    **sweep.HANDLERS,
 }
