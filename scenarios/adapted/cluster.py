@@ -24,6 +24,7 @@ from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.events import RETRY_DISTANCES
+from checker.raft.adapter.faults import APPLY, FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL, MOST_OPEN_CALLS
@@ -70,6 +71,7 @@ class AdaptedCluster(RaftCluster):
         self.entries: dict[str, tuple[int, Entry]] = {}
         self.idle_rounds = 0
         self.slow_disks: set[str] = set()  # these servers do no work in the background
+        self.held_state_machines: set[str] = set()
         self._numbers: dict[tuple[str, int], str] = {}  # the name of each command and read, by its number
         self._said: set[tuple[str, object, object]] = set()
         self._resent: set[int] = set()  # the numbers of the copies that `resend` has made
@@ -220,7 +222,7 @@ class AdaptedCluster(RaftCluster):
                 partial(self.work, name, kind)
                 for kind in free
                 for name in group
-                if (kind == "timer" or name not in self.slow_disks) and self.can(name, kind)
+                if not self.is_work_held(name, kind) and self.can(name, kind)
             ),
             None,
         )
@@ -336,9 +338,17 @@ class AdaptedCluster(RaftCluster):
         if kind in self.setup.kinds and self.outcomes(name, Local(kind)):
             self.take(name, StepCause(Local(kind), kind))
 
+    def is_work_held(self, name: str, kind: str) -> bool:
+        return (kind != "timer" and name in self.slow_disks) or (kind == APPLY and name in self.held_state_machines)
+
+    def is_misdirected(self, name: str) -> bool:
+        """Check whether requests reach *name* although it does not lead. A scenario has to ask for that."""
+        return "any_role" in self.setup.needs and self.is_running(name) and not self.leads(name)
+
     def accepts(self, name: str, operation: object) -> bool:
         """Check whether *name* would take a read, or a command."""
-        return bool(self.outcomes(name, self.local_event(READ if operation == READ else "command")))
+        command = MISDIRECTED_COMMAND if self.is_misdirected(name) else "command"
+        return bool(self.outcomes(name, self.local_event(READ if operation == READ else command)))
 
     def appends_commands(self, name: str) -> bool:
         """Check whether *name* would append a command. Unlike a client, this asks a server of any role."""
@@ -366,6 +376,8 @@ class AdaptedCluster(RaftCluster):
 
     def _submit(self, name: str, operation: Operation, cause: StepCause) -> bool:
         event = self.request_of(operation)
+        if event.kind == "command" and self.is_misdirected(name):
+            event = self.local_event(MISDIRECTED_COMMAND)
         if not self.outcomes(name, event):
             leader = next((other for other in self.leaders(self.names) if other != name), None)
             answer = fx.Refused("the leader takes no command now") if self.leads(name) else fx.Redirected(leader)
@@ -373,6 +385,8 @@ class AdaptedCluster(RaftCluster):
             return False
         if event.kind in (READ, "command"):
             self._numbers[event.kind, event.number] = operation.name
+        elif event.kind == MISDIRECTED_COMMAND:
+            self._numbers["command", FIRST_MISDIRECTED + event.number] = operation.name
         for outcome in self.outcomes(name, event)[:1] if event.kind != READ else ():
             log = server_of(outcome.step.state).view.log
             if not outcome.violations and log.last_index in log and log != self.view(name).log:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from importlib import import_module
 from typing import Any, ClassVar, cast
 
@@ -13,6 +13,7 @@ from checker.model.properties import Property
 from checker.model.state_space import initial_state
 from checker.model.system import Bounds, EventKind, Message, State, System
 from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.faults import counts_writes, write_kinds
 from checker.raft.adapter.properties import server_of, state_machine_safety
 from checker.raft.adapter.settings import OUTSIDERS, required_settings
 from checker.raft.adapter.ticks import PASS_TIME
@@ -35,6 +36,7 @@ from scenarios.raft.dialect import RaftDialect
 from scenarios.raft.vocabulary import ANY_RAFT
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.values import Plain
+from scenarios.runner.cluster.write_faults import ArmedFault, PendingWriteFault, WriteFault
 from scenarios.runner.dialect import Handlers
 
 
@@ -142,6 +144,14 @@ class AdaptedRaft(RaftDialect):
     def searched_properties(self) -> tuple[Property, ...]:
         """A search goes on to the damage that a departure from figure 2 does."""
         return self.system.properties
+
+    @property
+    def write_kinds(self) -> Sequence[str]:
+        return write_kinds(self.system.background_kinds)
+
+    @property
+    def write_fault_class(self) -> type[WriteFault]:
+        return ArmedFault if counts_writes(self.system.system, self.system.stepper.events) else PendingWriteFault
 
     def problem_in(self, mode: str) -> str | None:
         reason = super().problem_in(mode)

@@ -84,6 +84,9 @@ class _Compiler:
                 return self.block(statement.body)
             case tree.Repeat(count=terms.Number(value=count)):
                 return self.block(statement.body) * int(count)
+            case tree.Sweep(server=server, fault=fault):
+                aim = PlanStep("aim", self._servers(server))
+                return [aim._replace(argument=fault), *self.block(statement.body), aim]
             case tree.Eventually() | raft.Await():
                 return [PlanStep("stabilize")]
         for translate in self._messages, self._faults, self._events, self._requests:
@@ -128,10 +131,12 @@ class _Compiler:
                 return steps[:1] if statement.one_way else steps
             case tree.Restart():
                 return [PlanStep("restart", self._servers(*statement.servers))]
-            case raft.Disk(action="release", kind=None, count=terms.Number(value=count)):
-                return [PlanStep("work_once", self._servers(*statement.servers))] * int(count)
-            case raft.Disk(action="hold" | "release" as action, kind=None):
-                return [PlanStep("stall" if action == "hold" else "resume", self._servers(*statement.servers))]
+            case raft.Disk(action="release", kind=kind, count=terms.Number(value=count)):
+                return [PlanStep("work_once", self._servers(*statement.servers), (), kind)] * int(count)
+            case raft.Disk(action="hold" | "release" as action, kind=kind):
+                return [
+                    PlanStep("stall" if action == "hold" else "resume", self._servers(*statement.servers), (), kind)
+                ]
             case raft.Disk(action="fail"):
                 return [PlanStep("event", self._servers(*statement.servers), (), FAIL_WRITE)]
         return []

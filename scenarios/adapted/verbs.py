@@ -9,6 +9,7 @@ from typing import Final, TypeAlias
 
 from checker.model.system import Disconnected, Local
 from checker.raft.adapter.events import FAIL_WRITE
+from checker.raft.adapter.faults import APPLY, MISDIRECTED
 from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES
 from checker.raft.view import CANDIDATE, FOLLOWER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
@@ -386,7 +387,10 @@ def transfer(run: AdaptedRun, statement: raft.Transfer) -> None:
     if statement.target is None:
         raise ActionError("name the successor, as in `transfer s1 -> s2`")
     source, target = map(run.resolver(statement).server, (statement.source, statement.target))
-    _order(run, source, f"transfer to {target}")
+    if run.cluster.is_misdirected(source):
+        run.cluster.work(source, f"{MISDIRECTED} transfer to {target}")
+    else:
+        _order(run, source, f"transfer to {target}")
 
 
 def report(run: AdaptedRun, statement: raft.Unreachable) -> None:
@@ -429,9 +433,13 @@ def _joint_change(cluster: AdaptedCluster, leader: str, changes: Collection[tupl
 
 def disk(run: AdaptedRun, statement: raft.Disk) -> None:
     """Hold, release or fail the background work of servers. A hold changes nothing for a Raft that has none."""
+    kinds = (None,) if statement.action == "fail" else (None, APPLY)
     has_wrong_count = statement.count is not None and statement.action != "release"
-    if statement.action not in ("hold", "release", "fail") or statement.kind is not None or has_wrong_count:
-        raise ActionError("an adapter knows only `disk s1 hold`, `disk s1 release [N]` and `disk s1 fail`")
+    if statement.action not in ("hold", "release", "fail") or statement.kind not in kinds or has_wrong_count:
+        raise ActionError("an adapter knows only `disk s1 hold [apply]`, `release [apply] [N]` and `fail`")
+    if statement.kind is not None:
+        _hold_state_machine(run, statement)
+        return
     names, slow = set(run.resolver(statement).servers(statement.servers)), run.cluster.slow_disks
     if statement.count is not None:
         for name in sorted(names) * run.resolver(statement).number(statement.count):
@@ -443,6 +451,23 @@ def disk(run: AdaptedRun, statement: raft.Disk) -> None:
     else:
         for name in sorted(names):
             run.cluster.work(name, FAIL_WRITE)
+
+
+def _hold_state_machine(run: AdaptedRun, statement: raft.Disk) -> None:
+    cluster, resolver = run.cluster, run.resolver(statement)
+    if APPLY not in cluster.system.background_kinds:
+        raise ActionError(f"this Raft has no background event {APPLY}; write `requires: slow_apply`")
+    for name in resolver.servers(statement.servers):
+        if statement.action == "hold":
+            cluster.held_state_machines.add(name)
+        elif name not in cluster.held_state_machines:
+            raise NothingToActOn(f"the state machine of {name} is not held")
+        elif statement.count is None:
+            cluster.held_state_machines.remove(name)
+        else:
+            for _ in range(resolver.number(statement.count)):
+                if cluster.can(name, APPLY):
+                    cluster.work(name, APPLY)
 
 
 def restart(run: AdaptedRun, statement: tree.Restart) -> None:

@@ -25,7 +25,10 @@ from scenarios.raft.vocabulary import ANY_RAFT
 FEATURES: Final[Mapping[str, str]] = {
     "persistence": "servers restart from their disks",
     "reordering": "the network may reorder and duplicate messages",
-    "disk_faults": "the event `fail write` lets a write in the background fail",
+    "disk_faults": "a write can fail",
+    "crash_points": "a server can crash between any two of its writes",
+    "slow_apply": "the state machine applies entries in the background event `apply`",
+    "any_role": "`client` and `transfer` lines reach servers that do not lead",
     "prevote": "a server asks for pre-votes before it starts an election",
     "check_quorum": "a leader that cannot reach a quorum steps down",
     "snapshots": "log compaction and InstallSnapshot",
@@ -243,10 +246,10 @@ _VERBS: Final = {
     ),
     "faults": (
         Verb(
-            "disk n hold|release [N]|fail",
+            "disk n hold [apply]|release [apply] [N]|fail",
             raft.Disk,
             "disk s1 hold",
-            "stop the work that n does in the background, let it go on, for N rounds only, or let its write fail",
+            "stop n's background work or only its state machine, let it go on (for N rounds), or fail a write",
         ),
     ),
     "clients": (

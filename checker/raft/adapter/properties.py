@@ -14,7 +14,9 @@ from attrs import evolve, frozen
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS
 from checker.raft import properties as builtin
+from checker.raft.adapter.faults import FIRST_MISDIRECTED
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
 from checker.raft.properties import Commit, missing_at_leader, missing_at_majority
 from checker.raft.view import (
@@ -38,9 +40,9 @@ def server_of(state: State) -> AdaptedServer:
     return state
 
 
-def is_crash(event: Event) -> bool:
-    """Check whether the server loses its memory in *event*."""
-    return isinstance(event, Local) and event.kind in ("crash", "restart")
+def is_crash(event: Event, step: Step) -> bool:
+    """Check whether the server loses its memory in *step*, its reaction to *event*."""
+    return (isinstance(event, Local) and event.kind in ("crash", "restart")) or CRASHED_IN_WRITE in step.marks
 
 
 # Votes (§5.2)
@@ -80,12 +82,14 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
     term = view.term
     if follows_winner(reader, server_of(before).view, event, view):
         return f"{actor}{_FOLLOWS}", term, view.vote
-    if is_crash(event):
+    if is_crash(event, step):
         kept = last_kept_candidacy(reader, server_of(before), server_of(step.state))
         if kept < server_of(before).view.term:
             return actor, kept, None
     for send in step.sends:
         message = reader.message(send.message)
+        if message.type == REQUEST_VOTE and CRASHED_IN_WRITE in step.marks:
+            continue  # a candidate may ask while it stores its own vote
         if (message.type == REQUEST_VOTE and votes_for_itself(actor, server_of(step.state).view)) or (
             message.type == VOTE and message.grant
         ):
@@ -128,7 +132,7 @@ class _Commit:
 
 def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     then, now = server_of(before).view, server_of(step.state).view
-    first = 0 if is_crash(event) else then.commit
+    first = 0 if is_crash(event, step) else then.commit
     if now.commit <= first and now.log.base_index == then.log.base_index and _keeps(then.log, now.log, now.commit):
         return None
     log = then.log if now.log.base_index > then.log.base_index and _continues(then.log, now.log) else None
@@ -200,12 +204,16 @@ def _replica(_actor: ActorId, state: State) -> _Replica | None:
 
 def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -> Reason:
     then, now = server_of(before).view.term, server_of(step.state).view.term
-    return f"{actor} went back from term {then} to term {now}" if now < then and not is_crash(event) else None
+    return f"{actor} went back from term {then} to term {now}" if now < then and not is_crash(event, step) else None
 
 
 # Linearizability (dissertation §6.3, §6.4). The log is the order in which commands take effect, so no other order has
 # to be tried: a command must be committed when it is answered, and a read must return a committed command that is no
 # older than anything that a client had seen when the read began.
+
+
+_UNKNOWN_PLACE: Final = (0, -1)
+"""In place of the index and term of a command whose write met a fault. A forwarded command has no known place either."""
 
 
 @frozen
@@ -226,13 +234,15 @@ def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, s
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     view = server_of(step.state).view
     commits = has_reads and view.role == LEADER and view.commit > server_of(before).view.commit
-    return (actor, call, answers, view.log, view.commit, has_reads) if call or answers or commits else None
+    is_placed = FAULT_MARKS.isdisjoint(step.marks)
+    return (actor, call, answers, view.log, view.commit, has_reads, is_placed) if call or answers or commits else None
 
 
 def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
-    actor, call, answers, log, commit, has_reads = news
+    actor, call, answers, log, commit, has_reads, is_placed = news
     if call is not None and call.kind == "command":
-        seen = evolve(seen, commands=(*seen.commands, (call.number, log.last_index, log.last_term)))
+        place = (log.last_index, log.last_term) if is_placed else _UNKNOWN_PLACE
+        seen = evolve(seen, commands=(*seen.commands, (call.number, *place)))
     elif call is not None:
         seen = evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
     places = {number: (index, term) for number, index, term in seen.commands}
@@ -247,6 +257,8 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
         is_read, reads = answer.kind == "read", dict(seen.reads)
         number = answer.value if is_read else answer.number
         index, term = places.get(number, (0, 0))
+        if (index, term) == _UNKNOWN_PLACE or (isinstance(number, int) and number >= FIRST_MISDIRECTED):
+            continue
         told = f"{actor} answered read {answer.number} with" if is_read else f"{actor} confirmed"
         is_committed = 0 < index <= commit and (index < log.base_index or log.has(index, term))
         if number is not None and not is_committed and not (is_read and number in seen.committed):

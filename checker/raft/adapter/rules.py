@@ -16,6 +16,7 @@ from checker.errors import UsageError
 from checker.model.properties import Reason
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.adapter.properties import is_crash, server_of
 from checker.raft.adapter.steps import Stepper, support_after
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
@@ -105,7 +106,7 @@ def _terms(move: ServerStep) -> Reason:
 def _one_vote(move: ServerStep) -> Reason:
     """A server may record the leader of its term as its vote: that election is over."""
     before, after = move.before, move.after
-    if is_crash(move.event) or after.term != before.term or before.vote is None:
+    if is_crash(move.event, move.step) or after.term != before.term or before.vote is None:
         return None
     if move.received.type == REQUEST_VOTE and move.grants(VOTE) and before.vote != move.source:
         return f"granted its vote to {move.source}, although {before.vote} has it in term {before.term} (§5.2)"
@@ -135,7 +136,7 @@ def _election_restriction(move: ServerStep) -> Reason:
 
 def _majority_of_votes(move: ServerStep) -> Reason:
     before, after = move.before, move.after
-    if after.role != LEADER or (before.role, before.term) == (LEADER, after.term) or is_crash(move.event):
+    if after.role != LEADER or (before.role, before.term) == (LEADER, after.term) or is_crash(move.event, move.step):
         return None
     stood = (before.role, before.term) == (CANDIDATE, after.term)
     voters = {name for name, _ in support_after(move.stepper.reader, move.server, move.event)} if stood else set()
@@ -218,7 +219,7 @@ def _leader_commit(move: ServerStep) -> Reason:
         return None
     wins = (before.role, before.term) != (LEADER, after.term)
     known = max(before.log.base_index, before.applied or 0, move.received.commit or 0) if wins else 0
-    if wins and (after.commit <= known or is_crash(move.event)):
+    if wins and (after.commit <= known or is_crash(move.event, move.step)):
         return None
     if after.commit > after.log.last_index:
         return f"committed index {after.commit}, beyond the end of its log (§5.3)"
@@ -358,6 +359,8 @@ class Figure2:
 
     def __call__(self, actor: ActorId, before: State, event: Event, step: Step) -> Reason:
         """Return the sentence that says how *step* breaks the rule, or None."""
+        if CRASHED_IN_WRITE in step.marks:  # no view shows the server at the moment at which it acted
+            return None
         server = server_of(before)
         reason = (
             RULES[self.name].check(ServerStep(self.stepper, str(actor), server, event, step)) if server.is_up else None

@@ -12,6 +12,7 @@ from typing import Final
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.pipes.system import PipeState
 
 MOST_TICKS: Final = 1_000  # until an election
@@ -58,7 +59,9 @@ def _sequences(
     visible = getattr(system, "visible", _visible)  # live nodes have states of another kind
     for length in range(1, most + 1):
         pairs = [(idle, step) for idle in waiting for step in as_steps(system.step(actor, idle.state, Local(kind)))]
-        found = [(length, idle, step) for idle, step in pairs if happens(idle.state, step)]
+        found = [
+            (length, idle, step) for idle, step in pairs if happens(idle.state, step) or CRASHED_IN_WRITE in step.marks
+        ]
         if found or not pairs:
             return found[:MAX_OUTCOMES]
         if any(visible(step.state) != visible(idle.state) for idle, step in pairs):

@@ -10,6 +10,7 @@ from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import OTHER
 from checker.runs.run import Packet, SampledRun
 from checker.search.phases.phase import Links
+from checker.search.phases.write_faults import WriteFaults
 
 MOST_DELIVERIES: Final = 40  # for each server in one step of a plan; some exchanges never end
 
@@ -30,6 +31,7 @@ class PlanNetwork:
 
     def __init__(self, guide: RaftHints, run: SampledRun, *, is_eager: bool) -> None:
         self._guide, self._run, self._is_eager = guide, run, is_eager
+        self.write_faults = WriteFaults(guide, run)
         self.cut: set[tuple[int, int]] = set()
         self.holds: dict[str, PacketFilter] = {}
         self.stalled: set[tuple[int, str]] = set()
@@ -78,7 +80,7 @@ class PlanNetwork:
                 key, state = (server, kind), run.states[server]
                 if key in self.stalled or self._idle.get(key) is state:
                     continue
-                if guide.is_worth_trying(kind, state, run.random) and run.happen(server, kind):
+                if guide.is_worth_trying(kind, state, run.random) and self.write_faults.work(server, kind):
                     has_worked = True
                 else:
                     self._idle[key] = state

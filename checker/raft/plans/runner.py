@@ -7,6 +7,7 @@ from functools import partial
 from itertools import product
 from typing import Final
 
+from checker.raft.adapter.faults import MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, FAIL_CALL
 from checker.raft.plans.conditions import PlanConditions
 from checker.raft.plans.network import PacketFilter, PlanNetwork
@@ -84,7 +85,11 @@ class PlanRunner(RaftStyle):
 
     def _happen(self, server: int, meaning: str, about: int | None = None) -> bool:
         kinds = self.guide.kinds_of(meaning, about) or (meaning,)
-        return self.run.happen(server, self.random.choice(kinds))
+        prefix = f"{MISDIRECTED} " * (meaning == "transfer" and self._is_misdirected(server))
+        return self.run.happen(server, prefix + self.random.choice(kinds))
+
+    def _is_misdirected(self, server: int) -> bool:
+        return "any_role" in self._plan.requires and self.view(server).role != LEADER
 
     def _fail_calls(self, servers: Iterable[int]) -> bool:
         before = len(self.run.moves)
@@ -255,6 +260,14 @@ class PlanRunner(RaftStyle):
             self.run.happen(server, "crash")
             self.run.happen(server, "restart")
 
+    def aim(self, step: PlanStep) -> None:
+        """Aim the fault in the argument at one of the next writes of the servers. Without one, cancel their faults."""
+        for server in step.servers:
+            if step.argument:
+                self._network.write_faults.aim(server, step.argument, restarts=False)
+            else:
+                self._network.write_faults.cancel(server)
+
     def stall(self, step: PlanStep) -> None:
         """Stop the background work of the servers."""
         self._network.stalled.update(self._background_work(step))
@@ -269,7 +282,8 @@ class PlanRunner(RaftStyle):
             self.run.happen(server, kind)
 
     def _background_work(self, step: PlanStep) -> list[tuple[int, str]]:
-        return [(server, kind) for server in step.servers for kind in self.guide.background if kind != "timer"]
+        kinds = [kind for kind in self.guide.background if kind != "timer" and step.argument in (None, kind)]
+        return [*product(step.servers, kinds)]
 
     # Verbs: local events
 
@@ -296,7 +310,9 @@ class PlanRunner(RaftStyle):
             self.stabilize(PlanStep("stabilize"))
         for server in self._subjects(step):
             self._numbers[step.name] = self.run.used.get("commands", 0)
-            if not self._happen(server, "command") and self._fail_calls([server]):
+            if self._is_misdirected(server):
+                self.run.happen(server, MISDIRECTED_COMMAND)
+            elif not self._happen(server, "command") and self._fail_calls([server]):
                 self._happen(server, "command")
             log = self.view(server).log
             self._entries[step.name] = log.last_index, log.last_term

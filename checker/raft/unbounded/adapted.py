@@ -9,6 +9,7 @@ from typing import Any
 
 from checker.model.properties import Monitor, Property
 from checker.model.system import Deliver, Event, EventKind, Local, State, Step, as_steps
+from checker.raft.adapter.faults import counts_writes, write_kinds
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
@@ -46,6 +47,7 @@ class AdapterGuide(RaftGuide):
             *self.background
         }
         self.view = _view_of
+        self.write_kinds = () if counts_writes(raft.system, raft.stepper.events) else write_kinds(self.background)
 
     @cached_property
     def _forgets(self) -> bool:

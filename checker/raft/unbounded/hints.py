@@ -19,6 +19,8 @@ WEIGHTS: Final = {
     "reads": 1.5,
     "crashes": 0.5,
     "tears": 0.2,
+    "failed_writes": 0.2,
+    "misdirected": 0.3,
     "leases": 0.3,
     "heartbeats": 1.0,
 }

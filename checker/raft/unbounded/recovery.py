@@ -25,6 +25,7 @@ from random import Random
 from typing import Final, NamedTuple
 
 from checker.model.system import Deliver
+from checker.model.write_faults import REPAIR_DISK
 from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import APPEND, CANDIDATE, LEADER, ServerView
@@ -134,6 +135,7 @@ class Calm:
         if self._ending.loses_messages:
             run.lose_flight()
         for server in self._servers:
+            run.happen(server, REPAIR_DISK.name)
             if not self._view(server).is_up and not run.happen(server, "restart"):
                 raise Inconclusive
         run.sent[:] = run.flight

@@ -10,6 +10,7 @@ from typing import Any, Final
 
 from checker.model.properties import Monitor
 from checker.model.system import Event, Local, Step
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.adapter.properties import follows_winner, is_crash, last_kept_candidacy, votes_for_itself
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.properties import may_hold
@@ -54,7 +55,7 @@ class RaftWatch:
         after: Any = step.state
         self._servers[actor], found = after, None
         if after.view is not before.view or after.is_up is not before.is_up:
-            for name in self._on_change(actor, before, event, after):
+            for name in self._on_change(actor, before, event, step):
                 found = found or (name if name in self._checked else None)
         if step.sends and self._votes_twice(actor, after.view, step) and "one_vote_per_term" in self._checked:
             found = found or "one_vote_per_term"
@@ -70,7 +71,11 @@ class RaftWatch:
         for send in step.sends:
             message = self._reader.live_message(send.message)
             if message.type in (REQUEST_VOTE, VOTE):
-                own = votes_for_itself(self._names[actor], view) and self._names[actor]
+                own = (
+                    CRASHED_IN_WRITE not in step.marks
+                    and votes_for_itself(self._names[actor], view)
+                    and self._names[actor]
+                )
                 chosen = own if message.type == REQUEST_VOTE else message.grant and send.target
                 term = view.term if message.term is None else message.term
                 is_vote = chosen and self._winners.get(actor) != (term, chosen)
@@ -78,13 +83,14 @@ class RaftWatch:
                     return True
         return False
 
-    def _on_change(self, actor: int, before: AdaptedServer, event: Event, after: AdaptedServer) -> Iterator[str]:
+    def _on_change(self, actor: int, before: AdaptedServer, event: Event, step: Step) -> Iterator[str]:
+        after: Any = step.state
         then, now = before.view, after.view
         leads = now.role == LEADER and after.is_up
         has_led = leads and then.role == LEADER and before.is_up and then.term == now.term
-        if now.term < then.term and not is_crash(event):
+        if now.term < then.term and not is_crash(event, step):
             yield "monotonic_term"
-        elif is_crash(event):
+        elif is_crash(event, step):
             kept_term = last_kept_candidacy(self._reader, before, after)
             own = {(actor, term) for term in range(kept_term + 1, then.term + 1)}
             self._votes = {key: one for key, one in self._votes.items() if key not in own or one != self._names[actor]}
@@ -96,7 +102,7 @@ class RaftWatch:
         is_cut = now.log is not then.log and (kept < then.log.last_index or now.log.base_index < then.log.base_index)
         if now.log is not then.log and not self._matches(now.log, kept if not is_cut else now.log.base_index):
             yield "log_matching"
-        if has_led and is_cut and not is_crash(event):
+        if has_led and is_cut and not is_crash(event, step):
             yield "leader_append_only"
         if is_cut:
             self._compared[actor] = 0

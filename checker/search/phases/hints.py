@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from random import Random
 
 from checker.model.system import EventKind, State, Step, System
+from checker.model.write_faults import FINISH_WRITE, REPAIR_DISK
 from checker.runs.checks import Histories
 
 
@@ -14,19 +15,24 @@ class Hints(Histories):
 
     weights: how often the events of each budget begin a phase, compared with 1 for all others.
     background: the names of events that happen by themselves soon, such as a deferred write.
+    write_kinds: those of them that complete a write.
     costly: the names of events that seldom matter, and for which a live node has to go back.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     """
 
     weights: Mapping[str, float] = {"crashes": 0.3}  # an actor that is down does nothing
     background: Sequence[str] = ()
+    write_kinds: Sequence[str] = ()
     costly: Collection[str] = ()
     sampled_only: Collection[str] = ()
 
     def __init__(self, system: System) -> None:
         self.budgets: dict[str, list[EventKind]] = {}  # a kind without a budget stands alone
         for kind in system.local_kinds:
-            self.budgets.setdefault(kind.budget or kind.name, []).append(kind)
+            if kind != REPAIR_DISK:
+                self.budgets.setdefault(kind.budget or kind.name, []).append(kind)
+            if kind.name == FINISH_WRITE and kind.budget is None:
+                self.background = self.write_kinds = (FINISH_WRITE,)
 
     def follow_up(self, kind: EventKind) -> str | None:
         """Return the local event that often follows one of *kind* at the same actor, as a restart follows a crash."""

@@ -15,8 +15,10 @@ from typing import Final, TypeAlias, TypeVar
 from checker.model.preemption import holds_thread
 from checker.model.state_space import DISCONNECTS, DUPLICATES
 from checker.model.system import EventKind
+from checker.runs.moves import LOCAL
 from checker.runs.run import Packet, SampledRun
 from checker.search.phases.hints import Hints
+from checker.search.phases.write_faults import WriteFaults
 
 T = TypeVar("T")
 Links: TypeAlias = Collection[tuple[int, int]]
@@ -30,6 +32,7 @@ TRIES: Final = 12  # of events, until one is possible
 BACKLOG: Final = 8  # background events of one kind in a row; it ends work that never ceases
 COSTLY_RATE: Final = 1 / 32  # of the attempts at a costly event; each takes as long as fifty moves
 OVERTAKING_RATE: Final = 0.5  # of the steps that hold a thread
+_RESTARTS: Final = ("restart", "power_failure")
 MOST_IDLE: Final = 3  # phases in a row without a move; the run has then come to its end
 
 # The probabilities that are the same in every run.
@@ -43,6 +46,7 @@ PARTIAL_CUT_RATE: Final = 0.5  # a link of a partial partition is closed
 BACKLOG_RATE: Final = 0.4  # the messages on links that open arrive
 DUPLICATE_RATE: Final = 0.6  # old messages include those that have arrived before
 ONE_SOURCE_RATE: Final = 0.5  # old messages have the same sender
+HANG_RATE: Final = 0.15  # a background event hangs between two recovery checks
 QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
 
 
@@ -60,6 +64,7 @@ class Style:
     linger_rate: that the rest of a phase's messages takes part in the next one, so that two exchanges overlap.
     link_rate: that the links change before a phase. A partition that never lasts lets no side get ahead.
     crash_rate: that an actor crashes between a step and its background work, where it loses most.
+    aim_rate: that a phase aims a crash or a failure at one of the next writes of an actor.
 
     is_brief: the run is short and builds one situation, so a recovery check always follows it.
     """
@@ -85,6 +90,9 @@ class Style:
         self.closed: Links = ()
         self.ailing: Links = ()
         self.slow = self._draw_slow()
+        self.write_faults = WriteFaults(guide, run)
+        self.aim_rate = choice((0.0, 0.0, 0.1, 0.4)) if guide.write_kinds else 0.0
+        self.hanging: set[tuple[int, str]] = set()
 
     def chance(self, rate: float) -> bool:
         """Return True with the probability *rate*."""
@@ -116,13 +124,17 @@ class Style:
         """Continue the run by *count* phases, or until a test of recovery is due."""
         idle, moves = 0, self.run.moves
         self.ailing = self._draw_ailing()
+        self.hanging = self._draw_hanging()
         for _ in range(count):
             before = len(moves)
             if self.random.random() >= self.linger_rate:
                 self.run.sent.clear()
             if self.guide.background and self.random.random() < self.link_rate:
                 self.slow = self._draw_slow()
+            if self.aim_rate and self.chance(self.aim_rate):
+                self.write_faults.aim_anywhere()
             self.phase()
+            self._deliver_from_before_restart()
             idle = 0 if len(moves) > before else idle + 1
             if (idle >= MOST_IDLE and not self._anything()) or self.seems_stuck():
                 return
@@ -133,6 +145,12 @@ class Style:
     def seems_stuck(self) -> bool:
         """Check whether the faults should end now, because the next event might hide that the system is stuck."""
         return False
+
+    def _draw_hanging(self) -> set[tuple[int, str]]:
+        """Return the background event that hangs until the next recovery check, such as a write, or none."""
+        if not self.guide.background or not self.chance(HANG_RATE):
+            return set()
+        return {(self.random.choice(self.actors), self.random.choice(self.guide.background))}
 
     def _draw_ailing(self) -> Links:
         """Return the links that are slow for a whole storm: none, or those from one actor, or those to it.
@@ -204,7 +222,7 @@ class Style:
                     if other != actor:
                         run.happen(other, name)
             del run.sent[waiting:]
-        if not run.happen(actor, kind.name):
+        if (actor, kind.name) in self.hanging or not self.write_faults.work(actor, kind.name):
             return False
         follow_up = self.guide.follow_up(kind)
         if follow_up is not None and self.chance(FOLLOW_UP_RATE):
@@ -221,10 +239,12 @@ class Style:
             run.happen(actor, "restart")
         if run.moves and holds_thread(run.moves[-1].choice) and self.random.random() < OVERTAKING_RATE:
             self._overtake(actor)
-        names = [name for name in guide.background if (actor, name) not in self.slow]
+        names = [
+            name for name in guide.background if (actor, name) not in self.slow and (actor, name) not in self.hanging
+        ]
         for _ in range(BACKLOG):
             tried = (name for name in names if guide.is_worth_trying(name, run.states[actor], self.random))
-            if not [name for name in tried if run.happen(actor, name)]:
+            if not [name for name in tried if self.write_faults.work(actor, name)]:
                 return
 
     def _overtake(self, actor: int) -> None:
@@ -277,6 +297,21 @@ class Style:
         for packet in pool[first : first + count]:
             if run.deliver(packet) or run.deliver_in_turn(packet):
                 self.work(target)
+
+    def _deliver_from_before_restart(self) -> None:
+        """Sometimes deliver what the last actor to restart has sent in its earlier life, and the responses."""
+        run = self.run
+        if not (run.used.get("restarts") or run.used.get("power_failures")) or not self.chance(self.old_rate / 2):
+            return
+        restarts = (move for move in reversed(run.moves) if move.verb == LOCAL and move.kind in _RESTARTS)
+        if (restart := next(restarts, None)) is None:  # it was part of the prefix
+            return
+
+        def is_old(packet: Packet) -> bool:
+            return packet.cause < restart.number and restart.actor in (packet.source, packet.target)
+
+        self.old_messages(self.random.choice(self.actors), is_old)
+        self.spread()
 
     def spread(self) -> None:
         """Deliver all that follows from the last events, or only a few messages."""

@@ -1,0 +1,64 @@
+"""The opt-in faults of an adapted Raft: at its writes, in its state machine, and requests to the wrong server."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Final
+
+from checker.model.system import EventKind, System
+from checker.model.write_faults import CRASH, FAIL, FAIL_WRITE, FINISH_WRITE, REPAIR_DISK, SEARCHED_FAULTS
+from checker.raft.adapter.views import AdapterError
+
+APPLY: Final = "apply"  # the background event in which a state machine applies committed entries
+MISDIRECTED: Final = "misdirected"
+"""The budget of requests to servers that do not lead, and the first word of their kinds. With a budget of their own,
+they take no commands away from leaders, and leave the space of an existing bound as it is."""
+MISDIRECTED_COMMAND: Final = f"{MISDIRECTED} command"
+FIRST_MISDIRECTED: Final = 100_000  # the number of the first such command; no other command gets that far
+
+_NEEDED_EVENTS: Final = {
+    "disk_faults": f"an event {FAIL_WRITE!r}, or an ObjectSystem that restarts from its files",
+    "slow_apply": f"an event {APPLY!r} without a budget",
+}
+
+
+def counts_writes(system: System, events: Mapping[str, str]) -> bool:
+    """Check whether the servers restart from files that they write within their steps."""
+    return getattr(system, "counts_writes", False) and events.get("restart") in ("restart", "power_failure")
+
+
+def write_kinds(background: Sequence[str]) -> Sequence[str]:
+    """Return the events among *background* that may complete a write."""
+    if FINISH_WRITE in background:
+        return (FINISH_WRITE,)
+    return tuple(kind for kind in background if kind not in ("timer", APPLY))
+
+
+def fault_features(system: System, events: Mapping[str, str], declared: Collection[str]) -> dict[str, bool]:
+    """Return whether each opt-in fault that concerns *system* is on. Raise AdapterError if a declared one cannot be."""
+    budgets = {kind.name: kind.budget for kind in system.local_kinds}
+    found = {"disk_faults": FAIL_WRITE in budgets, "slow_apply": budgets.get(APPLY, "") is None}
+    features = {name: is_on for name, is_on in found.items() if is_on or FINISH_WRITE in budgets}
+    features["crash_points"] = True  # a crash could always come between two events
+    if counts_writes(system, events):
+        features["crash_points"] = "crash_points" in declared or REPAIR_DISK.name in budgets
+        features["disk_faults"] = "disk_faults" in declared or found["disk_faults"]
+    for name, needed in _NEEDED_EVENTS.items():
+        if name in declared and not features.get(name):
+            raise AdapterError(f"the feature {name!r} needs {needed}; the guide of each SDK says how to add it")
+    return features
+
+
+def fault_kinds(
+    system: System, events: Mapping[str, str], declared: Collection[str], names: Sequence[str]
+) -> Iterator[EventKind]:
+    """Yield the events that the *declared* opt-ins add to a cluster of *names*."""
+    if "any_role" in declared:
+        yield EventKind(MISDIRECTED_COMMAND, MISDIRECTED, numbered=True, is_expected=False)
+        for name in names if "transfer" in events else ():
+            yield EventKind(f"{MISDIRECTED} transfer to {name}", MISDIRECTED, is_expected=False)
+    own = {kind.name for kind in system.local_kinds}
+    faults = [fault for fault, name in ((CRASH, "crash_points"), (FAIL, "disk_faults")) if name in declared]
+    if faults and counts_writes(system, events):
+        kinds = (*(kind for fault in faults for kind in SEARCHED_FAULTS[fault]), REPAIR_DISK)
+        yield from (kind for kind in kinds if kind.name not in own)
