@@ -143,6 +143,10 @@ PORTABLE_FEATURES: Final = tuple(name for name, feature in FEATURES.items() if f
 OPT_INS: Final[Mapping[str, str]] = {
     "guarded_commands": "`command` also goes to servers that do not lead",
     "ticks": "your event `tick` is a fraction of an election timeout",
+    "any_role": "commands and transfers reach servers in every role, which must not raise",
+    "crash_points": "a server can crash between two writes of one step",
+    "disk_faults": "a write can fail",
+    "slow_apply": "the state machine can lag behind the commit index",
     "clock": "time passes in every role, and recovery is timed",
     "strict_recovery": "after faults, idle members catch up, transfers succeed, and every voter can campaign",
     "answers": "after faults, the field `open_requests` becomes empty",

@@ -38,10 +38,13 @@ from scenarios.runner.setting_up import (
     title_of,
     with_other_settings,
 )
+from scenarios.runner.sweep_points import SweepPoints
 from scenarios.runner.typos import typos_in
 from scenarios.runner.vacuity import warn_of_vacuous_checks
 
 _CHECKS_OF_LINES: Final = ("action", "expect", "eventually", "hold")  # a violated property is a bug in any run
+_SWEEP_VERDICTS: Final = (Verdict.UNKNOWN, Verdict.KNOWN_BUG, Verdict.FAIL, Verdict.PASS, Verdict.SKIP)
+"""A known bug need show at only one point. The other points are FAIL, because they pass."""
 
 
 def execute_instance(
@@ -63,12 +66,12 @@ def execute_instance(
         return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
     # User code may import more modules during the run.
     with importing_from(code_folders(instance, overrides.state_map)), programs_of(instance.path):
-        result, run = _execute(instance, sources, handlers, overrides, to_line)
+        result, run = _execute_sweeps(instance, sources, handlers, overrides, to_line)
         is_clean = result.verdict is Verdict.PASS or result.unmet_premise is not None
         if run is None or not is_clean or not instance.header.tries_each_setting:
             return result, run
         for variant in with_other_settings(instance, run.setup.system):
-            other, other_run = _execute(variant, sources, handlers, overrides, to_line)
+            other, other_run = _execute_sweeps(variant, sources, handlers, overrides, to_line)
             if other.verdict not in (Verdict.PASS, Verdict.SKIP):
                 return other, other_run
             if result.unmet_premise is not None and other.verdict is Verdict.PASS:
@@ -107,12 +110,31 @@ def begin_run(
     return run
 
 
+def _execute_sweeps(
+    instance: Instance, sources: Sources, handlers: Handlers, overrides: Overrides, to_line: int | None
+) -> tuple[InstanceResult, AnyRun | None]:
+    """Run *instance* at each point of its sweeps. Return the first run that fails, or else the most telling one."""
+    points: SweepPoints | None = SweepPoints()
+    runs = []
+    while points is not None:
+        result, run = _execute(instance, sources, handlers, overrides, to_line, points)
+        runs.append((result, run))
+        if run is None or (run.failures and result.verdict is not Verdict.KNOWN_BUG):
+            runs = runs[-1:]
+            break
+        has_missed = any(sweep.point is None and not fault.has_fired for sweep, fault in run.sweep_faults)
+        points = points.following(has_missed=has_missed)
+    result, run = min(runs, key=lambda pair: _SWEEP_VERDICTS.index(pair[0].verdict))
+    return evolve(result, seconds=sum(each.seconds for each, _ in runs)), run
+
+
 def _execute(
     instance: Instance,
     sources: Sources,
     handlers: Handlers,
     overrides: Overrides,
     to_line: int | None,
+    points: SweepPoints,
 ) -> tuple[InstanceResult, AnyRun | None]:
     begun = time.perf_counter()
     try:
@@ -121,6 +143,7 @@ def _execute(
         if reason is not None:
             return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
         run = begin_run(instance, setup, sources, handlers, overrides, to_line)
+        run.sweep_points = points
     except (Exception, SystemExit) as error:  # the application may raise while it makes its initial state
         key = "app" if instance.header.app else "system" if instance.header.system else ""
         setup_error = error if isinstance(error, SetupError) else SetupError.about(key, explanation_of(error))

@@ -7,12 +7,13 @@ from functools import partial
 from typing import Any, Final
 
 from checker.model.system import ActorId, Event, EventKind, Local, State, Step
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.timers import joined
 from checker.raft.builtin_reader import read_message
-from checker.raft.features import EVENTS, EXPIRIES, FEATURES, OPT_INS, PORTABLE_FEATURES, features_with
+from checker.raft.features import EVENTS, EXPIRIES, FEATURES, PORTABLE_FEATURES, features_with
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.raft.unbounded.cluster import ENOUGH_SESSIONS
 from raftframe import Command, Options, Role, StandardStateMap
@@ -80,11 +81,19 @@ class _Cluster:
             return self._raft.step(actor, state, event)
         if event.kind in _NUMBERED:
             return self._raft.handle(state, self._request(state, event))
+        if event.kind == FAIL_WRITE:
+            return self._fail_write(actor, state)
         if event.kind != "expire":
             return self._raft.step(actor, state, event)
         if state.state is not None and state.state.role is Role.LEADER:
             return self._expire_leader(actor, state)
         return self._raft.step(actor, state, event) if self._raft.states.options.check_quorum else None
+
+    def _fail_write(self, actor: ActorId, state: RaftServer) -> Step | None:
+        """Let the pending writes fail. A server that stops for that restarts, since an adapter needs its fields."""
+        step = self._raft.step(actor, state, Local(FAIL_WRITE))
+        restart = step and self._raft.step(actor, step.state, Local("restart"))
+        return step if restart is None else Step(restart.state, marks=(CRASHED_IN_WRITE,), disconnects=True)
 
     def _expire_leader(self, actor: ActorId, state: RaftServer) -> Step | None:
         """Let an election timeout pass. A lease is shorter, and ends with the next heartbeat."""
@@ -154,7 +163,7 @@ def adapt(options: Options | None = None, *, mixin: type[Any] | None = None) -> 
         server=_server,
         message=read_message,
         reply=_reply,
-        features=(*features, *(name for name in OPT_INS if name not in ("clock", "answers"))),
+        features=(*features, "guarded_commands", "ticks", "any_role"),
         settings={OUTSIDERS: (0, 1, 2)} if "membership" in features else None,
     )
 

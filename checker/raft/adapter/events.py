@@ -7,6 +7,7 @@ from itertools import combinations
 from typing import Final
 
 from checker.errors import did_you_mean
+from checker.model import write_faults
 from checker.model.system import EventKind, Feature, System
 from checker.raft.adapter.views import AdapterError
 from checker.raft.features import ELAPSE, ELAPSES, EVENTS, EXPIRIES, FAIL_CALL
@@ -20,7 +21,7 @@ _OTHER_NAMES: Final = {  # the first one that the system has is taken
 _NEEDED: Final = ("timeout", "heartbeat", "command")
 POWER_FAILURE: Final = "power_failure"  # it can stand for `restart`
 _RESERVED: Final = (*(name for name, row in EVENTS.items() if row.reserves_name), "timer", POWER_FAILURE)
-FAIL_WRITE: Final = "fail write"  # a system with this event has the feature disk_faults
+FAIL_WRITE: Final = write_faults.FAIL_WRITE  # a system with this event has the feature disk_faults
 RETRY_DISTANCES: Final = range(1, 7)
 """A search numbers events by their budget, and a server cannot know how many commands others have got. So a retry
 spends the budget of commands, and its kind says how far back its command is: `retry 1` repeats the last one."""

@@ -213,7 +213,7 @@ def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -
 
 
 _UNKNOWN_PLACE: Final = (0, -1)
-"""In place of the index and term of a command whose write met a fault. A forwarded command has no known place either."""
+"""The index and term of a command whose write met a fault. A forwarded command has no known place either."""
 
 
 @frozen

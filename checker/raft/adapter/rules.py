@@ -239,7 +239,7 @@ def _applying(move: ServerStep) -> Reason:
     committed, and figure 13 leaves the commit index as it is.
     """
     before, after = move.before, move.after
-    if after.applied is None or before.applied is None or is_crash(move.event):
+    if after.applied is None or before.applied is None or is_crash(move.event, move.step):
         return None
     installs = move.received.type == SNAPSHOT and after.log.base_index > before.log.base_index
     if after.applied > max(after.commit, before.commit, before.applied) and not installs:

@@ -23,9 +23,11 @@ from checker.model.system import (
     System,
     as_steps,
 )
+from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import ServerClock
 from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
+from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
     MOST_IDLE_TIMEOUTS,
@@ -131,6 +133,8 @@ class Stepper:
         leads, state = server.role == LEADER, server.state
         if event.kind == ELAPSE and self.clock is not None:
             return self.clock.tick(self.system, self._actors[name], state)
+        if event.kind.startswith(f"{MISDIRECTED} ") and "any_role" in self.features:
+            return () if leads else self._own(name, state, self._misdirected(event))
         if event.kind in self.orders:
             is_possible = leads and not self.is_pointless(name, server.view, event.kind)
             return self._own(name, state, self.orders[event.kind]) if is_possible else ()
@@ -153,6 +157,11 @@ class Stepper:
             case "timer" if self.timer is not None:
                 return self._background(name, state, self.timer)
         return self._own(name, state, Local(self.events.get(event.kind, event.kind), event.number))
+
+    def _misdirected(self, event: Local) -> Local:
+        if event.kind == MISDIRECTED_COMMAND:
+            return Local(self.events["command"], FIRST_MISDIRECTED + event.number)
+        return self.orders[event.kind.removeprefix(f"{MISDIRECTED} ")]
 
     def command_number(self, event: Local) -> int:
         """Return the number of the command that *event* gives or repeats."""
@@ -332,10 +341,10 @@ class Stepper:
         def appends(step: Step) -> bool:  # the leader may have refused the command, and append its no-op later
             log = self.reader.server(step.state).log
             is_no_op = log.last_index in log and log.at(log.last_index).command in NO_OPS
-            return log.last_index > server.view.log.last_index and not is_no_op
+            return (log.last_index > server.view.log.last_index and not is_no_op) or CRASHED_IN_WRITE in step.marks
 
         log = self.reader.server(step.state).log
-        if log != server.view.log and log.last_index > 0:
+        if (log != server.view.log and log.last_index > 0) or not FAULT_MARKS.isdisjoint(step.marks):
             return (step,)
         worked = self._work_until(name, step, appends)
         if worked is not None:
@@ -462,7 +471,11 @@ class Stepper:
         """Return the adapter's step for *step* of the user's system. Then the server has *state* and *view*."""
         outputs = tuple([self.reader.answer(one) or one for one in step.outputs]) if step.outputs else ()
         waiting, marks, before = server.waiting, step.marks, server.view
-        if not self.has_replies and isinstance(event, Local) and event.kind in self._commands:
+        if CRASHED_IN_WRITE in marks:  # the view no longer shows what justified its replies, so they count as lost
+            outputs, waiting, marks = (), (), (*marks, "restarted")
+        elif WRITE_FAILED in marks and view.log == before.log:
+            pass  # a command of this step has no entry to wait for
+        elif not self.has_replies and isinstance(event, Local) and event.kind in self._commands:
             waiting += ((self.command_number(event), view.log.last_index, view.log.last_term),)
         if waiting:
             confirmed, waiting = self._confirmed(waiting, view)

@@ -28,12 +28,16 @@ type server struct {
 	*disk
 	raft *raft.Raft
 	app  Application
+	fsm  *slowFSM
 }
 
 // Main serves the checker. It calls newApplication at each start of a server.
-func Main(newApplication func() Application) {
+func Main(newApplication func() Application, options ...Option) {
 	settings := map[string][]any{"prevote": {true, false}, "max_append_entries": {64, 1}, "trailing_logs": {0, 2}, "pipelines": {false, true}, "fast_heartbeats": {true, false}}
 	program := adapter.Program{Settings: settings, Calls: calls, Election: 4 * time.Second, Heartbeat: 400 * time.Millisecond, Lease: 2 * time.Second, Transfer: 2 * time.Second, WaitsForDisk: true}
+	for _, option := range options {
+		option(&program)
+	}
 	adapter.Main(program, func(node *adapter.Node) *server { return start(node, newApplication()) })
 }
 
@@ -53,26 +57,39 @@ func start(node *adapter.Node, app Application) *server {
 		}
 		must(0, raft.BootstrapCluster(config, s.disk, s.disk, s.disk, s.transport, members))
 	}
-	s.raft = must(raft.NewRaft(config, app, s.disk, s.disk, s.disk, s.transport))
+	s.fsm = &slowFSM{FSM: app, node: node}
+	s.raft = must(raft.NewRaft(config, s.fsm.withInterfaces(), s.disk, s.disk, s.disk, s.transport))
 	return s
 }
 
 func (s *server) Command(number int) error { return s.raft.Apply(s.app.Command(number), 0).Error() }
 func (s *server) CanCompact() bool {
-	return s.raft.AppliedIndex() > s.newest.Index && s.app.Last() != nil
+	return s.applied() > s.newest.Index && s.app.Last() != nil
 }
 func (s *server) Compact() { s.raft.Snapshot() }
 func (s *server) Stop()    { s.raft.Shutdown(); s.DisconnectAll() }
 
+// applied returns the index of the state machine. The library counts an entry as soon as it has handed it over.
+func (s *server) applied() uint64 {
+	if s.fsm.waiting > 0 {
+		return s.fsm.waiting - 1
+	}
+	return s.raft.AppliedIndex()
+}
+
 // CanRead and Read do what Consul does: the leader has applied an entry of its term, and then asks a majority.
 func (s *server) CanRead() bool {
 	var last raft.Log
-	s.GetLog(s.raft.AppliedIndex(), &last)
-	return max(last.Term, s.newest.Term) == s.raft.CurrentTerm()
+	s.GetLog(s.applied(), &last)
+	return s.raft.State() != raft.Leader || max(last.Term, s.newest.Term) == s.raft.CurrentTerm()
 }
 
 func (s *server) Read() (any, error) {
+	hasLed := s.raft.State() == raft.Leader
 	err := s.raft.VerifyLeader().Error()
+	if !hasLed && s.raft.State() == raft.Leader { // it has won meanwhile, and may not have caught up
+		return nil, raft.ErrNotLeader
+	}
 	return s.app.Last(), err
 }
 
@@ -95,8 +112,11 @@ func (s *server) Change(kind, name string) {
 }
 
 func (s *server) View() adapter.View {
+	if s.hasFailed && s.raft.State() != raft.Leader { // a pause can come before the leader steps down
+		s.writing, s.hasFailed, s.version = nil, false, s.version+1
+	}
 	view := adapter.View{
-		Role: s.raft.State().String(), Term: s.term, Commit: s.raft.CommitIndex(), Applied: s.raft.AppliedIndex(),
+		Role: s.raft.State().String(), Term: s.term, Commit: s.raft.CommitIndex(), Applied: s.applied(),
 		Leader: string(s.raft.Leader()), SnapshotIndex: s.newest.Index, SnapshotTerm: s.newest.Term, Data: s.app.Data(), LogVersion: s.version,
 	}
 	if vote, _ := s.Get([]byte("LastVoteCand")); must(s.GetUint64([]byte("LastVoteTerm"))) == view.Term && !s.isVoting {

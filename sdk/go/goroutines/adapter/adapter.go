@@ -29,6 +29,10 @@ type Program struct {
 	Election, Heartbeat, Lease, Transfer time.Duration
 	// WaitsForDisk says that no election begins while a write is pending. A search then saves the tries.
 	WaitsForDisk bool
+	// AnyRole gives commands, reads and transfers to servers that do not lead too.
+	AnyRole bool
+	// SlowApply adds the event "apply" and the setting slow_apply, for a server that calls [Node.AwaitApply].
+	SlowApply bool
 }
 
 // Server is one life of a server. Only Serve and Command have a goroutine of their own, and may block.
@@ -92,8 +96,9 @@ type Node struct {
 	program  *Program
 	server   Server
 	settings struct {
-		Patience  int `json:"patience"`
-		Outsiders int `json:"outsiders"`
+		Patience  int  `json:"patience"`
+		Outsiders int  `json:"outsiders"`
+		SlowApply bool `json:"slow_apply"`
 	}
 	campaigns    int             // its requests for votes and pre-votes
 	lastCampaign Request         // the last of them
@@ -104,6 +109,7 @@ type Node struct {
 	view         View            // at the end of the last step
 	termBefore   uint64          // its last term in another role than Candidate
 	shownVersion int
+	applies      []chan struct{} // the calls of AwaitApply that wait
 }
 
 // Main is [goroutines.Main] for a Raft. It adds two settings, unless the program has them. With "patience", a call
@@ -134,6 +140,10 @@ func Main[S Server](program Program, start func(*Node) S) {
 	if _, ok := server.(Administrator); ok {
 		announce(true, "add", "remove", "demote")
 		settings["outsiders"] = []any{0, 1, 2}
+	}
+	if program.SlowApply {
+		events = append(events, raftframe.EventKind{Name: "apply", Free: true, Optional: true, If: "pending_applies"})
+		settings["slow_apply"] = []any{false, true}
 	}
 	maps.Copy(settings, program.Settings)
 	goroutines.Main(
@@ -186,8 +196,10 @@ func (s service) Handle(event raftframe.Event) bool {
 		s.Elapse(min(s.program.Heartbeat/2, s.program.Election/20))
 	case event.Name == "compact" && s.server.(Compactor).CanCompact():
 		go s.server.(Compactor).Compact()
+	case event.Name == "apply":
+		return s.apply()
 	default:
-		return leads && s.lead(event)
+		return (leads || s.program.AnyRole) && s.lead(event)
 	}
 	return true
 }
@@ -301,6 +313,9 @@ func (s service) Show(state *raftframe.State) {
 	state.Set("learners", view.Learners)
 	state.Set("applied", view.Applied)
 	state.Set("data", view.Data)
+	if s.program.SlowApply {
+		state.Set("pending_applies", len(s.applies))
+	}
 	state.Set("open_requests", append([]string{}, s.requests...))
 	if state.Whole() || view.LogVersion == 0 || view.LogVersion != s.shownVersion {
 		log := [][2]any{}
