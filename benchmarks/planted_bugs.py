@@ -26,6 +26,7 @@ from attrs import evolve
 from checker import Bounds, Limits, RandomWalks, Report, Unbounded, check, open_cluster, promised_properties
 from checker.model.state_space import LocalEvent
 from checker.raft.mutants import MUTANTS, Mutant, find_mutant
+from checker.traces.trace import Trace
 from raftframe import StandardStateMap
 
 QUICK_S = 5.0
@@ -111,13 +112,23 @@ def search(arguments: Mapping[str, Any], seconds: float) -> tuple[Report, float]
     return report, time.process_time() - begin_s if report.violations else math.inf
 
 
-def _measure(mutant: Mutant, method: str, given: argparse.Namespace) -> tuple[float, str]:
-    """Return the median time of *method*, and the properties that were violated. The bounded search has no seed."""
+def _measure(mutant: Mutant, method: str, given: argparse.Namespace) -> tuple[float, str, list[Trace]]:
+    """Return the median time of *method*, the violated properties and their traces. The bounded search has no seed."""
     seeds = range(given.first_seed, given.first_seed + (1 if method == "bounded" else given.seeds))
     results = [search(METHODS[method](mutant, seed, is_planted=not given.correct), given.seconds) for seed in seeds]
     names = dict.fromkeys(report.violations[0].property for report, _ in results if report.violations)
     summary = min if given.correct else statistics.median
-    return summary([seconds for _, seconds in results]), " ".join(names)
+    return (
+        summary([seconds for _, seconds in results]),
+        " ".join(names),
+        [report.violations[0].trace for report, _ in results if report.violations],
+    )
+
+
+def _lengths(traces: Sequence[Trace]) -> str:
+    """Return the median and the maximum of the steps before the recovery phase, or of all steps if there is none."""
+    steps = [len(trace.steps) if trace.faults_end is None else trace.faults_end for trace in traces]
+    return f"{statistics.median(steps):g}, {max(steps)}" if steps else "-"
 
 
 def _print_row(title: str, cells: Sequence[str], rest: str = "") -> None:
@@ -139,13 +150,18 @@ def main() -> None:
         mutants = list({(mutant.options, mutant.servers): mutant for mutant in mutants}.values())
     _print_row("planted bug", given.methods, "violated")
     rows = []
+    traces: list[list[Trace]] = [[] for _ in given.methods]
     for mutant in mutants:
         results = [_measure(mutant, method, given) for method in given.methods]
-        rows.append([seconds for seconds, _ in results])
+        rows.append([seconds for seconds, *_ in results])
+        traces = [[*before, *found] for before, (*_, found) in zip(traces, results, strict=True)]
         _print_row(mutant.name, [f"{one:.1f} s" if one < math.inf else "-" for one in rows[-1]], results[0][1])
     for limit in sorted({min(QUICK_S, given.seconds), given.seconds}):
         counts = [str(sum(seconds <= limit for seconds in column)) for column in zip(*rows, strict=True)]
         _print_row(f"of {len(rows)}, found within {limit:g} s", counts)
+    _print_row("steps before recovery: median, most", [*map(_lengths, traces)])
+    stuck = ([trace for trace in column if trace.faults_end is not None] for column in traces)
+    _print_row("the same, of `recovers` alone", [*map(_lengths, stuck)])
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ reports it.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing
 from functools import partial
 from itertools import cycle
@@ -51,6 +51,7 @@ from checker.model.temporal import Strength, TemporalProperty, split_properties
 from checker.reductions.choice import ReductionChoice, choose_reductions
 from checker.reductions.symmetry import may_derive_images
 from checker.search.alone import after_application
+from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.phases.search import explore_unbounded, report_if_too_slow, without_bounds
@@ -150,8 +151,10 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
             sample = partial(explore_unbounded, problem, strategy, _explore_reduced, tests_every_step=test_every_step)
             return after_application(problem, strategy, sample)
         if reuse_steps and _may_reuse_steps(problem, strategy):
-            return _explore_with_cache(problem, strategy, reductions)
-        return _explore_and_compare(problem, strategy, reductions)
+            report = _explore_with_cache(problem, strategy, reductions)
+        else:
+            report = _explore_and_compare(problem, strategy, reductions)
+        return with_every_rule(report, problem, _explore_reduced)
 
 
 def _explore_reduced(problem: SearchProblem) -> Report:
@@ -393,11 +396,14 @@ class DeepeningRound:
     report: Report
 
 
-def check_deepening(system: System, *, bounds: Bounds, limits: Limits, **options: Any) -> Iterator[DeepeningRound]:
+def check_deepening(
+    system: System, *, bounds: Bounds, limits: Limits, known: Collection[str] = (), **options: Any
+) -> Iterator[DeepeningRound]:
     """Explore *system* within *bounds*, then within ever larger bounds, until the time of *limits* is up.
 
     A violation is found in the smallest space that has it. *options* are those of `check`. The last round is the one
-    that failed, reached the goal, or was stopped by a limit. Raises UsageError without a limit on time.
+    that failed, reached the goal, or was stopped by a limit. Violations with *known* signatures do not end it.
+    Raises UsageError without a limit on time.
     """
     if limits.time_s is None:
         raise UsageError("deepening continues until the time is up: give limits=Limits(time_s=...)")
@@ -409,8 +415,12 @@ def check_deepening(system: System, *, bounds: Bounds, limits: Limits, **options
             return
         report = check(system, bounds=now, limits=evolve(limits, time_s=left_s), **options)
         yield DeepeningRound(now, report)
-        if report.violations or report.reached or not report.complete:
+        if _has_news(report, known) or not report.complete:
             return
+
+
+def _has_news(report: Report, known: Collection[str]) -> bool:
+    return report.reached is not None or any(str(found.signature()) not in known for found in report.violations)
 
 
 def _larger_bounds(bounds: Bounds) -> Iterator[Bounds]:
@@ -425,10 +435,10 @@ def _larger_bounds(bounds: Bounds) -> Iterator[Bounds]:
         yield Bounds(dict(now))
 
 
-def conclusive_round(rounds: list[DeepeningRound]) -> DeepeningRound:
+def conclusive_round(rounds: list[DeepeningRound], known: Collection[str] = ()) -> DeepeningRound:
     """Return the last round; if a limit stopped it without a result, return the last complete one, if there is one."""
     complete = [deepening for deepening in rounds if deepening.report.complete]
-    return complete[-1] if rounds[-1].report.verdict == "unknown" and complete else rounds[-1]
+    return complete[-1] if complete and not _has_news(rounds[-1].report, known) else rounds[-1]
 
 
 __all__ = [

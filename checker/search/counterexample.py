@@ -37,7 +37,7 @@ class Counterexample:
     fairness: Mapping[str, Strength] = field(factory=dict, repr=False, eq=False)  # that the search was given
     original: System | None = field(default=None, repr=False, eq=False)  # of the search, if the run has a variant
     sampled_size: int | None = None  # the number of servers, if random simulation chose another one than the default
-    count: int = 1  # of the runs of a random simulation that failed with this signature
+    count: int = 0  # of the random runs that failed with this signature
     seed: int | None = None  # of the worker of a random simulation that found this run
     found_by: str = ""  # the strategy that chose its moves, if the system has several
     is_cut_short: bool = False  # the time limit or an interrupt ended the shrinking

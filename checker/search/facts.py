@@ -191,7 +191,7 @@ class ReportFacts:
     application: ApplicationCoverage | None = None  # if the application was searched alone first
     deadlocks: int  # expanded states without a successor
     pruned: int  # states that were not expanded because of `prune`
-    violations: tuple[Counterexample, ...]  # shortest first; one for each violated property
+    violations: tuple[Counterexample, ...]  # shortest first; one for each signature
     reached: Witness | None  # the goal
     sometimes: Mapping[str, SometimesResult]
     marks: Mapping[str, int]  # in how many distinct steps that can happen each mark was made; 0 for any other

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 
 from attrs import frozen
 
 from checker.search import wording
 from checker.search.counterexample import Counterexample, Witness
 from checker.search.facts import ReportFacts, SometimesResult, Verdict
+from checker.traces.files import write_file
 from checker.views.text import PRINTED_WIDTH, render_text
 
 
@@ -28,6 +30,20 @@ class Report(ReportFacts):
         lines += [f"also violated: {other.trace.title}" for other in self.violations[1:]]
         lines += [f"{self.verdict}: {self.summary()}"]
         return "\n".join([*lines, *self.notes()])
+
+    def write_pages(self, folder: Path | str) -> Path:
+        """Write a page for each violation and warning into *folder*, and an index of them. Return its path."""
+        from checker.views.html import render_html
+        from checker.views.index_page import IndexEntry, file_names, render_index
+
+        findings, index, entries = (*self.violations, *self.departures), Path(folder) / "index.html", []
+        for found, name in zip(findings, file_names([found.signature() for found in findings]), strict=True):
+            write_file(index.with_stem(name), render_html(found.trace))
+            entries.append(
+                IndexEntry(found.trace, {"html": f"{name}.html"}, "new" if found in self.violations else "warning")
+            )
+        write_file(index, render_index(entries, {self.verdict: self.summary(), **self.system_info.labelled()}))
+        return index
 
     @property
     def warnings(self) -> tuple[str, ...]:

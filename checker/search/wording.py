@@ -10,8 +10,10 @@ import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
+from checker.search.counterexample import Counterexample
 from checker.search.facts import LEAST_RUNS, VACUOUS, Gap, GapKind, Missed, ReportFacts, Sampling, Shortfall, Why
 from checker.search.phases import RECOVERS
+from checker.traces.lines import one_line
 
 MOST_TYPES: Final = 20  # of messages, in the text of a report
 WIDTH: Final = 116
@@ -68,12 +70,14 @@ def summary(report: ReportFacts, bounds: str) -> str:
     if report.application is not None and report.application.has_found:
         return "found by trying sequences of the commands on the application alone, and repeated on the cluster"
     sampling = report.sampling
+    if sampling is not None and len(report.violations) > 1:
+        return f"{len(report.violations)} findings in {_counted(sampling.runs, 'run')} of random simulation"
     if sampling is not None and (report.violations or report.reached):
-        return f"found without bounds, after {sampling.runs:,} sampled runs; seed {sampling.seed} repeats it"
+        return f"found by random simulation, after {_counted(sampling.runs, 'run')}; seed {sampling.seed} repeats it"
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
-        return f"nothing was found in {report.seconds:.0f} s without bounds{ending}; {doubt}"
+        return f"nothing was found in {report.seconds:.0f} s of random simulation{ending}; {doubt}"
     bounds = bounds or "its bounds"
     if report.decided_by is not None:
         how = f"{report.decided_by}, {report.states:,} abstract states"
@@ -104,6 +108,8 @@ def shortfall(sampling: Sampling) -> str:
 
 def notes(report: ReportFacts) -> Iterator[str]:
     """Yield the lines below the verdict: what it covers and relies on, the warnings, and what to try next."""
+    if len(report.violations) > 1:
+        yield from (f"{number}. {_finding(found)}" for number, found in enumerate(report.violations, 1))
     yield from report.system_info.lines()
     if report.verdict != "fail":
         checked = [*report.properties, *[RECOVERS] * bool(report.sampling and report.sampling.recoveries)]
@@ -119,17 +125,30 @@ def notes(report: ReportFacts) -> Iterator[str]:
             yield "this relies on an earlier run of the same code, from which the results of steps were taken"
     elif report.sampling is not None:
         yield from _wrapped("strategies", _strategies(report.sampling))
-        if report.sampling.found_by:
+        if report.sampling.found_by and len(report.violations) < 2:
             yield f"found by: {report.sampling.found_by}"
-    for run in report.violations:
-        if run.sampled_size is not None:
-            size = _counted(run.sampled_size, "server")
-            yield f"cluster size: {run.property} fails with {size}, a sampled size; {_fixed_size(report)}"
+    yield from _notes_on_violations(report)
     if report.not_reused is not None:
         yield f"no steps were reused or kept, because {report.not_reused}"
     yield from (f"warning: {text}" for text in warnings(report))
     if (step := next_step(report)) is not None:
         yield f"next: {step}"
+
+
+def _notes_on_violations(report: ReportFacts) -> Iterator[str]:
+    for run in report.violations:
+        if run.sampled_size is not None:
+            size = _counted(run.sampled_size, "server")
+            yield f"cluster size: {run.property} fails with {size}, a sampled size; {_fixed_size(report)}"
+    if any(run.is_cut_short for run in report.violations):
+        yield "shrinking ran out of time; with --runs N in place of a time limit, it finishes"
+
+
+def _finding(found: Counterexample) -> str:
+    faults = found.trace.faults_end
+    steps = _counted(len(found.schedule), "step") if faults is None else f"{_counted(faults, 'step')} before recovery"
+    facts = found.count and _counted(found.count, "run"), steps, found.seed is not None and f"seed {found.seed}"
+    return one_line(f"{found.signature()}: {', '.join(str(fact) for fact in (*facts, found.found_by) if fact)}")
 
 
 def next_step(report: ReportFacts) -> str | None:

@@ -6,6 +6,7 @@ Pictures show these lines, and schedules consist of them.
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Final
 
@@ -13,6 +14,7 @@ from checker.model.description import shorten
 from checker.traces.trace import MARKS, NOTHING, Departure, SentMessage, StepKind, Trace, TraceStep
 
 _LONGEST_DIFFERENCE: Final = 100  # characters
+_LONGEST_SHOWN_LOOP: Final = 12  # steps
 _KIND: Final = re.compile(r"[^\s()\[\]{}<>'\"=,]+(?= |$)")
 
 
@@ -68,6 +70,27 @@ def loop_text(trace: Trace) -> tuple[str, ...]:
     if first > last:
         return ("nothing changes any more",)
     return (f"step {last} repeats for ever" if first == last else f"steps {first} to {last} repeat for ever",)
+
+
+def folded_steps(trace: Trace) -> range:
+    """Return the numbers of the steps that a view shows as one line: the recovery phase, up to a short loop."""
+    if trace.faults_end is None:
+        return range(0)
+    last = len(trace.steps)
+    shown = last - trace.loop if trace.loop is not None and last - trace.loop <= _LONGEST_SHOWN_LOOP else 0
+    steps = range(trace.faults_end + 1, last - max(1, shown) + 1)
+    return steps if len(steps) > 1 else range(0)
+
+
+def fold_text(trace: Trace, steps: range, title: str = "recovery phase") -> str:
+    """Return one line for *steps*: `recovery phase, steps 7 to 21: 12 AppendEntries, 3 heartbeat`."""
+    messages = (*trace.in_flight, *(message for step in trace.steps for message in step.sent))
+    kinds: dict[int | None, str] = {message.number: kind_of(message.text) for message in messages}
+    folded = trace.steps[steps.start - 1 : steps.stop - 1]
+    names = (kinds.get(step.message) if step.kind is StepKind.DELIVER else None for step in folded)
+    counts = Counter(name or step.name.partition(" ")[0] for name, step in zip(names, folded, strict=True))
+    contents = ", ".join(f"{count} {name}" for name, count in counts.most_common())
+    return one_line(f"{title}, steps {steps.start} to {steps.stop - 1}: {contents}")
 
 
 def contrast(departure: Departure) -> tuple[str, str]:

@@ -100,6 +100,7 @@ class ActorLog:
         return self.snapshot_index + len(self.entries)
 
 
+FAULTS_END, FAILING_RUNS, STRATEGY = "faults end after step", "failing runs", "strategy"  # keys of `Trace.about`
 NOTHING: Final = "nothing"
 MARKS: Final = "marks"
 
@@ -195,6 +196,12 @@ class Trace:
     schedule: tuple[str, ...] = ()
     logs: Mapping[str, ActorLog] = field(factory=dict)
     loop: int | None = None
+
+    @property
+    def faults_end(self) -> int | None:
+        """The last step before the recovery phase, if the run ends in one."""
+        text = self.about.get(FAULTS_END, "")
+        return int(text) if text.isdecimal() and len(text) < 10 and int(text) <= len(self.steps) else None
 
     @property
     def violations(self) -> tuple[Violation, ...]:

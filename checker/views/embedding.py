@@ -5,9 +5,26 @@ from __future__ import annotations
 import base64
 import hashlib
 import html
+from collections.abc import Iterable
 from importlib.resources import files
+from typing import Final
 
 from checker.traces.lines import one_line
+
+_PAGE: Final = """<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'sha256-{hash}'">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<title>{title}</title>
+<style>{style}</style>
+</head>
+<body>
+{body}
+</body>
+</html>
+"""
 
 
 def read_asset(name: str) -> str:
@@ -23,3 +40,8 @@ def hash_for_policy(text: str) -> str:
 def escaped(text: str) -> str:
     """Return *text* on one line, without markup."""
     return html.escape(one_line(text))
+
+
+def static_page(title: str, style: str, body: Iterable[str]) -> str:
+    """Return a page without scripts. *title* and the lines of *body* are markup."""
+    return _PAGE.format(hash=hash_for_policy(style), title=title, style=style, body="\n".join(body))

@@ -16,7 +16,7 @@ from checker.linearizability.calls import ClientCall
 from checker.linearizability.formats import InjectedFault, RecordedHistory
 from checker.linearizability.judge import UnexplainedCalls
 from checker.linearizability.texts import describe_call, describe_time
-from checker.views.embedding import escaped, hash_for_policy, read_asset
+from checker.views.embedding import escaped, read_asset, static_page
 
 MOST_CALLS: Final = 400  # drawn: the latest ones
 LANE: Final = 30  # pixels
@@ -28,28 +28,13 @@ MOST_LABELLED_CALLS: Final = 16  # a history with more calls shows only some of 
 LETTER: Final = 6.6  # mean width of a character
 LONGEST_TITLE: Final = 1000  # characters of a value in the text that appears below the mouse
 
-_PAGE: Final = """<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'sha256-{hash}'">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<title>{title}</title>
-<style>{style}</style>
-</head>
-<body>
-{body}
-</body>
-</html>
-"""
-
 
 def render_history(history: RecordedHistory, found: UnexplainedCalls | None, verdict: str) -> str:
     """Return the page of a history. *found* are the calls that no order explains, if there are any."""
     style = read_asset("cluster.css") + read_asset("history.css")
     drawing = Timeline.of(history, found)
     body = [*_header(history, found, verdict), *drawing.draw(), *_footer(drawing)]
-    return _PAGE.format(hash=hash_for_policy(style), title=_title(found, verdict), style=style, body="\n".join(body))
+    return static_page(_title(found, verdict), style, body)
 
 
 def _title(found: UnexplainedCalls | None, verdict: str) -> str:

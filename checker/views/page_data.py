@@ -13,6 +13,7 @@ of a log. So the size grows with what happens, not with the number of steps time
      "described": BOOLEAN,                     whether the system describes its states itself
      "opens": STEP, "headline": TEXT,
      "loop": STEP or null,                     the steps after this one repeat for ever
+     "recovery": [STEP, STEP] or null,         the first and the last step of the folded recovery phase
      "about": [[TEXT, TEXT], ...],
      "violations": [[STEP, TEXT, TEXT, TEXT ...], ...],    the property, the reason, and the lines of its details
      "commands": [[STEP, INDEX, T, T, T, [[T, T, T], ...]], ...],    of an application: client, command, answer, changes
@@ -39,7 +40,7 @@ from typing import Final
 from attrs import define, field
 
 from checker.model.tracebacks import details_of
-from checker.traces.lines import kind_of, message_line, one_line
+from checker.traces.lines import folded_steps, kind_of, message_line, one_line
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
 from checker.views.columns import Fields
@@ -76,6 +77,7 @@ class _Writer:
             "opens": opens,
             "headline": headline,
             "loop": trace.loop,
+            "recovery": [folded[0], folded[-1]] if (folded := folded_steps(trace)) else None,
             "about": [[one_line(name), one_line(text)] for name, text in trace.about.items()],
             "violations": [
                 [one.step, one_line(one.property), one.reason, *details_of(one.reason)] for one in trace.violations

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from linecache import getline
 from pathlib import Path
 from traceback import FrameSummary, extract_tb, walk_tb
@@ -42,13 +43,21 @@ def write_page(path: Path, trace: Trace) -> str:
 def add_pages(report: pytest.TestReport, error: BaseException, folder: Path) -> None:
     """Draw the runs that a failed test knows, below *folder*, and name the pages in its *report*."""
     *places, name = (quote_plus(part, safe="=,[]") for part in re.split("::|/", report.nodeid) if part.strip("."))
-    for number, trace in enumerate(traces_of(error), 1):
-        file = f"{name}.html" if number == 1 else f"{name}-{number}.html"
+    traces = {f"{name}{f'-{number}' * (number > 1)}.html": trace for number, trace in enumerate(traces_of(error), 1)}
+    for file, trace in traces.items():
         try:
             line = write_page(folder.joinpath(*places, file), trace)
         except Exception as fault:  # it must not end the other tests
             line = f"no picture: {fault!r} (please report this)"
         report.sections.append(("raftframe", line))
+    if findings := {file: trace for file, trace in traces.items() if "signature" in trace.about}:
+        from checker.views.index_page import IndexEntry, render_index
+
+        index = folder.joinpath(*places, f"{name}-index.html")
+        with suppress(UsageError):  # the lines above say why nothing can be written
+            entries = [IndexEntry(trace, {"html": file}) for file, trace in findings.items()]
+            write_file(index, render_index(entries, {"test": report.nodeid}))
+            report.sections.append(("raftframe", f"index: {index}"))
 
 
 def traces_of(error: BaseException) -> list[Trace]:

@@ -21,11 +21,11 @@ from collections.abc import Iterable, Mapping
 from io import StringIO
 from typing import IO
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.model.description import MAX_TEXT
 from checker.model.tracebacks import details_of
-from checker.traces.lines import first_departure, loop_text, message_line, one_line
+from checker.traces.lines import first_departure, fold_text, folded_steps, loop_text, message_line, one_line
 from checker.traces.trace import FieldChange, StepKind, Trace, TraceStep
 from checker.views.columns import LONGEST, Fields
 from checker.views.diagram import Condition, Diagram, DrawnStep, build_diagram
@@ -79,7 +79,11 @@ def _lines(trace: Trace, width: int | None) -> list[_Line]:
     table = _Table(diagram, fields, _field_widths(diagram, fields))
     lines = [*_opening(trace, width), _cut(table.header(), width)]
     broken = {violation.step for violation in trace.violations}
+    folded = folded_steps(trace)
     for moment in diagram.steps:
+        if moment.number in folded:
+            lines += [_cut(table.fold(folded), width)] if moment.number == folded[-1] else []
+            continue
         lines += table.lines(moment, width, broken=moment.number in broken)
         for text in () if moment.step is None else moment.step.printed:
             indent = " " * (table.number_width + 3)
@@ -150,6 +154,15 @@ class _Table:
         number = _Span(f"{mark}{moment.number:>{self.number_width - 1}} ", "bold red" if broken else "dim")
         cells = [self.cell(moment, actor) for actor in self.actors]
         return (number, *cells, _Span(" "), *_event_spans(moment, broken=broken))
+
+    def fold(self, steps: range) -> _Line:
+        """Return one line for *steps*, with the states after them."""
+        moments = self.diagram.steps[steps.start : steps.stop]
+        end = evolve(
+            moments[-1], changed={actor: names for moment in moments for actor, names in moment.changed.items()}
+        )
+        cells = [self.cell(end, actor) for actor in self.actors]
+        return (_Span(f"{'▸':>{self.number_width}} ", "dim"), *cells, _Span(f" {fold_text(self.diagram.trace, steps)}"))
 
     def cell(self, moment: DrawnStep, actor: str) -> _Span:
         state = moment.states.get(actor, {})

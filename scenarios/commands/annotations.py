@@ -37,6 +37,8 @@ class Annotation:
     place: Span | None = None
     is_error: bool = True
     trace: Trace | None = None
+    signature: str = ""  # of a finding of `check`
+    count: int = 0  # of the random runs that failed with it
 
     @property
     def message(self) -> str:
@@ -99,15 +101,15 @@ def _of_diagnostic(diagnostic: Diagnostic, rule: str, subject: str, trace: Trace
 
 
 def annotations_of_check(report: Report, options: CheckOptions, references: Mapping[str, str]) -> list[Annotation]:
-    """Return an annotation for each violated property, a warning for each departure, and one without a verdict.
+    """Return an annotation for each violation, a warning for each departure, and one without a verdict.
 
     *references* has the user's own properties by name.
     """
     command = options.command_line()
     found = [
-        _of_counterexample(one, _code(options, references.get(one.property)), command) for one in report.violations
+        _of_counterexample(one, _code(options, references.get(one.property)), options) for one in report.violations
     ]
-    found += [evolve(_of_counterexample(one, _code(options), command), is_error=False) for one in report.departures]
+    found += [evolve(_of_counterexample(one, _code(options), options), is_error=False) for one in report.departures]
     if report.verdict == "unknown":
         headline = report.summary(" ".join(options.bounds))
         found.append(
@@ -116,9 +118,17 @@ def annotations_of_check(report: Report, options: CheckOptions, references: Mapp
     return found
 
 
-def _of_counterexample(failure: Counterexample, place: Span | None, command: str) -> Annotation:
-    steps = failure.trace.schedule
-    shown = [f"  {number}. {step}" for number, step in enumerate(steps, 1)][-MOST_SHOWN_STEPS:]
+def _of_counterexample(failure: Counterexample, place: Span | None, options: CheckOptions) -> Annotation:
+    from checker.traces.lines import fold_text, folded_steps, loop_text
+
+    command = (options if failure.seed is None else evolve(options, seed=failure.seed)).command_line()
+    trace, folded = failure.trace, folded_steps(failure.trace)
+    steps = [f"  {number}. {step}" for number, step in enumerate(trace.schedule, 1)]
+    if folded:
+        steps[folded.start - 1 :] = [
+            f"  {text}" for text in (fold_text(trace, range(folded.start, len(steps) + 1)), *loop_text(trace))
+        ]
+    shown = steps[-MOST_SHOWN_STEPS:]
     which = f"the last {len(shown)} of {len(steps)} steps:" if len(shown) < len(steps) else "after these steps:"
     return Annotation(
         rule=failure.property,
@@ -126,7 +136,9 @@ def _of_counterexample(failure: Counterexample, place: Span | None, command: str
         headline=failure.reason,
         notes=(which, *shown, f"reproduce: {command}"),
         place=place,
-        trace=failure.trace,
+        trace=trace,
+        signature=str(failure.signature()),
+        count=failure.count,
     )
 
 

@@ -58,6 +58,8 @@ def _result(annotation: Annotation, rule_index: int) -> _Json:
         "level": "error" if annotation.is_error else "warning",
         "message": _message(annotation.message),
         "locations": [_location(annotation.place or _place_of_command())],
+        **({"partialFingerprints": {"signature/v1": annotation.signature}} if annotation.signature else {}),
+        **({"occurrenceCount": annotation.count} if annotation.count else {}),
     }
 
 

@@ -27,10 +27,7 @@ from checker.search.phases.shrink import Finding, Symptom
 from checker.search.phases.variants import Question
 from checker.search.report import Counterexample, Witness
 from checker.traces.replay import Properties, replay_in_space
-from checker.traces.trace import Violation
-
-FAULTS_END = "faults end after step"
-"""The key in `Trace.about` of a run after which a system does not recover."""
+from checker.traces.trace import FAILING_RUNS, FAULTS_END, STRATEGY, Violation
 
 
 class Confirmations:
@@ -70,6 +67,14 @@ def counterexample_of(question: Question, finding: Finding) -> Counterexample:
     if settings := " ".join(f"{name}={value}" for name, value in finding.variation.settings):
         return evolve(found, trace=evolve(found.trace, about={**found.trace.about, "settings": settings}))
     return found
+
+
+def labelled(found: Counterexample, runs: int) -> Counterexample:
+    """Return *found* with a trace that says how it differs from the other findings of so many *runs*."""
+    count = f"{found.count:,} of {max(runs, found.count):,}" if found.count else ""
+    labels = {"signature": str(found.signature()), FAILING_RUNS: count, STRATEGY: found.found_by}
+    about = {**found.trace.about, **{name: text for name, text in labels.items() if text}}
+    return evolve(found, trace=evolve(found.trace, about=about))
 
 
 def witness_of(question: Question, finding: Finding) -> Witness:

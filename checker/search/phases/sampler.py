@@ -169,9 +169,11 @@ class Sampler:
         self._counts.end_s = self.budget.end_s
         try:
             with self._falling_back():
-                while not (self._suspects or self.is_done or self.is_spent or self.should_shrink or is_over()):
+                while not (self._suspects or self.is_done or self.is_spent or self.should_shrink):
                     self._advance()
                     self._triage.sampled_moves = self._counts.moves
+                    if is_over():
+                        break
         except TimeIsUp:
             self.end()
 

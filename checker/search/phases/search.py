@@ -25,7 +25,7 @@ from checker.search.evidence import sampled_fields
 from checker.search.facts import LEAST_RUNS, Shortfall
 from checker.search.phases import CLOCK_BUDGETS, NO_BOUND
 from checker.search.phases.alarm import Alarm
-from checker.search.phases.findings import Confirmations, witness_of
+from checker.search.phases.findings import Confirmations, labelled, witness_of
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.rounds import Explore, Rounds
 from checker.search.phases.sampler import Sampler, Tally, Task
@@ -236,7 +236,7 @@ class _UnboundedSearch:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
         elif self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
-            report = rounds.take_next(self._is_over)
+            report = rounds.take_next(lambda: self._is_over() or self._sampler.should_shrink)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
         elif self._samples_here():
@@ -334,6 +334,10 @@ class _UnboundedSearch:
             "sampling": sampling,
             "seconds": self._clock.wall() - self._begin_s,
         }
+        if not problem.stop_at_first:
+            own |= {
+                key: tuple(labelled(found, tally.runs) for found in own[key]) for key in ("violations", "departures")
+            }
         observations = [self._sampler.observations(monitor.name) for monitor in problem.space.monitors]
         own |= sampled_fields(
             problem.space, events=tally.events, delivered=tally.delivered, observations=observations, searched=searched

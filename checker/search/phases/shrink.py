@@ -1,9 +1,9 @@
-"""Minimises a sampled run, and turns it into actions of the state space. Each attempt is a new run from the start."""
+"""Turns a failing run into a finding: judges the attempts of `checker.runs.shrink`, and looks for a plainer variant."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from random import Random
 from typing import Any, Final, NamedTuple
@@ -19,17 +19,15 @@ from checker.model.tracebacks import exception_of
 from checker.runs.checks import Sightings
 from checker.runs.moves import DROP, LOCAL, Move
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
+from checker.runs.shrink import SHORT, MoveShrinker
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
-from checker.traces.minimise import minimise, remove_large_chunks
 from checker.traces.signature import Signature
 
 MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
 WARNING_SHARE: Final = 0.2  # of these moves for a warning, since the search has to go on
-NEAR: Final = 6  # moves that are removed in pairs are at most so far apart; all pairs would take too long
-SMALLEST_CHUNK: Final = 4  # of idle moves; single ones are tried later in any case
-SHORT: Final = 20  # moves, of which all pairs are tried
+MOST_UNFOLDED: Final = 4 * SHORT  # moves up to the loop of a stuck system; more rarely shrink to a short run
 SLOT: Final = 1_000  # of the live nodes, beyond those of the sampled runs
 
 
@@ -213,60 +211,46 @@ class Shrinker:
         return self._is_cut_short
 
     def _minimise(self) -> None:
-        if self.repeats():
-            if len(self._best) > SHORT:  # each later attempt takes as long as the run that is left
-                remove_large_chunks(self._best, self._attempt, self._is_over)
-            self._remove_moves()
-            self._use_plainer_variant()
-            self._use_plainer_moves()
-            self._remove_moves()
-            self._shorten_recovery()
+        if self._is_over() or not self.repeats():
+            return
+        shrinker = self._move_shrinker()
+        shrinker.remove_large_parts()
+        shrinker.remove_moves()
+        variant, moves = self._variant, self._best
+        self._use_plainer_variant()
+        self._use_plainer_moves()
+        if variant is not self._variant or moves is not self._best:
+            self._move_shrinker().remove_moves()
+        self._shorten_recovery()
+
+    def _move_shrinker(self) -> MoveShrinker:
+        return MoveShrinker(self._best, self._attempt, self._is_over, self._idle_moves)
 
     def _shorten_recovery(self) -> None:
-        """Make the moves between the faults and the loop a part of the run, so that needless ones can go too."""
-        failure = self._replay(self._best, self.suspect.mode)[1] if self.suspect.stuck else None
-        if failure is None or failure.stuck is None or self._is_over():
+        """Shrink the moves between the faults and the loop too. They may have the cause, which a fold would hide."""
+        failure = (
+            None if self.suspect.stuck is None or self._is_over() else self._replay(self._best, self.suspect.mode)[1]
+        )
+        if failure is None or failure.stuck is None or failure.stuck.loop[0] > MOST_UNFOLDED:
             return
         before, ending = self._best, self._ending
         self._ending, self._most_moves = self._variant.guide.plainest(ending), failure.stuck.loop[1]
         whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != DROP)
-        if self._attempt(whole, may_grow=True) is None:
+        if fails := self._attempt(whole, may_grow=True) is not None:
+            self._move_shrinker().remove_moves()
+        if not fails or len(self._best) > max(SHORT, len(before)):
             self._best, self._ending = before, ending
-        else:
-            self._remove_moves()
         self._most_moves = math.inf
 
-    def _remove_moves(self) -> None:
-        """Remove moves until none can go. The steps that remove most for an attempt come first."""
-        length = math.inf
-        while len(self._best) < length and not self._is_over():
-            length = len(self._best)
-            self._remove_each([move.number for move in self._best if move.verb == LOCAL])
-            self._remove_each(self._idle_moves(), in_chunks=True)
-            with suppress(ValueError):  # it does not fail any more, so the system is not deterministic
-                minimise(self._best, self._attempt, self._is_over)
-            if len(self._best) == length:
-                self._remove_each([move.number for move in self._best])
-                any(not self._is_over() and self._attempt(one) for one in _without_pairs(self._best))
-
-    def _remove_each(self, numbers: Sequence[int], *, in_chunks: bool = False) -> None:
-        """Try to remove each of the moves *numbers* with all that it causes, the last first; or all, then halves."""
-        chunks: list[Sequence[int]] = [numbers] if in_chunks else [[number] for number in numbers]
-        while chunks and not self._is_over():
-            chunk = chunks.pop()
-            rest = _without_effects(self._best, chunk)
-            if len(rest) < len(self._best) and self._attempt(rest) is None and len(chunk) > SMALLEST_CHUNK:
-                chunks += chunk[: len(chunk) // 2], chunk[len(chunk) // 2 :]
-
-    def _idle_moves(self) -> list[int]:
+    def _idle_moves(self, moves: Sequence[Move]) -> list[int]:
         """Return the numbers of the moves that seem to change nothing, neither themselves nor by their messages."""
         changes: list[bool] = []
-        run = self._replay(self._best, self.suspect.mode, changes)[0]
+        run = self._replay(moves, self.suspect.mode, changes)[0]
         steps, needed = [move for move in run.moves if move.is_step], set()
         for move, has_changed in reversed([*zip(steps, [*changes, True], strict=False)]):
             if has_changed or move.number in needed:
                 needed |= {move.number, *([move.cause] if move.has_message else [])}
-        return [move.number for move in self._best if move.number not in needed and move.is_step]
+        return [move.number for move in moves if move.number not in needed and move.is_step]
 
     def _use_plainer_variant(self) -> None:
         for variation in () if self._is_over() else self._variant.variation.plainer():
@@ -286,7 +270,9 @@ class Shrinker:
             sequences = guide.plainer(move.kind) if move.verb == LOCAL else ()
             options = [[move._replace(event=Local(name)) for name in names] for names in sequences]
             options += [[move._replace(seed=0, choice=None)]] if move.choice else []
-            any(self._attempt((*moves[:at], *plain, *moves[at + 1 :]), may_grow=True) for plain in options)
+            for plain in options:
+                if self._attempt((*moves[:at], *plain, *moves[at + 1 :]), may_grow=True) is not None:
+                    break
 
     def _attempt(self, moves: Sequence[Move], *, may_grow: bool = False) -> tuple[Move, ...] | None:
         """Return the moves that took effect, if the run of *moves* fails. Keep the shortest such run."""
@@ -355,20 +341,3 @@ class Shrinker:
         if stuck is None or wanted is None or (stuck.demand, stuck.is_excused) != (wanted.demand, wanted.is_excused):
             return None
         return _Failure(run, stuck.reason, length, stuck)
-
-
-def _without_effects(moves: Sequence[Move], numbers: Collection[int]) -> list[Move]:
-    """Return *moves* without those of *numbers*, and without the arrivals of all messages that go back to them."""
-    gone = set(numbers)
-    for move in moves:
-        if move.has_message and move.cause in gone:
-            gone.add(move.number)
-    return [move for move in moves if move.number not in gone]
-
-
-def _without_pairs(moves: Sequence[Move]) -> Iterator[tuple[Move, ...]]:
-    """Yield *moves* without two that need each other, such as a crash and its restart."""
-    reach = len(moves) if len(moves) <= SHORT else NEAR
-    for one in range(len(moves)):
-        for other in range(one + 2, min(len(moves), one + reach)):
-            yield (*moves[:one], *moves[one + 1 : other], *moves[other + 1 :])

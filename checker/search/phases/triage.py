@@ -62,7 +62,8 @@ class TimeBudget:
         if self.end_s == math.inf:
             return math.inf
         now_s = self.now()
-        left_s = self.end_s + min(MOST_OVERTIME_S, OVERTIME_SHARE * self.total_s) - now_s
+        left_s, overtime_s = self.end_s - now_s, min(MOST_OVERTIME_S, OVERTIME_SHARE * self.total_s)
+        left_s += overtime_s if left_s < overtime_s else 0
         return now_s + min(MOST_SHRINKING_S, left_s * (1 - CONFIRMING_SHARE) / buckets)
 
 

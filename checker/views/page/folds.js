@@ -3,7 +3,8 @@
    Each step has a rank: 0 for what broke, up to ROUTINE for a step that changed nothing. A range of steps shows as many
    ranks as fit, and folds the steps between them. An opened fold is laid out in the same way.
 
-   If an application has failed, Raft's own messages are folded in a short run too, and the clients' steps stay. */
+   If an application has failed, Raft's own messages are folded in a short run too, and the clients' steps stay.
+   The recovery phase of a stuck cluster is one fold. */
 
 import { eventOf, hasChanged } from "./run.js";
 
@@ -69,7 +70,7 @@ function layOut(ranks, first, last) {
 }
 
 const isFold = (row) => row.last > row.first;
-const canFold = (run) => run.last > SHORT_RUN || hasFailedApplication(run);
+const canFold = (run) => run.last > SHORT_RUN || hasFailedApplication(run) || Boolean(run.recovery);
 
 /** Return the rows of the run: `{first, last}` each. A fold is open if it has one of the steps in *opened*. */
 function rowsOf(run, ranks, opened, showsAll) {
@@ -78,6 +79,11 @@ function rowsOf(run, ranks, opened, showsAll) {
     const isOpen = isFold(row) && opened.some(({ first: from, last: to }) => row.first <= from && to <= row.last);
     return isOpen ? open(layOut(ranks, row.first, row.last)) : [row];
   });
+  if (run.recovery) {
+    const [first, last] = run.recovery;
+    const faults = first > SHORT_RUN ? layOut(ranks, 0, first - 1) : rowsUpTo(ranks, 0, first - 1, ROUTINE);
+    return open([...faults, { first, last, isRecovery: true }, ...rowsUpTo(ranks, last + 1, run.last, ROUTINE)]);
+  }
   return open(hasFailedApplication(run) ? rowsUpTo(ranks, 0, run.last, CLIENTS) : layOut(ranks, 0, run.last));
 }
 

@@ -41,7 +41,7 @@ function fitting(texts, letters) {
 
 /** Several steps in one row, which opens at a click. */
 function Fold({ run, row, top, letters, open }) {
-  const title = `${(row.last - row.first + 1).toLocaleString("en")} steps:`;
+  const title = `${row.isRecovery ? "recovery phase, " : ""}${(row.last - row.first + 1).toLocaleString("en")} steps:`;
   return html`<div role="option" class="row fold" aria-selected="false" style=${{ top }} onClick=${() => open(row)}
       title=${`show steps ${row.first} to ${row.last}`}>
     <span class="number">▸</span>

@@ -8,6 +8,7 @@ import shlex
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
+from functools import partial
 from pathlib import Path
 from typing import Any, TextIO
 
@@ -58,15 +59,17 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
     from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.known_findings import baseline_of, compare, record_findings
-    from scenarios.commands.check.printing import print_files, print_report, report_as_json
+    from scenarios.commands.check.printing import announce, print_files, print_report, report_as_json
     from scenarios.commands.check.searching import search
     from scenarios.commands.check.subject import subject_of
 
     context = click.get_current_context()
     validate_files(options)
-    baseline, given = baseline_of(options), options
+    baseline = baseline_of(options)
     if baseline is not None and (baseline.findings or options.record_failures):
         options = evolve(options, keep_going=True)
+    known = {} if baseline is None else baseline.findings
+    on_finding = partial(announce, known) if form.is_text else None
     context.with_resource(without_breakpoints())
     printed = sys.stderr if options.app is None else context.with_resource(_discarded_output())
     if options.reference is not None:
@@ -76,14 +79,14 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
         subject = context.with_resource(subject_of(options))
         with redirect_stdout(printed):
-            options, report = search(options, subject, on_progress, stop)
+            options, report = search(options, subject, on_progress, stop, known=known, on_finding=on_finding)
     report = evolve(report, system=subject.name)
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)
-    result = compare(baseline, report, given, is_interrupted=stop())
+    result = compare(baseline, report, options, is_interrupted=stop())
     try:
         with redirect_stdout(printed):
-            files = write_files(options, subject, result.report)
+            files = write_files(options, subject, result)
     finally:  # a file that cannot be written must not cost the counterexample
         if form.is_text:
             print_report(result, options, subject.system)

@@ -2,31 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import os
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 import click
-from attrs import evolve
+from attrs import evolve, frozen
 
 from checker.errors import CheckerError, UsageError
 from checker.model.debugging import DEBUGGING
 from checker.model.temporal import TemporalProperty
 from checker.search.phases import RECOVERS
-from checker.search.report import Counterexample, Report
+from checker.search.report import Counterexample
 from checker.traces.files import write_file
 from checker.traces.pytest_file import render_scenario_test
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import Trace
 from checker.traces.variants import TraceVariant
+from checker.views.index_page import IndexEntry, file_names, render_index
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
+from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name
 
 FOUND_BY: Final = "found by"  # in what a trace says about itself: the command that found it
+_FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
 
 
 def validate_files(options: CheckOptions) -> None:
@@ -45,24 +49,56 @@ def validate_files(options: CheckOptions) -> None:
         for reference in options.invariants:
             check_reference("invariant", reference_in(written, reference), folders_of(written))
     flags: dict[Path, str] = {}
-    for name in ("scenario_file", "html_file", "trace_file", "graph_file"):
+    for name in (*_FILES_OF_A_FINDING, "graph_file"):
         file, flag = getattr(options, name), FLAGS[name].name
         is_shared = file is None or (file.exists() and not file.is_file())  # a device, such as /dev/stdout, takes both
         if not is_shared and (other := flags.setdefault(file.resolve(), flag)) != flag:
             raise UsageError(f"{flag} {file}: {other} writes the same file; name another")
 
 
-def write_files(options: CheckOptions, subject: Subject, report: Report) -> dict[str, str]:
-    """Write the files that *options* name. Return the name of each file by its kind."""
-    failure = next(iter((*report.violations, *report.departures)), None)
-    if failure is not None:
-        about = {**failure.trace.about, **report.system_info.labelled()}
-        failure = evolve(failure, trace=evolve(failure.trace, about=about))
-    written = {} if failure is None else _write_failure(options, subject, failure)
+@frozen
+class WrittenFiles:
+    """The paths of the written files, by their kind: those that the flags name, and those of each finding in turn."""
+
+    named: Mapping[str, str]
+    findings: Sequence[Mapping[str, str]]
+
+
+def write_files(options: CheckOptions, subject: Subject, result: BaselineResult) -> WrittenFiles:
+    """Write the first finding to the files that *options* name. With `--keep-going`, write the others beside them."""
+    report, info = result.report, result.report.system_info.labelled()
+    findings = (*report.violations, *report.departures)
+    names, written = file_names([found.signature() for found in findings]), list[dict[str, str]]()
+    for found, name in zip(findings, names, strict=True):
+        failure = evolve(found, trace=evolve(found.trace, about={**found.trace.about, **info}))
+        own = evolve(options, seed=options.seed if found.seed is None else found.seed)
+        if written:
+            own = evolve(own, **{key: _beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING})
+        written.append(_write_failure(own, subject, failure))
+    named = dict(written[0]) if written else {}
+    if (index := _beside(options, options.html_file, "index")) and (findings or result.accepted):
+        about = {"command": options.command_line(), **info}
+        write_file(index, render_index(_index_entries(result, written, index.parent), about))
+        named["index"] = str(index)
     if options.graph_file is not None and report.graph is not None:  # last, since it may be too large
-        report.graph.write(options.graph_file, mark=failure)
-        written["graph"] = str(options.graph_file)
-    return written
+        report.graph.write(options.graph_file, mark=next(iter(findings), None))
+        named["graph"] = str(options.graph_file)
+    return WrittenFiles(named, written)
+
+
+def _beside(options: CheckOptions, path: Path | None, name: str) -> Path | None:
+    """Return the path of a further file of `--keep-going`. A device, such as /dev/stdout, has no neighbours."""
+    if path is None or not options.keep_going or path.parent == Path("/dev"):
+        return None
+    return None if path.exists() and not path.is_file() else path.with_name(f"{path.stem}_{name}{path.suffix}")
+
+
+def _index_entries(result: BaselineResult, written: Sequence[Mapping[str, str]], folder: Path) -> list[IndexEntry]:
+    report, entries = result.report, []
+    for found, files in zip((*report.violations, *report.departures), written, strict=True):
+        links = {kind: os.path.relpath(path, folder) for kind, path in files.items()}
+        entries.append(IndexEntry(found.trace, links, "new" if found in report.violations else "warning"))
+    return [*entries, *(IndexEntry(found.trace, {}, "known") for found in result.accepted)]
 
 
 def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexample) -> dict[str, str]:

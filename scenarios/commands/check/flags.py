@@ -171,7 +171,7 @@ class CheckOptions:
     test_every_step: bool = _flag(
         False, "--test-every-step", METHOD, "Test all steps for determinism, not just a sample.", searches=NO_RECOVERY)
     keep_going: bool = _flag(
-        False, "--keep-going", HOLDS, "Find a shortest run for each violated property, not only the first.")
+        False, "--keep-going", HOLDS, "Report each distinct failure, with its own files, not only the first.")
     known_failures: Path | None = _flag(
         None, "--known-failures FILE", HOLDS, "Search past the findings in this baseline (default: the project's).",
         type=_FILE, repeats=False)
@@ -255,7 +255,7 @@ class CheckOptions:
                 other, others = next((one for one in narrowing if not one[1] & searches & every), narrowing[0])
                 if SearchKind.SAMPLED in (searches, others):
                     first, second = (flag, other) if searches is SearchKind.SAMPLED else (other, flag)
-                    raise UsageError(f"{first} is for a search without bounds, and {second} is not: leave one out")
+                    raise UsageError(f"{first} is for random simulation, and {second} is not: leave one out")
                 raise UsageError(f"{other} and {flag} are for different searches: leave one of them out")
             if self.start_file and not self.bounds and SearchKind.SAMPLED not in possible:
                 raise UsageError(f"{flag} does not go with {self.start_file} without --bound: add one")

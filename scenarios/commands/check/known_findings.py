@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 from attrs import evolve, field, frozen
@@ -10,7 +11,7 @@ from attrs import evolve, field, frozen
 from checker.model.properties import PropertyMistake, without_states
 from checker.search.confirm import FOUND_BY_COMPARING
 from checker.search.report import Counterexample, Report
-from checker.traces.departures import SupportsDepartures
+from checker.search.wording import shortfall
 from scenarios.baseline import Baseline, open_baseline, project_baseline
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.common import counted
@@ -27,6 +28,7 @@ class BaselineResult:
     report: Report
     known: Mapping[str, str] = field(factory=dict)
     summary: str | None = None
+    accepted: tuple[Counterexample, ...] = ()  # the runs of the known findings
 
 
 def baseline_of(options: CheckOptions) -> Baseline | None:
@@ -55,34 +57,25 @@ def compare(
         else:
             new.append(violation)
     rest = evolve(report, violations=tuple(new)) if known else report
+    result = partial(
+        BaselineResult, known=known, accepted=tuple(found for found in report.violations if found not in new)
+    )
     if new or not known:
-        return BaselineResult(report.verdict, rest, known)
+        return result(report.verdict, rest)
     found = f"{counted(len(known), 'known finding')} and no new one"
     if options.goal is not None and report.reached is None:
         verdict = "fail" if report.complete else "unknown"
-        return BaselineResult(verdict, rest, known, f"{found}, but {options.goal} was not reached")
-    if doubts := list(_doubts(report, options, is_interrupted=is_interrupted)):
-        return BaselineResult("unknown", rest, known, f"{found}, but {'; '.join(doubts)}")
+        return result(verdict, rest, summary=f"{found}, but {options.goal} was not reached")
+    has_enough_runs = report.sampling is not None and report.sampling.shortfall is None
+    if is_interrupted or not (report.complete or has_enough_runs):
+        why = "the search was not finished" if is_interrupted or report.sampling is None else shortfall(report.sampling)
+        return result("unknown", rest, summary=f"{found}, but {why}")
     scope = f"the whole space within {' '.join(options.bounds) or 'its bounds'}"
     if report.sampling is not None and not report.complete:
-        scope = f"{report.sampling.runs:,} sampled runs; this is no proof"
-    return BaselineResult("known-bug", evolve(rest, verdict="pass"), known, f"{found} in {scope}")
+        scope = f"{counted(report.sampling.runs, 'run')} of random simulation; this is no proof"
+    return result("known-bug", evolve(rest, verdict="pass"), summary=f"{found} in {scope}")
 
 
 def _is_bug(violation: Counterexample) -> bool:
     """Check whether a baseline may accept *violation*. A broken property or an impure step makes a search worthless."""
     return violation.property not in FOUND_BY_COMPARING and not isinstance(violation.reason, PropertyMistake)
-
-
-def _doubts(report: Report, options: CheckOptions, *, is_interrupted: bool) -> Iterator[str]:
-    """Yield each reason why the search may have missed a new finding."""
-    has_enough_runs = report.sampling is not None and report.sampling.shortfall is None
-    if is_interrupted or not (report.complete or has_enough_runs):
-        yield "the search was not finished"
-    if options.deepen:
-        yield "--deepen ends at the first bounds with a finding (give larger bounds instead)"
-    if report.sampling is None:
-        for violation in report.violations:
-            if isinstance(violation.space.system, SupportsDepartures):
-                name = violation.property
-                yield f"the known violation of {name} may mask another one (fix it, or add --ignore {name})"

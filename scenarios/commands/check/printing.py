@@ -3,27 +3,34 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+import sys
+from collections.abc import Collection, Iterator, Mapping
 from enum import Enum
 from typing import TYPE_CHECKING, Any
 
 import click
 from attrs import asdict, fields
 
+from checker.model.description import shorten
 from checker.model.system import SupportsAdvice, System
+from checker.traces.lines import one_line
+from checker.traces.trace import FAILING_RUNS
 from scenarios.commands.check.flags import CheckOptions, Source
 from scenarios.commands.common import counted
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 
 if TYPE_CHECKING:
     from checker.explore import Counterexample, Report
+    from checker.traces.signature import Signature
     from raftframe import Options
+    from scenarios.commands.check.files import WrittenFiles
     from scenarios.commands.check.known_findings import BaselineResult
 
 
-def report_as_json(result: BaselineResult, files: Mapping[str, str]) -> dict[str, Any]:
+def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any]:
     """Return the report as docs/json.md describes it."""
     report = result.report
+    findings = [*map(_counterexample_as_json, (*report.violations, *report.departures), files.findings)]
     return {
         "format": 1,
         "verdict": result.verdict,
@@ -69,12 +76,13 @@ def report_as_json(result: BaselineResult, files: Mapping[str, str]) -> dict[str
         "missed": [{"name": one.name, "why": one.why.value} for one in report.missed],
         "warnings": list(report.warnings),
         "next_step": report.next_step or (result.summary if result.verdict == "unknown" else None),
-        "violations": [*map(_counterexample_as_json, report.violations)],
+        "violations": findings[: len(report.violations)],
         "known_findings": dict(result.known),
-        "departures": [*map(_counterexample_as_json, report.departures)],
+        "known_counts": {str(found.signature()): found.count for found in result.accepted},
+        "departures": findings[len(report.violations) :],
         "sampling": None if report.sampling is None else asdict(report.sampling, value_serializer=_plain),
         "application": None if report.application is None else asdict(report.application),
-        "files": dict(files),
+        "files": dict(files.named),
     }
 
 
@@ -82,23 +90,35 @@ def _plain(_owner: object, _field: object, value: object) -> object:
     return value.value if isinstance(value, Enum) else value
 
 
-def _counterexample_as_json(failure: Counterexample) -> dict[str, Any]:
+def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -> dict[str, Any]:
     return {
         "property": failure.property,
         "signature": str(failure.signature()),
         "reason": failure.reason,
         "steps": len(failure.schedule),
+        "faults_end": failure.trace.faults_end,
+        "count": failure.count,
+        "seed": failure.seed,
+        "found_by": failure.found_by or None,
+        "files": dict(files),
         "sampled_size": failure.sampled_size,
         "events": [step.name for step in failure.trace.steps],
         "departures": [{"step": step, **asdict(one)} for step, one in failure.trace.departures.items()],
     }
 
 
+def announce(known: Collection[str], signature: Signature, reason: str) -> None:
+    """Print a violation that a random simulation has just found, unless it is *known*."""
+    if str(signature) not in known:
+        # Unlike `err=True`, this follows the progress line's redirection.
+        click.echo(shorten(one_line(f"found {signature}: {reason}"), 240), file=sys.stderr)
+
+
 def print_report(result: BaselineResult, options: CheckOptions, system: System) -> None:
     """Print the counterexamples, the verdict, what it covers, and what to do next."""
     report = result.report
     _print_runs(report)
-    _print_known(result.known)
+    _print_known(result)
     click.echo(f"{result.verdict}: {result.summary or report.summary(' '.join(options.bounds))}")
     pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
     if report.search_reused:
@@ -146,15 +166,18 @@ def _print_runs(report: Report) -> None:
         click.echo("")
 
 
-def _print_known(known: Mapping[str, str]) -> None:
-    for signature, why in known.items():
-        click.echo(f"known: {signature}  ({why})")
-    if known:
+def _print_known(result: BaselineResult) -> None:
+    for found in result.accepted:
+        signature, runs = str(found.signature()), found.trace.about.get(FAILING_RUNS)
+        click.echo(one_line(f"known: {signature}  ({result.known[signature]})"))
+        if runs is not None:
+            click.echo(f"  in {runs} runs")
+    if result.known:
         click.echo("  to see or write a known finding, search with --no-known-failures instead")
 
 
 def _print_repetition(report: Report, options: CheckOptions) -> None:
-    """Print the command that repeats a search without bounds, and how to rule out the events that its run has."""
+    """Print the command that repeats a random simulation, and how to rule out the events that its run has."""
     from scenarios.runner.unbounded import budgets_spent
 
     click.echo(f"  repeat it: {options.command_line()}")
@@ -256,14 +279,15 @@ def _print_reductions(report: Report) -> None:
         click.echo(f"  not reduced by {', '.join(names)}: {reason}")
 
 
-def print_files(files: Mapping[str, str]) -> None:
+def print_files(files: WrittenFiles) -> None:
     """Print the names of the files that were written."""
-    for kind, path in files.items():
-        click.echo(f"  {kind}: {path}")
-    if "scenario" in files:
-        click.echo(f"  replay it: raftframe replay {files['scenario']}")
-    if "test" in files:
-        click.echo(f"  replay it: pytest {files['test']}")
+    for paths in (files.named, *files.findings[1:]):
+        for kind, path in paths.items():
+            click.echo(f"  {kind}: {path}")
+    if "scenario" in files.named:
+        click.echo(f"  replay it: raftframe replay {files.named['scenario']}")
+    if "test" in files.named:
+        click.echo(f"  replay it: pytest {files.named['test']}")
 
 
 def _print_mutant_hint(state_map: str | None) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any, Final
 
 import click
@@ -28,6 +28,7 @@ from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.search.phases import CLOCK_BUDGETS, RECOVERS
 from checker.search.strategy import Strategy
+from checker.traces.signature import Signature
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.common import pairs
@@ -48,7 +49,13 @@ RECOVERY_LOG: Final = 3  # entries: a new leader appends one, and the storm befo
 
 
 def search(
-    options: CheckOptions, subject: Subject, progress: ProgressCallback | None, stop: Callable[[], bool]
+    options: CheckOptions,
+    subject: Subject,
+    progress: ProgressCallback | None,
+    stop: Callable[[], bool],
+    *,
+    known: Collection[str] = (),
+    on_finding: Callable[[Signature, str], None] | None = None,
 ) -> tuple[CheckOptions, Report]:
     """Search until *stop* returns True. Return the options with which one worker repeats the search, and its report."""
     kind = _kind_of(options, subject)
@@ -56,6 +63,8 @@ def search(
     if kind is SearchKind.RECOVERY:
         return options, _search_recovery(options, subject, bounds, sizes, limits, stop)
     strategy = _strategy(options, kind)
+    if isinstance(strategy, Unbounded):
+        strategy = evolve(strategy, on_finding=on_finding)
     arguments: dict[str, Any] = {
         **subject.start,
         "system": subject.system,
@@ -79,7 +88,7 @@ def search(
     if kind is not SearchKind.SAMPLED and not subject.start:
         expect_events(subject.system, bounds, lambda budget: f"--bound {budget}=2")
     if options.deepen:
-        return _deepen(options, arguments)
+        return _deepen(options, arguments, known)
     report = check(**arguments)
     report = evolve(report, missed=(*report.missed, *subject.missed))
     if isinstance(strategy, RandomWalks):  # a later release may have other defaults
@@ -194,16 +203,16 @@ def _given(**values: Any) -> dict[str, Any]:
     return {name: value for name, value in values.items() if value is not None}
 
 
-def _deepen(options: CheckOptions, arguments: dict[str, Any]) -> tuple[CheckOptions, Report]:
+def _deepen(options: CheckOptions, arguments: dict[str, Any], known: Collection[str]) -> tuple[CheckOptions, Report]:
     """Search with ever larger bounds, and print each verdict. Return the conclusive report and its options."""
     if arguments["limits"].time_s is None:
         raise UsageError("--deepen goes on until the time is up: add --limit time=SECONDS")
     rounds = []
-    for round_ in check_deepening(**arguments):
+    for round_ in check_deepening(**arguments, known=known):
         rounds.append(round_)
         within = " ".join(f"{name}={n}" for name, n in round_.bounds.budgets.items())
         click.echo(f"{round_.report.verdict} within {within}: {round_.report.states:,} states", err=True)
-    result = conclusive_round(rounds)
+    result = conclusive_round(rounds, known)
     budgets = result.bounds.budgets
     sizes = [bound for bound in options.bounds if bound.partition("=")[0] in {*SIZES} - budgets.keys()]
     bounds = (*(f"{name}={n}" for name, n in budgets.items()), *sizes)

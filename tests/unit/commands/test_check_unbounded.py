@@ -91,7 +91,7 @@ def test_a_scenario_with_bounds_gets_a_complete_search(call):
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ("--seed 1 --bound timeouts=1", "--seed is for a search without bounds, and --bound is not"),
+        ("--seed 1 --bound timeouts=1", "--seed is for random simulation, and --bound is not"),
         ("--without crash", "did you mean"),
         ("begin.scenario --servers 5", "--servers does not go with begin.scenario"),
         ("begin.scenario --lost-disks", "--lost-disks does not go with begin.scenario"),

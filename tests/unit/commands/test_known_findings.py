@@ -73,7 +73,6 @@ def test_a_new_finding_after_a_known_one_fails_and_is_written(search):
     ("flags", "exit_code"),
     [
         ("--limit=depth=2", 3),
-        ("--deepen --limit=time=600", 3),
         ("--goal=counter.py:is_negative", 1),
         ("--no-known-failures", 1),
         ("--system=counter.py:closing --invariant=counter.py:is_zero", 1),
@@ -101,7 +100,7 @@ def test_recording_keeps_each_why_and_refuses_a_broken_property():
 
 
 @pytest.mark.extended
-def test_a_finding_on_an_adapted_raft_names_its_rule_and_may_mask_another_one():
+def test_a_finding_on_an_adapted_raft_names_its_rule_and_is_accepted():
     Path("adapter.py").write_text(
         "from checker.raft.adapter.builtin import adapt\nfrom checker.raft.mutants import find_mutant\n"
         "raft = adapt(mixin=find_mutant('leads_with_half').rules)\n"
@@ -109,6 +108,12 @@ def test_a_finding_on_an_adapted_raft_names_its_rule_and_may_mask_another_one():
 
     done = check("--system=adapter.py:raft", "--servers=2", "--bound=timeouts=2", RECORD)
 
-    assert done.exit_code == 3
+    assert done.exit_code == 0
     assert "election_safety [after majority_of_votes]" in findings()
-    assert "--ignore election_safety" in done.output
+
+
+def test_deepening_goes_past_a_known_finding():
+    done = check("--bound=add=1", "--deepen", "--limit=time=600", "--invariant=counter.py:is_small")
+
+    assert done.exit_code == 1
+    assert "is_small violated after step 3" in done.output

@@ -1,0 +1,97 @@
+"""Tells apart the violations of one property in an exhaustive search, by the first rule that each run has broken.
+
+The engine keeps one violation for each property. So the search is repeated with a monitor that remembers the first
+broken rule, and that excuses the property after the rules that have a counterexample already.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Mapping, Sequence
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from checker.engine.discoveries import Discovery
+from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
+from checker.model.state_space import StateSpace
+from checker.model.system import ActorId, Event, State, Step
+from checker.search.confirm import CounterexampleReplay
+from checker.search.counterexample import distinct
+from checker.search.phases.guide import guide_of
+from checker.search.problem import Predicates, SearchProblem
+from checker.search.report import Report
+from checker.traces.replay import Properties
+
+NO_RULE: Final = "no rule"
+_SUFFIX: Final = " by rule"  # a start state has the memory of the plain monitor under the plain name
+
+
+@frozen
+class _ExcusedProperty:
+    """The property `checked`, except after the `excused` rules. The reason of a violation is the first broken rule."""
+
+    checked: Property
+    rules: Sequence[StepRule]
+    excused: frozenset[str]
+
+    @property
+    def _inner(self) -> Monitor | None:
+        checked = self.checked
+        return checked if isinstance(checked, Monitor) else checked.monitor if isinstance(checked, Invariant) else None
+
+    def as_property(self, space: StateSpace) -> Property:
+        name, memory = self.checked.name + _SUFFIX, dict(space.initial().monitors)
+        monitor = Monitor(name, (NO_RULE, self._inner and memory[self._inner.name]), self._observe, self._advance)
+        if isinstance(self.checked, Invariant):
+            return Invariant(name, self._check, self.checked.view, evolve(monitor, name=f"memory of {name}"))
+        return monitor
+
+    def _observe(self, actor: ActorId, before: State, event: Event, step: Step) -> Hashable | None:
+        broken = next((rule.name for rule in self.rules if rule.check(actor, before, event, step)), NO_RULE)
+        seen = None if self._inner is None else self._inner.observe(actor, before, event, step)
+        fails = isinstance(self.checked, StepRule) and self.checked.check(actor, before, event, step) is not None
+        return (broken, seen, fails) if fails or seen is not None or broken != NO_RULE else None
+
+    def _advance(self, state: tuple[str, Hashable], observation: tuple[str, Hashable, bool]) -> MonitorMove:
+        (first, memory), (broken, seen, fails) = state, observation
+        first = broken if first == NO_RULE else first
+        if self._inner is not None and seen is not None:
+            move = self._inner.advance(memory, seen)
+            memory, fails = move.state, move.broken is not None and self._inner is self.checked
+        return MonitorMove((first, memory), first if fails and first not in self.excused else None)
+
+    def _check(self, views: Mapping[ActorId, Any], state: tuple[str, Hashable]) -> Reason:
+        assert isinstance(self.checked, Invariant), "only an invariant has views"
+        first, memory = state
+        return first if first not in self.excused and self.checked.check(views, memory) is not None else None
+
+
+def with_every_rule(report: Report, problem: SearchProblem, explore: Callable[[SearchProblem], Report]) -> Report:
+    """Return *report* with a counterexample for each pair of a violated property and a first broken rule."""
+    if problem.stop_at_first or not report.violations or not (rules := guide_of(problem.space.system).warnings):
+        return report
+    excused = {found.property: frozenset({found.signature().rule or NO_RULE}) for found in report.violations}
+    replay = CounterexampleReplay(problem.space, problem.properties)
+    while report.complete and (violated := list(filter(None, map(problem.properties.named, excused)))):
+        rest = [
+            _ExcusedProperty(checked, rules, excused[checked.name]).as_property(problem.space) for checked in violated
+        ]
+        again = explore(_with_properties(problem, rest))
+        new = {found.property.removesuffix(_SUFFIX): found for found in again.violations if _SUFFIX in found.property}
+        more = [
+            replay.failure(Discovery(name, 0, None, found.reason, 1), found.schedule) for name, found in new.items()
+        ]
+        report = evolve(report, violations=distinct((*report.violations, *more)))
+        report = evolve(report, complete=again.complete, limits_hit=again.limits_hit)
+        excused = {
+            name: excused[name] | {found.reason} for name, found in new.items() if found.reason not in excused[name]
+        }
+    return report
+
+
+def _with_properties(problem: SearchProblem, checked: Sequence[Property]) -> SearchProblem:
+    predicates = Predicates(None, (), problem.predicates.prune)
+    properties = Properties.by_shape(checked, (predicate.monitor for predicate in predicates.all))
+    space = evolve(problem.space, monitors=properties.monitors, step_rules=())
+    watch = evolve(problem.watch, level_sizes=[])
+    return SearchProblem(space, properties, predicates, watch, stop_at_first=False, workers=problem.workers)

@@ -1,0 +1,134 @@
+"""A search that keeps going reports each signature once, and no limit loses a finding."""
+
+import pytest
+
+from checker import Bounds, Full, Limits, RandomWalks, Reduced, Step, Unbounded, check
+from checker.errors import UsageError
+from checker.search.phases.shrink import Shrinker
+from tests.clocks import ticking_clock
+
+from .two_bugs import ELECTIONS, EXCEPTIONS, Counter, live, plain, raft
+
+
+def signatures(report):
+    return [str(found.signature()) for found in report.violations]
+
+
+def simulate(system=plain, *, clock=None, **strategy):
+    return check(system, strategy=Unbounded(**strategy), stop_at_first=False, clock=clock)
+
+
+@pytest.mark.parametrize("system", [plain, pytest.param(live, marks=pytest.mark.extended)])
+def test_each_exception_is_shrunk_without_turning_into_the_other(system):
+    report = simulate(system, runs=40)
+
+    assert signatures(report) == EXCEPTIONS
+    assert [len(found.schedule) for found in report.violations] == [1, 4]
+    assert all(1 < found.count < 40 for found in report.violations)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("strategy", [Reduced(), Full(), RandomWalks(count=200)])
+def test_a_bounded_search_tells_exceptions_apart(strategy):
+    report = check(plain, bounds=Bounds({"add": 3, "withdraw": 1, "share": 1}), strategy=strategy, stop_at_first=False)
+
+    assert signatures(report) == EXCEPTIONS
+
+
+def test_each_failing_run_counts_once():
+    def never(states):
+        return False
+
+    report = check(plain, properties=[never], strategy=Unbounded(runs=9), stop_at_first=False)
+
+    assert (report.violations[0].property, report.violations[0].count) == ("never", 9)
+
+
+@pytest.mark.parametrize(
+    "ray", [pytest.param(False, marks=pytest.mark.extended), pytest.param(True, marks=pytest.mark.slow)]
+)
+def test_the_counts_of_workers_add_up(ray):
+    alone, announced = [simulate(runs=30, seed=seed).violations for seed in (0, 1)], []
+
+    report = simulate(runs=30, workers=2, ray=ray, on_finding=lambda signature, _: announced.append(str(signature)))
+
+    assert signatures(report) == sorted(announced) == EXCEPTIONS
+    assert [found.count for found in report.violations] == [a.count + b.count for a, b in zip(*alone, strict=True)]
+
+
+@pytest.mark.parametrize("stop_at_first", [True, False])
+def test_a_finding_is_announced_before_it_is_shrunk(monkeypatch, stop_at_first):
+    events, shrink = [], Shrinker.finding
+    monkeypatch.setattr(Shrinker, "finding", lambda self: events.append("shrunk") or shrink(self))
+
+    check(plain, strategy=Unbounded(runs=20, on_finding=lambda *_: events.append("found")), stop_at_first=stop_at_first)
+
+    assert events == (["found", "shrunk"] if stop_at_first else ["found", "found", "shrunk", "shrunk"])
+
+
+def test_on_finding_must_be_a_function():
+    with pytest.raises(UsageError, match="on_finding is True; write a function"):
+        Unbounded(on_finding=True)
+
+
+def test_an_interrupt_loses_no_finding():
+    announced = []
+    strategy = Unbounded(runs=10**9, on_finding=lambda *found: announced.append(found))
+
+    report = check(plain, strategy=strategy, stop_at_first=False, stop=lambda: len(announced) == 2)
+
+    assert sorted(signatures(report)) == EXCEPTIONS
+    assert "shrinking ran out of time" in str(report)
+
+
+def test_without_a_time_limit_the_speed_of_the_machine_changes_no_finding():
+    fast, slow = (simulate(runs=20, clock=ticking_clock(tick_s)) for tick_s in (0.0, 1_000.0))
+
+    assert fast.violations == slow.violations
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("stop_at_first", [True, False])
+def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
+    steps = []
+
+    class Deep(Counter):
+        local_kinds = Counter.local_kinds[:1]
+
+        def step(self, actor, count, event):
+            steps.append(event)
+            return Step(count + 1)
+
+    report = check(
+        Deep(),
+        properties=[lambda states: states["a"] < 15],
+        strategy=Unbounded(runs=10**9),
+        stop_at_first=stop_at_first,
+        limits=Limits(time_s=0.6),
+        clock=lambda: len(steps) / 1_000,
+    )
+
+    assert report.violations[0].is_cut_short
+    assert len(steps) <= 600 * 1.05
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("search", [{"strategy": Unbounded(runs=40)}, {"bounds": Bounds({"timeouts": 2})}])
+def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
+    report = check(raft, properties=raft.properties, stop_at_first=False, **search)
+
+    assert {*signatures(report)} >= ELECTIONS
+    assert len(report.violations) <= 6
+
+
+def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):
+    def marked_up(states):
+        return "<script>"
+
+    index = check(plain, properties=[marked_up], strategy=Unbounded(runs=9), stop_at_first=False).write_pages(tmp_path)
+
+    pages = {*tmp_path.iterdir()} - {index}
+    assert len(pages) == 3
+    assert all(f'href="{page.name}"' in index.read_text() for page in pages)
+    assert "&lt;script&gt;" in index.read_text()
+    assert "9 of 9" in index.read_text()

@@ -1,0 +1,62 @@
+"""Systems that have two bugs behind one property."""
+
+from checker import EventKind, ObjectSystem, RaftAdapter, Step
+from examples.small_raft import Server, cluster, server
+
+
+def withdraw(count):
+    return {1: 0, 2: 1, 3: 2}[count]
+
+
+def share(count):
+    return 1 // (count - 3)
+
+
+class Counter:
+    """`withdraw` raises at 0, which is how a run begins, and `share` raises at 3."""
+
+    actors = ("a",)
+    local_kinds = tuple(EventKind(name, name) for name in ("add", "withdraw", "share"))
+
+    def initial(self, actor):
+        return 0
+
+    def step(self, actor, count, event):
+        if event.kind == "share":
+            share(count)
+            return None
+        return Step(min(count + 1, 3) if event.kind == "add" else withdraw(count))
+
+
+class LiveCounter:
+    def __init__(self, name, node):
+        self.count = 0
+
+    def add(self):
+        self.count = min(self.count + 1, 3)
+
+    def withdraw(self):
+        self.count = withdraw(self.count)
+
+    def share(self):
+        share(self.count)
+
+
+class TwoLeaders(Server):
+    """s1 leads without votes, and the others vote twice."""
+
+    def is_majority(self, count):
+        return (self.name, self.role) == ("s1", "candidate") or super().is_majority(count)
+
+    def on_request_vote(self, sender, index, log_term):
+        self.vote = None if self.name != "s1" and self.is_up_to_date(index, log_term) else self.vote
+        super().on_request_vote(sender, index, log_term)
+
+
+EXCEPTIONS = ["no_handler_error [KeyError in withdraw]", "no_handler_error [ZeroDivisionError in share]"]
+ELECTIONS = {"election_safety [after majority_of_votes]", "election_safety [after one_vote]"}
+plain = Counter()
+live = ObjectSystem(
+    ["a"], LiveCounter, events={kind.name: getattr(LiveCounter, kind.name) for kind in plain.local_kinds}
+)
+raft = RaftAdapter(lambda names: cluster(names, TwoLeaders), server=server, servers=3)
