@@ -398,9 +398,9 @@ class SampledRun:
     def _check(self, move: Move, subject: Any, event: Event, step: Step, violation: StepViolation | None) -> bool:
         """Check *step*, and add *move* to the run. Return False if the checks refuse it."""
         actor = move.actor
-        before = self.states[actor]
+        before, has_returned = self.states[actor], violation is None
         try:
-            if violation is None:
+            if has_returned:
                 self.checks.see(actor, before, event, step)
         except Violated as violated:
             violation = violated.violation
@@ -409,10 +409,10 @@ class SampledRun:
                 return False
             raise RunEnds from None
         self._commit(move, subject, step)
+        if self.on_step is not None and has_returned:  # also for a violation, whose step may break a rule
+            self.on_step(actor, before, event, step)
         if violation is not None:
             self._report(violation)
-        if self.on_step is not None:
-            self.on_step(actor, before, event, step)
         return True
 
     def _commit(self, move: Move, subject: Any, step: Step) -> None:

@@ -67,13 +67,14 @@ def _line(system: System, state: GlobalState, action: Action, others: Counter[st
     """
     choice = action.choice if isinstance(action, LocalEvent | Delivery) else ""
     line = _plain_line(system, state, action) + choice_text(choice)
-    rivals, has_route = [*others.elements()], True
+    rivals, has_route = Counter[str](), True
     if isinstance(action, Delivery | Drop | Duplication):
         texts = [describe_message(system, one) for one in dict(state.channels)[action.source, action.target].choices()]
         lines = Counter(_message_line(action, text) for text in texts)
-        rivals += [_nth(one, number + 1) for one, count in lines.items() for number in range(count)]
+        rivals.update(_nth(one, number + 1) for one, count in lines.items() for number in range(count))
         has_route = line.count(" -> ") == 1  # else it may be a line of another channel too
-    readings = sum(line == one or line.startswith(f"{one} (") for one in rivals)
+    beginnings = (line, *(line[: bracket.start()] for bracket in re.finditer(r" \(", line)))
+    readings = sum(others[text] + rivals[text] for text in beginnings)
     survives = line.isprintable() and line == _respelt(line.strip()) and line[:1] not in "#" and line != REPEAT
     if readings == 1 and has_route and survives and not _QUOTED.fullmatch(line):
         return line

@@ -62,7 +62,7 @@ def report_if_too_slow(
 ) -> SampledReport | None:
     """Let *system* test itself, as every search does. Return the verdict `unknown` if that takes all the time."""
     begin_s = watch.clock.wall()
-    with Alarm(watch.clock, begin_s + _time_s(watch.limits, strategy)) as alarm, suppress(TimeIsUp):
+    with Alarm(watch.clock, begin_s + time_limit_s(watch.limits, strategy)) as alarm, suppress(TimeIsUp):
         if isinstance(system, SupportsNetworkValidation) and network in FAULTS:
             system.validate_network(network, bounds or Bounds())
         return None
@@ -73,7 +73,8 @@ def report_if_too_slow(
     return SampledReport(verdict="unknown", complete=False, sampling=sampling, **_counts_of(None) | own)
 
 
-def _time_s(limits: Limits, strategy: Unbounded) -> float:
+def time_limit_s(limits: Limits, strategy: Unbounded) -> float:
+    """Return the seconds that a random simulation may take."""
     return limits.time_s or (DEFAULT_TIME_S if strategy.runs is None else math.inf)
 
 
@@ -98,7 +99,7 @@ class _UnboundedSearch:
             predicates=problem.predicates,
             tests_every_step=tests_every_step,
         )
-        self._time_s = _time_s(problem.watch.limits, strategy)
+        self._time_s = time_limit_s(problem.watch.limits, strategy)
         self._task = Task(
             question=self._question,
             runs=strategy.runs,
@@ -209,6 +210,10 @@ class _UnboundedSearch:
         is_spent = self._strategy.runs is not None and not self._workers.are_busy and not self._samples_here()
         return self._is_decided() or is_spent or self._is_whole() or self._limit_hit() is not None
 
+    def _is_over_or_busy(self) -> bool:
+        """Check whether there is no time for a long task, because the search ends or a failure has to be shrunk."""
+        return self._is_over() or self._sampler.should_shrink
+
     def _is_whole(self) -> bool:
         """Check whether a complete search has covered every run that could be sampled."""
         return self._rounds.is_whole and not self._sampler.has_more_to_see
@@ -236,7 +241,7 @@ class _UnboundedSearch:
             self._alarm.end_s = math.inf  # nothing may interrupt the last replay of a finding
             self._sampler.shrink(self._is_interrupted)
         elif self._strategy.runs is None and rounds.has_more and is_due and not self._decisive:
-            report = rounds.take_next(lambda: self._is_over() or self._sampler.should_shrink)
+            report = rounds.take_next(self._is_over_or_busy)
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
         elif self._samples_here():
@@ -246,7 +251,7 @@ class _UnboundedSearch:
         self._collect()
         if now_s - self._begin_s > self._compare_at_s * 0.7 and not self._comparison:
             begin(self._system)  # it starts while the search goes on
-        if now_s - self._begin_s > self._compare_at_s and not self._is_over() and not self._sampler.should_shrink:
+        if now_s - self._begin_s > self._compare_at_s and not self._is_over_or_busy():
             self._compare_at_s *= 2
             self._compare()
 

@@ -153,11 +153,15 @@ class Shrinker:
         """The moves of all attempts so far."""
         return self._counts.moves
 
-    def is_false_alarm(self) -> bool:
-        """Check whether only the fast twin of the property objects to the run."""
-        if self.suspect.mode is not Mode.FAST or self._variant.make_watch is None or self.suspect.stuck:
-            return False
-        return self._replay(self._best, Mode.FAST)[1] is not None and self._replay(self._best, Mode.LIVE)[1] is None
+    def real_reason(self) -> str | None:
+        """Return the reason that the property itself gives, or None if only its fast twin objects to the run."""
+        suspect = self.suspect
+        has_twin = suspect.mode is Mode.FAST and self._variant.make_watch is not None
+        if not has_twin or suspect.stuck or suspect.rule or suspect.name == NO_HANDLER_ERROR:
+            return suspect.reason
+        if (failure := self._replay(self._best, Mode.LIVE)[1]) is not None:
+            return failure.reason
+        return suspect.reason if self._replay(self._best, Mode.FAST)[1] is None else None
 
     def repeats(self) -> bool:
         """Check whether the run fails again."""
@@ -247,7 +251,7 @@ class Shrinker:
         changes: list[bool] = []
         run = self._replay(moves, self.suspect.mode, changes)[0]
         steps, needed = [move for move in run.moves if move.is_step], set()
-        for move, has_changed in reversed([*zip(steps, [*changes, True], strict=False)]):
+        for move, has_changed in reversed([*zip(steps, [*changes[: len(steps) - 1], True], strict=False)]):
             if has_changed or move.number in needed:
                 needed |= {move.number, *([move.cause] if move.has_message else [])}
         return [move.number for move in moves if move.number not in needed and move.is_step]

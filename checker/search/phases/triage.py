@@ -98,15 +98,19 @@ class Triage:
             bucket = self._bucket_of(suspect)
             if suspect.is_audit and bucket.count:
                 continue
-            if bucket.wants(suspect):
-                if self._shrinker(suspect).is_false_alarm():
-                    self.false_alarms += 1
-                    continue
-                bucket.samples = sorted([*bucket.samples, suspect], key=lambda kept: len(kept.moves))
-            bucket.count += 1
-            self._buckets[suspect.symptom] = bucket
-            if not suspect.symptom.may_only_warn and not self._is_goal(suspect.name):
-                self.notices.setdefault(suspect.signature, suspect.reason)
+            if not bucket.wants(suspect) or self._keep(suspect, bucket):
+                bucket.count += 1
+                self._buckets[suspect.symptom] = bucket
+
+    def _keep(self, suspect: Suspect, bucket: _Bucket) -> bool:
+        """Add *suspect* to the samples of *bucket*. Return False if it is a false alarm."""
+        if (reason := self._shrinker(suspect).real_reason()) is None:
+            self.false_alarms += 1
+            return False
+        bucket.samples = sorted([*bucket.samples, suspect], key=lambda kept: len(kept.moves))
+        if not suspect.symptom.may_only_warn and not self._is_goal(suspect.name):
+            self.notices.setdefault(suspect.signature, reason)
+        return True
 
     def _bucket_of(self, suspect: Suspect) -> _Bucket:
         return self._buckets.get(suspect.symptom) or _Bucket(self.sampled_moves)

@@ -6,6 +6,7 @@ import logging
 import os
 import shlex
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stdout
 from functools import partial
@@ -56,6 +57,7 @@ def command(form: OutputFormat, **values: Any) -> None:
 
 def _check(options: CheckOptions, form: OutputFormat) -> str:
     """Search, write the files and print the report. Return the verdict."""
+    begin_s = time.perf_counter()
     from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
     from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.known_findings import baseline_of, compare, record_findings
@@ -79,7 +81,15 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
         subject = context.with_resource(subject_of(options))
         with redirect_stdout(printed):
-            options, report = search(options, subject, on_progress, stop, known=known, on_finding=on_finding)
+            options, report = search(
+                options,
+                subject,
+                on_progress,
+                stop,
+                known=known,
+                on_finding=on_finding,
+                loading_s=time.perf_counter() - begin_s,
+            )
     report = evolve(report, system=subject.name)
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any, Final
 
@@ -27,6 +28,7 @@ from checker.model.properties import Predicate, as_predicate
 from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
 from checker.search.phases import CLOCK_BUDGETS, RECOVERS
+from checker.search.phases.search import time_limit_s
 from checker.search.strategy import Strategy
 from checker.traces.signature import Signature
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
@@ -45,6 +47,7 @@ LIMITS: Final = {
     "memory": ("memory_bytes", 1 << 20),
 }
 """The field of `Limits` for each name, and its unit."""
+MOST_LOADING_SHARE: Final = 0.2  # of the time of a random simulation; a first build may take longer than all of it
 RECOVERY_LOG: Final = 3  # entries: a new leader appends one, and the storm before may leave others
 
 
@@ -56,15 +59,19 @@ def search(
     *,
     known: Collection[str] = (),
     on_finding: Callable[[Signature, str], None] | None = None,
+    loading_s: float = 0.0,
 ) -> tuple[CheckOptions, Report]:
     """Search until *stop* returns True. Return the options with which one worker repeats the search, and its report."""
     kind = _kind_of(options, subject)
     bounds, sizes, limits = bounds_and_limits(options, subject)
     if kind is SearchKind.RECOVERY:
         return options, _search_recovery(options, subject, bounds, sizes, limits, stop)
-    strategy = _strategy(options, kind)
+    strategy, spent_s = _strategy(options, kind), 0.0
     if isinstance(strategy, Unbounded):
         strategy = evolve(strategy, on_finding=on_finding)
+        total_s = time_limit_s(limits, strategy)
+        spent_s = min(loading_s, MOST_LOADING_SHARE * total_s)
+        limits = limits if limits.time_s == 0 or total_s == math.inf else evolve(limits, time_s=total_s - spent_s)
     arguments: dict[str, Any] = {
         **subject.start,
         "system": subject.system,
@@ -90,7 +97,7 @@ def search(
     if options.deepen:
         return _deepen(options, arguments, known)
     report = check(**arguments)
-    report = evolve(report, missed=(*report.missed, *subject.missed))
+    report = evolve(report, missed=(*report.missed, *subject.missed), seconds=report.seconds + spent_s)
     if isinstance(strategy, RandomWalks):  # a later release may have other defaults
         return evolve(options, walk_length=strategy.length, walk_seed=strategy.seed), report
     return options if report.sampling is None else evolve(options, seed=report.sampling.seed), report

@@ -112,13 +112,16 @@ def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
     assert len(steps) <= 600 * 1.05
 
 
-@pytest.mark.extended
-@pytest.mark.parametrize("search", [{"strategy": Unbounded(runs=40)}, {"bounds": Bounds({"timeouts": 2})}])
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
+)
 def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
-    report = check(raft, properties=raft.properties, stop_at_first=False, **search)
+    properties = [checked for checked in raft.properties if checked.name == "election_safety"]
 
-    assert {*signatures(report)} >= ELECTIONS
-    assert len(report.violations) <= 6
+    report = check(raft, properties=properties, stop_at_first=False, **search)
+
+    assert {*signatures(report)} == ELECTIONS
 
 
 def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):
