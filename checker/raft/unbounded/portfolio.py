@@ -78,7 +78,7 @@ class RaftPortfolio(RunPortfolio):
             return self._next_scenario(random)
         if strategy == PURSUIT:
             rule, prefix = self._pursuits.next(random)
-            return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule)
+            return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, is_pursuit=True)
         if strategy == PLAIN:
             return Recipe(PLAIN, self._sample_variation(random), PlainStyle)
         if strategy == PLANS:

@@ -24,12 +24,14 @@ class Recipe(NamedTuple):
     strategy: its name in reports. It is empty if the system has only one.
     style: takes the guide of the variant and the run, which has begun. It returns the chooser of the moves.
     subject: the scenario that the run follows, or the broken rule that it pursues.
+    is_pursuit: it repeats a run that has broken a rule, so its own broken rules are no news.
     """
 
     strategy: str
     variation: Variation
     style: Callable[[Any, SampledRun], Style] = _own_style
     subject: str = ""
+    is_pursuit: bool = False
 
     @property
     def label(self) -> str:

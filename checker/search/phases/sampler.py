@@ -237,7 +237,12 @@ class Sampler:
         variant.users += 1
         try:
             run.begin()
-            self._watch_warnings(blank, run, may_look_ahead=number % LOOK_AHEAD_EVERY == 0)
+            self._watch_warnings(
+                blank,
+                run,
+                may_look_ahead=number % LOOK_AHEAD_EVERY == 0 and not recipe.is_pursuit,
+                is_pursuit=recipe.is_pursuit,
+            )
             self._follow(blank, recipe.style(variant.guide, run))
         except Found as found:
             has_failed = True
@@ -300,11 +305,15 @@ class Sampler:
             elif move.verb == DELIVER:
                 self._own.delivered[run.rules.label(move)] += 1
 
-    def _watch_warnings(self, blank: Suspect, run: SampledRun, *, may_look_ahead: bool) -> None:
+    def _watch_warnings(
+        self, blank: Suspect, run: SampledRun, *, may_look_ahead: bool, is_pursuit: bool = False
+    ) -> None:
         def on_broken(rule: StepRule, reason: str) -> None:
             variant, moves = blank.variant, tuple(run.moves)
             if rule.name not in variant.guide.looking_ahead:  # few runs check those, so they would split buckets
                 blank.broken_rules.append(rule.name)
+            if is_pursuit:
+                return
             self._portfolio.on_broken_rule(rule.name, variant.variation, moves)
             self._suspects.append(evolve(blank, name=rule.name, reason=reason, moves=moves, rule=rule))
 

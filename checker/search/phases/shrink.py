@@ -145,6 +145,7 @@ class Shrinker:
         self._variant, self._best = suspect.variant, suspect.moves
         self._counts = MoveCounts()
         self._is_cut_short = False
+        self._broken_rules = set(suspect.broken_rules)
         self._ending, self._is_hasty = suspect.ending, False
         self._most_moves = math.inf  # up to the end of the loop of a system that is stuck
 
@@ -308,8 +309,10 @@ class Shrinker:
         run.checks.is_patient = True
 
         def on_broken(rule: StepRule, reason: str) -> None:
+            if moves is suspect.moves and variant is suspect.variant:
+                self._broken_rules.add(rule.name)
             # A run that breaks a further rule may fail through another bug, and would hide this one.
-            if rule.name == suspect.name or not (suspect.is_warning or rule.name in suspect.broken_rules):
+            if rule.name == suspect.name or not (suspect.is_warning or rule.name in self._broken_rules):
                 raise Found(run, StepViolation(rule.name, reason))
 
         if changes is not None:

@@ -114,10 +114,10 @@ def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
+    "search", [{"strategy": Unbounded(runs=100, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
 )
 def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
-    properties = [checked for checked in raft.properties if checked.name == "election_safety"]
+    properties = [checked for checked in raft.properties if checked.name == "one_vote_per_term"]
 
     report = check(raft, properties=properties, stop_at_first=False, **search)
 

@@ -54,7 +54,7 @@ class TwoLeaders(Server):
 
 
 EXCEPTIONS = ["no_handler_error [KeyError in withdraw]", "no_handler_error [ZeroDivisionError in share]"]
-ELECTIONS = {"election_safety [after majority_of_votes]", "election_safety [after one_vote]"}
+ELECTIONS = {"one_vote_per_term [after majority_of_votes]", "one_vote_per_term [after one_vote]"}
 plain = Counter()
 live = ObjectSystem(
     ["a"], LiveCounter, events={kind.name: getattr(LiveCounter, kind.name) for kind in plain.local_kinds}
