@@ -6,11 +6,8 @@
 3. Several reads succeed at the same time, at any member.
 4. A change of members succeeds.
 
-Time passes in rounds. In each, leaders send heartbeats and every message arrives. A server that has heard from its
-leader keeps still, as a real one does: a forced election would hide a leader that is stuck. Of the others, one times
-out, each in its turn. A turn lasts until the server has stood in a term that is new to all, or gets no further. Nothing
-disturbs that election, which is the best case that random timeouts ever bring about. So a cluster that does not recover
-in this way does not recover by luck either.
+Time passes in the rounds of `checker/raft/fair.py`. A cluster that does not recover in them does not recover by luck
+either.
 
 A follower that no leader serves deposes one leader after the other. Each of them appends entries, which looks like
 progress. So the servers lead in turn, and at last the followers wait for one leader as long as for a stuck one.
@@ -26,13 +23,12 @@ from typing import Final, NamedTuple
 
 from checker.model.system import Deliver
 from checker.model.write_faults import REPAIR_DISK
-from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
+from checker.raft.fair import FairScheduler
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.view import APPEND, CANDIDATE, LEADER, ServerView
+from checker.raft.view import APPEND, ServerView
 from checker.runs.moves import DELIVER, LOCAL, Move
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Inconclusive, Stuck
-from checker.search.phases.phase import MOST_MESSAGES
 
 DEMANDS: Final = 4
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
@@ -89,10 +85,8 @@ class Calm:
     def __init__(self, guide: RaftHints, run: SampledRun, ending: FaultEnding, turns: int) -> None:
         self._guide, self._run, self._ending, self._turns = guide, run, ending, turns
         self._gone = self._find_gone()
-        self._servers = [server for server in range(len(run.states)) if server not in self._gone]
-        self._heard: set[int] = set()
-        self._turn, self._is_idle = 0, False
-        self._unrest: tuple[int, int] | None = None  # the first moves of messages that have not ceased since
+        self._fair = FairScheduler(guide, run, self._gone)
+        self._servers = self._fair.servers
         self._served = -1  # the term in which a command was answered
         self._requests: dict[object, _Request] = {}
         self._lowest_tried: dict[tuple[int, int, int], int] = {}  # the index of AppendEntries, by link and term
@@ -130,7 +124,7 @@ class Calm:
         run = self._run
         # A leader never takes back what a follower has acknowledged, so only its successor refills a lost disk.
         has_lost_a_disk = any(run.used.get(budget) for budget in self._guide.sampled_only)
-        for server in (*self._gone, *(self._leaders() if has_lost_a_disk else ())):
+        for server in (*self._gone, *(self._fair.leaders() if has_lost_a_disk else ())):
             run.happen(server, "crash")
         if self._ending.loses_messages:
             run.lose_flight()
@@ -139,7 +133,7 @@ class Calm:
             if not self._view(server).is_up and not run.happen(server, "restart"):
                 raise Inconclusive
         run.sent[:] = run.flight
-        self._settle(backlog=len(run.sent))
+        self._fair.settle(backlog=len(run.sent))
 
     # Servers
 
@@ -149,17 +143,6 @@ class Calm:
     def _name(self, server: int) -> str:
         return str(self._run.rules.actors[server])
 
-    def _leaders(self) -> list[int]:
-        return [server for server in self._servers if self._guide.is_serving(server, self._view(server))]
-
-    def _leader(self) -> int | None:
-        return max(self._leaders(), key=lambda server: self._view(server).term, default=None)
-
-    def _members(self, leader: int | None) -> list[int]:
-        """Return the servers that count. An operator shuts down those that the leader has removed."""
-        members = self._servers if leader is None else self._guide.members(self._view(leader))
-        return [one for one in self._servers if one in members]
-
     # Rounds
 
     def _achieve(self, lacking: Callable[[int], Lack | None]) -> None:
@@ -168,17 +151,20 @@ class Calm:
         rounds, progress, turns = [len(run.moves)], self._progress(), 0
         self._reigns.clear()
         while self._lack(lacking) is not None:
-            if (leader := self._leader()) is not None:
+            if (leader := self._fair.leader()) is not None:
                 self._reigns.add(self._view(leader).log.last_term)
-            is_quiet = self._beat()
+            is_quiet = self._fair.beat()
             if (lack := self._lack(lacking)) is None:
                 return
             if is_quiet and len(rounds) > 1:
-                is_quiet = self._give_up_calls()
-            keeps_turn = is_quiet and self._fire_timers(idle_rounds=len(rounds) - 1)
-            rounds = [*rounds, len(run.moves)] if progress == (progress := self._progress()) else [len(run.moves)]
-            self._is_idle = len(rounds) > 1
-            turns = turns + (not keeps_turn) if self._is_idle else 0
+                is_quiet = self._fair.give_up_calls()
+            keeps_turn = is_quiet and self._fair.fire_timers(
+                len(rounds) - 1, keeps_leader=len(self._reigns) > REIGNS * count, rotates=len(self._reigns) > 1
+            )
+            earlier, progress = progress, self._progress()
+            rounds = [*rounds, len(run.moves)] if progress == earlier else [len(run.moves)]
+            self._fair.is_idle = len(rounds) > 1
+            turns = turns + (not keeps_turn) if self._fair.is_idle else 0
             is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
             if turns > self._turns * count + 1 or is_busy:
                 if self._backs_up(rounds[0]):
@@ -206,105 +192,17 @@ class Calm:
 
     def _may_back_up_unseen(self, idle_rounds: int) -> bool:
         """Check whether no message shows an index, and the leader has had too few rounds to go back through its log."""
-        leader = self._leader()
+        leader = self._fair.leader()
         if self._lowest_tried or leader is None:
             return False
         return idle_rounds <= self._view(leader).log.last_index + self._turns
 
     def _lack(self, lacking: Callable[[int], Lack | None]) -> Lack | None:
-        leader = self._leader()
+        leader = self._fair.leader()
         return Lack(LEADERLESS, "no leader is elected") if leader is None else lacking(leader)
 
     def _progress(self) -> list[tuple[int, int, int | None]]:
         return [(view.log.last_index, view.commit, view.applied) for view in map(self._view, self._servers)]
-
-    def _settle(self, backlog: int = 0) -> bool:
-        """Let everything happen that needs no timer. Return False if it goes on long after a *backlog* of messages."""
-        run, waiting, first = self._run, self._run.sent, len(self._run.moves)
-        for _ in range(MOST_MESSAGES * len(run.states) + 4 * backlog):
-            if not waiting and not self._work():
-                self._unrest = None
-                return True
-            packet = waiting.pop(0) if waiting else None
-            if packet is not None and packet.target not in self._gone and run.deliver_in_turn(packet):
-                sender = self._view(packet.source)
-                if sender.role == LEADER and sender.term == self._view(packet.target).term:
-                    self._heard |= {packet.target} if self._guide.is_serving(packet.source, sender) else set()
-        self._unrest = self._unrest or (first, len(run.moves))
-        return False
-
-    def _work(self) -> bool:
-        """Let background events happen: those that are likely to have work, and all after a round without progress."""
-        run, guide = self._run, self._guide
-        pairs = ((server, name) for server in self._servers for name in guide.background)
-        tried = (
-            pair for pair in pairs if self._is_idle or guide.is_worth_trying(pair[1], run.states[pair[0]], run.random)
-        )
-        return sum(run.happen(*pair) for pair in tried) > 0
-
-    def _beat(self) -> bool:
-        self._heard.clear()
-        for leader in self._leaders():
-            self._run.happen(leader, "heartbeat")
-        is_quiet, latest = self._settle(), self._leader()
-        for _ in range(2 * len(self._run.states)):  # the rest of its last round of calls, and a whole one
-            if not is_quiet or latest is None or {latest, *self._heard} >= {*self._members(latest)}:
-                break
-            if not self._fail_call(latest):
-                break
-            self._run.happen(latest, "heartbeat")
-            is_quiet = self._settle()
-        return is_quiet
-
-    def _fail_call(self, server: int) -> bool:
-        """Let *server* get past a silent peer. It may call its peers in turn, or wait until all calls have ended."""
-        return FAIL_CALL in self._run.rules.kinds and self._run.happen(server, FAIL_CALL)
-
-    def _give_up_calls(self) -> bool:
-        """Let the open calls fail: nothing is on its way that could answer them. Return False if messages go on.
-
-        A server may call again at once, so its next call fails only in the next round.
-        """
-        run = self._run
-        for server in self._servers if FAIL_CALL in run.rules.kinds else ():
-            waiting = len(run.sent)
-            for _ in range(MOST_OPEN_CALLS):
-                if len(run.sent) > waiting or not run.happen(server, FAIL_CALL):
-                    break
-        return not run.sent or self._settle()
-
-    def _fire_timers(self, idle_rounds: int) -> bool:
-        """Let one server time out. Return True if it keeps its turn, because its term was behind and has risen.
-
-        A server need not learn the term of a candidate that it ignores or refuses. If all stood equally often, the one
-        with the best log could stay behind for ever, and only ask for votes that are given already.
-        """
-        run, guide, leaders = self._run, self._guide, self._leaders()
-        for removed in [one for one in self._servers if self._view(one).role == LEADER and one not in leaders]:
-            if "restart" in run.rules.kinds and run.happen(removed, "crash"):  # its operator ends its reign
-                run.happen(removed, "restart")
-        latest = self._leader()
-        silent = [one for one in self._members(latest) if one not in self._heard and one not in leaders]
-        if latest is not None and len(self._reigns) > REIGNS * len(self._servers):
-            silent = [one for one in silent if self._view(one).term != self._view(latest).term]
-        for leader in leaders:
-            guide.let_time_pass(run, leader, idle_rounds)
-        for server in silent:
-            guide.forget_leader(run, server)
-        terms = {server: self._view(server).term for server in self._servers}
-        in_turn = sorted(silent, key=lambda one: (one - self._turn) % len(run.states))
-        candidate = next((server for server in in_turn if run.happen(server, "timeout")), None)
-        is_quiet = self._settle()
-        if candidate is None:
-            return False
-        for _ in run.states:
-            is_waiting = is_quiet and self._view(candidate).role == CANDIDATE
-            is_quiet = is_waiting and self._fail_call(candidate) and self._settle()
-        keeps_turn = terms[candidate] < min(max(terms.values()), self._view(candidate).term)
-        self._turn = candidate if keeps_turn else candidate + 1
-        if latest is not None and self._leader() is None and len(self._reigns) > 1:
-            self._turn = latest + 1  # otherwise the server behind the candidate would win each time
-        return keeps_turn
 
     # Demands
 
@@ -351,7 +249,7 @@ class Calm:
 
     def _ask_leader(self, demand: str, key: object, leader: int) -> Lack | None:
         if self._send(key, leader, demand, leader):
-            self._settle()
+            self._fair.settle()
         if not self._answer(key):
             return Lack(COMMAND, f"{self._name(leader)} leads, and `{demand}` is never confirmed", [leader])
         self._served = self._requests[key].term if demand == self._guide.demands[0] else self._served
@@ -363,7 +261,7 @@ class Calm:
         if term != self._served and (lack := self._ask_leader(self._guide.demands[0], term, leader)):
             return lack
         led, name = self._view(leader), self._name(leader)
-        for server in self._members(leader):
+        for server in self._fair.members(leader):
             view, log = self._view(server), self._view(server).log
             if (log.last_index, log.last_term) != (led.log.last_index, led.log.last_term):
                 ends = f"it ends at index {log.last_index}, and that of the leader {name} at {led.log.last_index}"
@@ -376,17 +274,17 @@ class Calm:
 
     def _read(self) -> None:
         """Read at any members. Some Rafts read only at the leader, so followers count once one has answered."""
-        guide, run, leader = self._guide, self._run, self._leader()
+        guide, run, leader = self._guide, self._run, self._fair.leader()
         kinds = [kind for kind in guide.kinds_of("read") if run.may_spend(run.rules.kinds[kind].budget)]
         if not kinds or leader is None:
             return
-        places = run.random.choices(self._members(leader), k=2)
+        places = run.random.choices(self._fair.members(leader), k=2)
         readers = [run.random.choice(places) for _ in range(READS)]
 
         def lacking(leader: int) -> Lack | None:
-            reads = [((READ, at), server) for at, server in enumerate(readers) if server in self._members(leader)]
+            reads = [((READ, at), server) for at, server in enumerate(readers) if server in self._fair.members(leader)]
             taken = [(key, server) for key, server in reads if self._send(key, server, kinds[-1], leader)]
-            self._settle()
+            self._fair.settle()
             guide.followers_answer_reads |= any(server != leader and self._answer(key) for key, server in taken)
             for key, server in taken:
                 if not self._answer(key) and (server == leader or guide.followers_answer_reads):
@@ -398,7 +296,7 @@ class Calm:
 
     def _change_members(self) -> None:
         """Add a voter or a learner, or remove a follower. A Raft may refuse some changes, so all are tried."""
-        guide, run, first = self._guide, self._run, self._leader()
+        guide, run, first = self._guide, self._run, self._fair.leader()
         if first is None or self._gone or not run.may_spend("changes"):
             return
         before = guide.reader.voters(self._view(first))
@@ -413,7 +311,7 @@ class Calm:
         def lacking(leader: int) -> Lack | None:
             if guide.reader.voters(self._view(leader)) == before and self._quiet_lack(leader) is None:
                 run.happen(leader, next(tries))
-                self._settle()
+                self._fair.settle()
             text = f"{self._name(leader)} leads, and no change of its members {before} succeeds"
             return Lack(CHANGE, text, [leader]) if guide.reader.voters(self._view(leader)) == before else None
 
@@ -424,11 +322,11 @@ class Calm:
     # The result
 
     def _stuck(self, lack: Lack, rounds: Sequence[int]) -> Stuck:
-        leader = self._leader()
+        leader = self._fair.leader()
         without = f", with {' and '.join(map(self._name, self._gone))} gone" if self._gone else ""
         about = {"demand": lack.demand, "waiting": " ".join(map(self._name, lack.servers))}
         if leader is not None and len(self._guide.members(self._view(leader))) < len(self._run.states):
-            about["members"] = " ".join(map(self._name, self._members(leader)))
+            about["members"] = " ".join(map(self._name, self._fair.members(leader)))
         return Stuck(
             lack.demand,
             f"after the faults have ended{without}, {lack.text}",
@@ -442,9 +340,9 @@ class Calm:
 
         If messages never cease, each heartbeat adds to them. The loop is then that of the first such messages.
         """
-        first, last = self._unrest or (rounds[0], rounds[-1])
+        first, last = self._fair.busy_moves or (rounds[0], rounds[-1])
         signs = [self._sign(move) for move in self._run.moves[first:last]]
-        best = (0, len(signs)) if self._unrest else (rounds[-2] - first, len(signs))
+        best = (0, len(signs)) if self._fair.busy_moves else (rounds[-2] - first, len(signs))
         for period in range(1, len(signs) // 2 + 1):
             start = len(signs) - period
             while start > 0 and signs[start - 1] == signs[start - 1 + period]:

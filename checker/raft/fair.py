@@ -1,0 +1,204 @@
+"""The fair scheduler: it decides what happens next in a Raft cluster without faults.
+
+1. Messages arrive in the order in which they were sent.
+2. When none is left, the servers do their background work, such as a write.
+3. When the cluster is quiet, nothing can answer an open RPC any more, so it fails.
+4. Leaders send heartbeats. A server that hears its leader does not time out: a forced election would hide a leader that
+   is stuck.
+5. Of the other servers, one times out, each in its turn. A turn lasts until the server has campaigned in a term that is
+   new to all, or gets no further. Nothing disturbs that election, which is the best case of random timeouts.
+
+`settle` and `give_up_calls` are rules 1 to 3 for any cluster. `RunScheduler` applies them to a run, whose caller fires
+the timers. `FairScheduler` adds rules 4 and 5.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from typing import TypeVar
+
+from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
+from checker.raft.unbounded.hints import RaftHints
+from checker.raft.view import CANDIDATE, LEADER, ServerView
+from checker.runs.run import Packet, SampledRun
+from checker.search.phases.phase import MOST_MESSAGES
+
+Server = TypeVar("Server")
+
+
+def settle(
+    deliver: Callable[[], bool], work: Callable[[], bool], limit: int, until: Callable[[], bool] = lambda: False
+) -> bool:
+    """Deliver messages and do background work until neither is left, or *until* holds.
+
+    Both callables return False if they have nothing to do. Return False if the cluster is busy after *limit* turns.
+    """
+    return any(until() or not (deliver() or work()) for _ in range(limit))
+
+
+def give_up_calls(servers: Iterable[Server], fail_call: Callable[[Server], bool], sent: Callable[[], int]) -> bool:
+    """Let the open RPCs of *servers* fail, and check whether there were any. *sent* counts the messages.
+
+    A server may call again at once. Its other RPCs then stay open until the next time.
+    """
+    has_failed = False
+    for server in servers:
+        known = sent()
+        for _ in range(MOST_OPEN_CALLS):
+            if sent() > known or not fail_call(server):
+                break
+            has_failed = True
+    return has_failed
+
+
+class RunScheduler:
+    """Lets everything happen in *run* that needs no timer. *background* names the events of background work.
+
+    servers: the places of the servers that take part; those that are *gone* get no message.
+    busy_moves: the first stretch of moves since which messages have not ceased, or None.
+    """
+
+    def __init__(self, run: SampledRun, background: Sequence[str], gone: Collection[int] = ()) -> None:
+        self.run, self.background = run, background
+        self.servers = [server for server in range(len(run.states)) if server not in gone]
+        self.busy_moves: tuple[int, int] | None = None
+
+    def settle(self, backlog: int = 0) -> bool:
+        """Run until the cluster is quiet. Return False if it is still busy long after a *backlog* of messages."""
+        first = len(self.run.moves)
+        is_quiet = settle(self.deliver_next, self.work, MOST_MESSAGES * len(self.run.states) + 4 * backlog)
+        self.busy_moves = None if is_quiet else self.busy_moves or (first, len(self.run.moves))
+        return is_quiet
+
+    def deliver_next(self) -> bool:
+        """Give the oldest message its turn. Return False if none waits."""
+        if not self.run.sent:
+            return False
+        self.deliver(self.run.sent.pop(0))
+        return True
+
+    def deliver(self, packet: Packet) -> bool:
+        """Deliver *packet*, unless its target is gone or its link is cut."""
+        return packet.target in self.servers and self.run.deliver_in_turn(packet)
+
+    def work(self) -> bool:
+        """Give each server a turn for each kind of background work, and check whether one had any."""
+        return sum(self.try_work(server, kind) for server in self.servers for kind in self.background) > 0
+
+    def try_work(self, server: int, kind: str) -> bool:
+        """Let the background event *kind* happen at *server*, and check whether it had work."""
+        return self.run.happen(server, kind)
+
+    def fail_call(self, server: int) -> bool:
+        """Let *server* get past a silent peer. It may call its peers in turn, or wait until all RPCs have ended."""
+        return self.run.happen(server, FAIL_CALL)
+
+    def give_up_calls(self) -> bool:
+        """Let the open RPCs fail, and deliver what follows. Return False if messages go on."""
+        give_up_calls(self.servers, self.fail_call, lambda: len(self.run.sent))
+        return not self.run.sent or self.settle()
+
+
+class FairScheduler(RunScheduler):
+    """Also fires the timers of *run*, in rounds: `beat`, `give_up_calls`, `fire_timers`.
+
+    is_idle: the last round has made no progress, so even unlikely background work is tried. The caller sets it.
+    """
+
+    def __init__(self, hints: RaftHints, run: SampledRun, gone: Collection[int] = ()) -> None:
+        super().__init__(run, hints.background, gone)
+        self.hints, self.is_idle = hints, False
+        self._heard: set[int] = set()  # these servers have heard their leader in this round
+        self._turn = 0
+
+    def view(self, server: int) -> ServerView:
+        """Return the fields of *server*."""
+        return self.hints.view(self.run.states[server])
+
+    def leaders(self) -> list[int]:
+        """Return the leaders that have not been removed."""
+        return [server for server in self.servers if self.hints.is_serving(server, self.view(server))]
+
+    def leader(self) -> int | None:
+        """Return the leader of the latest term."""
+        return max(self.leaders(), key=lambda server: self.view(server).term, default=None)
+
+    def members(self, leader: int | None) -> list[int]:
+        """Return the servers that count. An operator shuts down those that *leader* has removed."""
+        members = self.servers if leader is None else self.hints.members(self.view(leader))
+        return [server for server in self.servers if server in members]
+
+    def deliver(self, packet: Packet) -> bool:
+        """Deliver *packet*, and note whether its target has heard its leader."""
+        if not super().deliver(packet):
+            return False
+        sender = self.view(packet.source)
+        if self.hints.is_serving(packet.source, sender) and sender.term == self.view(packet.target).term:
+            self._heard.add(packet.target)
+        return True
+
+    def try_work(self, server: int, kind: str) -> bool:
+        """Try the background event *kind* if it is likely to have work."""
+        is_due = self.is_idle or self.hints.is_worth_trying(kind, self.run.states[server], self.run.random)
+        return is_due and self.run.happen(server, kind)
+
+    def beat(self) -> bool:
+        """Let the leaders send heartbeats, and deliver what follows. Return False if messages go on."""
+        self._heard.clear()
+        for leader in self.leaders():
+            self.run.happen(leader, "heartbeat")
+        is_quiet, latest = self.settle(), self.leader()
+        for _ in range(2 * len(self.run.states)):  # the rest of its last round of RPCs, and a whole one
+            if not is_quiet or latest is None or {latest, *self._heard} >= {*self.members(latest)}:
+                break
+            if not self.fail_call(latest):
+                break
+            self.run.happen(latest, "heartbeat")
+            is_quiet = self.settle()
+        return is_quiet
+
+    def fire_timers(self, idle_rounds: int, *, keeps_leader: bool = False, rotates: bool = False) -> bool:
+        """Let one server time out. Return True if it keeps its turn, because its term was behind and has risen.
+
+        A server need not learn the term of a candidate that it ignores or refuses. If all campaigned equally often, the
+        one with the best log could stay behind for ever, and only ask for votes that are given already.
+
+        With *keeps_leader*, no follower of the leader's term times out. With *rotates*, the server after a deposed
+        leader has the next turn; otherwise the server after the candidate would win each time.
+        """
+        run, leaders = self.run, self.leaders()
+        self._restart_removed_leaders(leaders)
+        latest = self.leader()
+        silent = [server for server in self.members(latest) if server not in self._heard and server not in leaders]
+        if latest is not None and keeps_leader:
+            silent = [server for server in silent if self.view(server).term != self.view(latest).term]
+        for leader in leaders:
+            self.hints.let_time_pass(run, leader, idle_rounds)
+        for server in silent:
+            self.hints.forget_leader(run, server)
+        terms = {server: self.view(server).term for server in self.servers}
+        candidate = self._campaign(sorted(silent, key=lambda server: (server - self._turn) % len(run.states)))
+        if candidate is None:
+            return False
+        keeps_turn = terms[candidate] < min(max(terms.values()), self.view(candidate).term)
+        self._turn = candidate if keeps_turn else candidate + 1
+        if latest is not None and self.leader() is None and rotates:
+            self._turn = latest + 1
+        return keeps_turn
+
+    def _restart_removed_leaders(self, leaders: Collection[int]) -> None:
+        """Do what an operator does with a server that leads on after its removal."""
+        for server in self.servers:
+            is_removed = self.view(server).role == LEADER and server not in leaders
+            if is_removed and "restart" in self.run.rules.kinds and self.run.happen(server, "crash"):
+                self.run.happen(server, "restart")
+
+    def _campaign(self, servers: Iterable[int]) -> int | None:
+        """Run an election of the first of *servers* that can time out, and return it."""
+        candidate = next((server for server in servers if self.run.happen(server, "timeout")), None)
+        is_quiet = self.settle()
+        if candidate is not None:
+            for _ in self.run.states:
+                is_waiting = is_quiet and self.view(candidate).role == CANDIDATE
+                is_quiet = is_waiting and self.fail_call(candidate) and self.settle()
+        return candidate
