@@ -7,7 +7,8 @@ ones of its node. Only a run that fails there ends.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
@@ -27,10 +28,12 @@ MAX_REMEMBERED: Final = 4_096  # events of a node; an older one is lost with its
 class _Node:
     """A node in `program`. `events` is None if they are too many. `unsent` has the messages of its start."""
 
-    __slots__ = ("events", "id", "program", "state", "unsent")
+    __slots__ = ("answer", "ending", "events", "id", "program", "state", "unsent")
 
     def __init__(self, number: int, program: Program) -> None:
         self.id, self.program = number, program
+        self.ending = f'"id":{number}}}'  # of its next request
+        self.answer: Any = None  # the last one
         self.state: Any = WHOLE
         self.events: list[str] | None = []
         self.unsent: Step | None = None
@@ -78,6 +81,20 @@ class PipeNodes(LiveNodes):
             raise answer
         return answer
 
+    @contextmanager
+    def showing_details(self, run: int, actor: ActorId) -> Iterator[None]:
+        """Let *actor* print its `details` within this context."""
+        node = self._runs[run][actor]
+        plain, node.ending = node.ending, f'"complete":true,{node.ending}'
+        try:
+            yield
+        finally:
+            node.ending = plain
+
+    def last_answer(self, run: int, actor: ActorId) -> object:
+        """Return all that *actor* has printed for its last step."""
+        return self._runs[run][actor].answer
+
     def take(self, requests: Sequence[Request]) -> list[Answer]:
         """Return the answer to each request, from one line if all of them are for the program."""
         if len(requests) == 1 or any(event == Local(START) for _, _, event, _ in requests):
@@ -106,7 +123,7 @@ class PipeNodes(LiveNodes):
     def _answers(self, pairs: list[_Request]) -> list[Answer]:
         """Give each node its event, in one line if that is possible."""
         program = self._connection.program()
-        requests = [f'{{"event":{event},"id":{node.id}}}' for node, event in pairs if node.program is program]
+        requests = [f'{{"event":{event},{node.ending}' for node, event in pairs if node.program is program]
         if len(requests) < len(pairs):
             return [self._answer_alone(node, event) for node, event in pairs]
         try:
@@ -136,7 +153,7 @@ class PipeNodes(LiveNodes):
                     f"the program ended, and a node of over {MAX_REMEMBERED:,} events is not made again"
                 )
             node.program = program
-            request = f'{{"event":{event},"id":{node.id}}}'
+            request = f'{{"event":{event},{node.ending}'
             return _read((node, event), self._connection.repeat(node.id, earlier, request))
         except (ProgramError, NondeterminismError) as error:
             return error
@@ -164,7 +181,7 @@ def _read(request: _Request, answer: Any) -> Answer:
     except ProgramError as error:
         return error
     if step is not None:
-        node.state, events = step.state, node.events
+        node.state, node.answer, events = step.state, answer, node.events
         if events is not None:
             events.append(event)
             if len(events) > MAX_REMEMBERED:

@@ -32,26 +32,39 @@ _REPEATS_FOR_HOLDS: Final = 1  # event, on average for each timeout or heartbeat
 class _LiveServer:
     """One live node of the user's, in the run `slot` of its live nodes. `spare` is the slot for taking events again."""
 
-    __slots__ = ("actor", "adapted", "chooser", "now", "reader", "slot", "spare", "state")
+    __slots__ = ("actor", "adapted", "chooser", "is_silent", "now", "reader", "slot", "spare", "state")
     adapted: AdaptedServer
     chooser: Chooser
     now: Moment
 
     def __init__(self, actor: ActorId, state: State, slot: int, spare: int, reader: ChangeReader) -> None:
         self.reader = reader
+        self.is_silent = False  # its last step has sent nothing
         self.actor, self.state, self.slot, self.spare = actor, state, slot, spare
 
 
 class Moment:
     """Stands for the state of a live node after `_event`. While the node is in it, it has the node's attributes."""
 
-    __slots__ = ("_choice", "_depth", "_earlier", "_event", "_impossible", "_printed", "_server", "_steps", "_view")
+    __slots__ = (
+        "_answer",
+        "_choice",
+        "_depth",
+        "_earlier",
+        "_event",
+        "_impossible",
+        "_printed",
+        "_server",
+        "_steps",
+        "_view",
+    )
 
     def __init__(self, server: _LiveServer, view: ServerView, earlier: Moment | None, event: Any, choice: str) -> None:
         self._server, self._view, self._earlier, self._event, self._choice = server, view, earlier, event, choice
         self._depth: int = 1 if earlier is None else earlier._depth + 1
         state: object = server.state
         self._printed = state if type(state) is dict else None  # by a program; no later step changes it
+        self._answer: object = None  # of a program, if it was asked for its details
         self._steps: dict[Event, Step | None] = {}
         self._impossible: tuple[Event, ...] = ()  # cached, because the test needs a replay
 
@@ -77,8 +90,11 @@ class Moment:
 class _MomentSystem:
     """The user's live *nodes* with the method `step` of a system, whose states are moments."""
 
-    def __init__(self, nodes: LiveNodes, *, is_partial: bool) -> None:
-        self._nodes, self._is_partial = nodes, is_partial
+    def __init__(self, nodes: LiveNodes, stepper: Stepper) -> None:
+        self._nodes, self._is_partial = nodes, getattr(stepper.system, "is_partial", False)
+        has_details = isinstance(nodes, PipeNodes) and not self._is_partial
+        timers = {stepper.events["timeout"], stepper.events["heartbeat"]} - {stepper.timer}
+        self._whole_timers = timers if has_details else set()
 
     def visible(self, moment: Moment) -> object:
         """Return what *moment* shows, as `timers.py` asks. Other programs than `partial` ones have unseen `details`."""
@@ -91,10 +107,27 @@ class _MomentSystem:
             return moment._steps[event]
         if server.now is not moment:
             self.return_to(moment)
-        own = self.take(server, event)
+        is_retry = (
+            is_kept and cast(Local, event).kind in self._whole_timers and server.is_silent and moment._event == event
+        )
+        own = self._take_or_stay(server, event) if is_retry else self.take(server, event)
         step = own and Step(server.now, own.sends, own.marks, own.outputs, own.choice, own.disconnects)
         if is_kept:
             moment._steps[event] = step
+        return step
+
+    def _take_or_stay(self, server: _LiveServer, event: Event) -> Step | None:
+        """Take *event* again. If the program's state and `details` stay as they were, so does the moment.
+
+        A server that ignores its timer, as a learner does, tells so in this way. It is then not fired any further.
+        """
+        nodes, moment = cast(PipeNodes, self._nodes), server.now
+        with nodes.showing_details(server.slot, server.actor):
+            step = self.take(server, event)
+        if step is not None and not step.sends:
+            server.now._answer = nodes.last_answer(server.slot, server.actor)
+            if server.now._answer == moment._answer:
+                server.now = moment
         return step
 
     def wants_hold(self, moment: Moment) -> bool:
@@ -120,6 +153,7 @@ class _MomentSystem:
             view = server.reader.read(step.state)
             server.state = step.state
             server.now = Moment(server, view, server.now, event, step.choice)
+            server.is_silent = not step.sends
             if step.choice and isinstance(server.chooser, str):  # an event of the adapter joins several choices
                 server.chooser = server.chooser.removeprefix(f"{step.choice}, ")
         return step
@@ -156,7 +190,7 @@ class LiveRaft(LiveNodes):
         self._nodes, self._reader = nodes, stepper.reader
         self._actors = {name: actor for actor, name in stepper.reader.names.items()}
         self._new_reader = partial(ChangeReader, stepper.reader, is_printed=isinstance(nodes, PipeNodes))
-        self._system = _MomentSystem(nodes, is_partial=getattr(stepper.system, "is_partial", False))
+        self._system = _MomentSystem(nodes, stepper)
         for name, member in vars(Stepper).items():
             if isinstance(member, cached_property):  # it is measured on a new server, which moments do not offer
                 getattr(stepper, name)

@@ -7,6 +7,7 @@ that starts the election or sends the heartbeat, they are one event, so idle tim
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import count
 from typing import Final
 
 from checker.model.preemption import PREEMPTION
@@ -21,10 +22,13 @@ LEAST_TICKS: Final = 50  # until anything else; a leader may have a timer for ea
 TIMEOUTS_OF_SILENCE: Final = 4  # a leader that has not sent for so long is taken to have nothing to send
 
 Test = Callable[[State, Step], bool]  # gets the state before a single step, and the step
+Limit = int | Callable[[], int]  # a function is called only if one event is not enough, since it may run a server
 
 
 def joined(first: Step, second: Step) -> Step:
     """Return one step that does what both do."""
+    if not (first.sends or first.marks or first.outputs or first.choice or first.disconnects):
+        return second
     return Step(
         second.state,
         first.sends + second.sends,
@@ -41,7 +45,7 @@ def _visible(state: State) -> object:
 
 
 def sequences(
-    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int, most_idle: int = MOST_TICKS
+    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: Limit, most_idle: Limit = MOST_TICKS
 ) -> Iterator[tuple[int, Step, Step]]:
     """Return the shortest sequences of at *most* so many events *kind* whose last step passes *happens*.
 
@@ -53,22 +57,29 @@ def sequences(
 
 
 def _sequences(
-    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: int, most_idle: int
+    system: System, actor: ActorId, state: State, kind: str, happens: Test, most: Limit, most_idle: Limit
 ) -> list[tuple[int, Step, Step]]:
-    waiting, seen, last_change = [Step(state)], {state}, 0
+    waiting, seen, last_change, event = [Step(state)], {state}, 0, Local(kind)
     visible = getattr(system, "visible", _visible)  # live nodes have states of another kind
-    for length in range(1, most + 1):
-        pairs = [(idle, step) for idle in waiting for step in as_steps(system.step(actor, idle.state, Local(kind)))]
-        found = [
-            (length, idle, step) for idle, step in pairs if happens(idle.state, step) or CRASHED_IN_WRITE in step.marks
-        ]
-        if found or not pairs:
+    for length in count(1):
+        found, missed = [], []
+        for idle in waiting:
+            for step in as_steps(system.step(actor, idle.state, event)):
+                if happens(idle.state, step) or CRASHED_IN_WRITE in step.marks:
+                    found.append((length, idle, step))
+                else:
+                    missed.append((idle, step))
+        if found or not missed:
             return found[:MAX_OUTCOMES]
-        if any(visible(step.state) != visible(idle.state) for idle, step in pairs):
-            last_change = length
-        elif length - last_change >= most_idle:
+        most, most_idle = most() if callable(most) else most, most_idle() if callable(most_idle) else most_idle
+        fresh = {}
+        for idle, step in reversed(missed):
+            if visible(step.state) != visible(idle.state):
+                last_change = length
+            if step.state not in seen:
+                fresh[step.state] = joined(idle, step)
+        if length >= most or length - last_change >= most_idle:
             break
-        fresh = {step.state: joined(idle, step) for idle, step in reversed(pairs) if step.state not in seen}
         seen.update(fresh)
         waiting = [*reversed(fresh.values())][:MAX_OUTCOMES]
     return []

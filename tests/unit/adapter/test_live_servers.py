@@ -20,7 +20,7 @@ def answer(request):
     if event["name"] == "timeout":
         node["left"] -= node["left"] > 0
         with open(sys.argv[1], "a") as timeouts:
-            timeouts.write("x")
+            timeouts.write("x" * (node["left"] < 0))
     role = "follower" if node["left"] else "candidate"
     return {"state": {"role": role, "term": int(not node["left"]), "commit": 0, "log": []}, "details": node}
 print(json.dumps({"version": 2, "nodes": ["s1"], "events": events, "partial": sys.argv[2] == "True"}), flush=True)
@@ -48,6 +48,11 @@ def test_a_server_that_never_stands_gets_only_a_few_timeouts_however_often_it_is
     answers = servers.take([(0, "s3", Local("timeout"), "")] * 3)
 
     assert (answers, len(timeouts.read_text())) == ([None] * 3, TIMEOUTS_OF_SILENCE)
+
+
+def test_a_server_whose_details_stay_the_same_gets_no_further_timeout(timeouts):
+    assert live_servers(timeouts, is_partial=False).take([(0, "s3", Local("timeout"), "")]) == [None]
+    assert len(timeouts.read_text()) == 3
 
 
 def test_a_server_that_counts_its_timeouts_in_details_stands(timeouts):
