@@ -18,6 +18,7 @@ from typing import Any, ClassVar, cast
 from attrs import evolve, frozen
 from lark import Token, Tree
 
+from checker.model.write_faults import armed_by
 from scenarios.language.bounds import Diagnostics
 from scenarios.language.diagnostics import Diagnostic, Severity, Suggestion, Via, did_you_mean, suggest, suggestion_of
 from scenarios.language.hints import suggest_word
@@ -447,6 +448,8 @@ class LineReader:
 
     def _event(self, _span: Span, kind: Token, actors: Parts) -> Parts:
         kinds = {*self.vocabulary.events, *self.vocabulary.budgets}  # also those that have a verb in a dialect
+        if armed_by(unquoted(str(kind))):  # a counterexample from a `sweep` may name any write
+            kinds.add(unquoted(str(kind)))
         return {"kind": self._choose("event", kind, self._closed(kinds)), **actors}
 
     def _actors(self, _span: Span, *parts: Any) -> Parts:

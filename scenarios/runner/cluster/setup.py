@@ -50,6 +50,10 @@ class Setup:
         self.headers: dict[str, str] = {}
         self.completes_writes = False  # at once, because only a `sweep` has made the disks slow
 
+    def add_kind(self, kind: EventKind) -> None:
+        """Allow an event that the system takes on request, but does not offer to searches."""
+        self.kinds = {**self.kinds, kind.name: self.kinds.get(kind.name, kind)}
+
     @property
     def write_kinds(self) -> Sequence[str]:
         """The events that complete a pending write."""

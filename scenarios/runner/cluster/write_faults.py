@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from checker.model.write_faults import CRASH, FAIL_WRITE, FAULT_MARKS, REPAIR_DISK, arming_kind
+from checker.model.write_faults import CRASH, FAIL_WRITE, FAULT_MARKS, arming_kind
 from scenarios.runner.errors import ActionError
 
 if TYPE_CHECKING:
@@ -51,10 +51,10 @@ class ArmedFault(WriteFault):
     """For a system that writes within its steps, and counts the writes itself."""
 
     def begin(self) -> None:
-        kind, setup = arming_kind(self.fault, self.point), self.cluster.setup
-        setup.kinds = {**setup.kinds, kind.name: kind}
+        kind = arming_kind(self.fault, self.point)
+        self.cluster.setup.add_kind(kind)
         if not self.cluster.outcomes(self.server, self.cluster.local_event(kind.name)):
-            self.cluster.local(self.server, REPAIR_DISK.name)  # an earlier line has armed another fault
+            raise ActionError(f"the fault of an earlier line still waits for a write of {self.server}")
         self.cluster.local(self.server, kind.name)
 
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:

@@ -6,10 +6,12 @@ from typing import Final
 
 from checker.errors import did_you_mean
 from checker.model.system import ClientCommand
+from checker.model.write_faults import armed_by, arming_kind
 from scenarios.language import tree
 from scenarios.language.terms import Pattern, Selector
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.pauses import ScenarioPausePoint
+from scenarios.runner.cluster.write_faults import ArmedFault
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError, NothingToActOn, NotReached, Unresolved
 from scenarios.runner.resolving import pattern_text
@@ -22,6 +24,8 @@ _ALL: Final = (Selector("all", "group"),)
 def event(run: AnyRun, statement: tree.Event) -> None:
     """Let a local event of the system happen."""
     cluster, kind = run.cluster, statement.kind
+    if (fault := armed_by(kind)) and run.setup.write_fault_class is ArmedFault:
+        run.setup.add_kind(arming_kind(*fault))
     if kind not in run.setup.kinds:
         raise ActionError(f"this system has no event {kind!r}; {did_you_mean(kind, list(run.setup.kinds))}")
 
