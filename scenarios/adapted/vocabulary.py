@@ -28,6 +28,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "disk_faults": "a write can fail",
     "crash_points": "a server can crash between any two of its writes",
     "slow_apply": "the state machine applies entries in the background event `apply`",
+    "clock": "`elapse` lets a little time pass at a server in any role",
     "any_role": "`client` and `transfer` lines reach servers that do not lead",
     "prevote": "a server asks for pre-votes before it starts an election",
     "check_quorum": "a leader that cannot reach a quorum steps down",
