@@ -10,12 +10,12 @@ from scenarios.adapted.cluster import READ
 from scenarios.adapted.replacements import command_warning, limit_warning
 from scenarios.language import tree
 from scenarios.raft.checks import first_word
+from scenarios.raft.plan import RaftPlan
 from scenarios.raft.saved_requests import requests_by_line
 from scenarios.raft.tree import VaryRequest
-from scenarios.runner.exploration import Plan
 
 
-class AdaptedPlan(Plan):
+class AdaptedPlan(RaftPlan):
     """A search that knows `vary client write` and `vary client read`."""
 
     def kinds_of(self, item: tree.VaryItem) -> list[str]:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from importlib import import_module
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -63,7 +62,7 @@ def command(
 
     Each step shows what its node has printed and logged, and stops at `breakpoint()`.
 
-    The exit code is that of `raftframe run`. It is 3 if a step of a liveness counterexample has become impossible.
+    The exit code is that of `raftframe run`.
     """
     from checker.model.debugging import DEBUGGING
 
@@ -130,20 +129,24 @@ def _replay_trace(
         system, checked = _as_in(trace, subject)
         schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
         properties, temporal = split_properties(checked)
-        run = replay_schedule(
-            system, schedule, properties=properties, network=network, initial=subject.start.get("initial")
+        start, is_stuck = (
+            subject.start.get("initial"),
+            trace.violation is not None and trace.violation.property == RECOVERS,
         )
+        if is_stuck:
+            schedule = evolve(schedule, lines=schedule.lines[: trace.faults_end], loop=None)
+        run = replay_schedule(system, schedule, properties=properties, network=network, initial=start)
         run, verdict, reason = _judge(trace, schedule, run, properties, network)
-        if verdict == "pass" and trace.violation is not None and trace.violation.property == RECOVERS:
-            verdict, reason = _recovery_after(run, trace, subject, source)
-            run = evolve(run, violation=trace.violation if verdict == "fail" else None)
         again = run.trace(reason or trace.title, trace.about)
-        if run.violation is not None and run.violation.property == RECOVERS:
-            again = evolve(again, loop=trace.loop)
         about = {"network": network, "bounds": bounds.budgets, "fairness": pairs(options.fairness, "--fairness", "")}
-        if verdict != "fail" and (searched := _search_again(trace, schedule, temporal, about)) is not None:
+        if verdict != "fail" and (
+            searched := _check_recovery(trace, schedule, properties, network=network, bounds=bounds, start=start)
+            if is_stuck
+            else _search_again(trace, schedule, temporal, about)
+        ):
             verdict, outcome, found = searched
-            again, reason = evolve(found or again, about=trace.about), "; ".join(filter(None, (outcome, reason)))
+            labels = {**trace.about, **found.about} if found and is_stuck else trace.about
+            again, reason = evolve(found or again, about=labels), "; ".join(filter(None, (outcome, reason)))
         info = SystemInfo(subject.name, describe_fault_model(system, network))
         again = evolve(again, about={**again.about, **info.labelled()})
         _end_with(
@@ -205,23 +208,26 @@ def _search_again(
     return "pass", f"an exhaustive search has found no violation of {name}", None
 
 
-def _recovery_after(run: Execution, trace: Trace, subject: Subject, source: str) -> tuple[str, str]:
-    """Return the verdict and its reason for *run*, which repeats the *trace* of a cluster that did not recover."""
-    from checker.model.state_space import StateSpace
-    from checker.model.system import Bounds
-    from checker.search.report import Counterexample
-    from checker.traces.schedule import Schedule
+def _check_recovery(
+    trace: Trace, faults: Schedule, properties: Sequence[AnyProperty], **space: Any
+) -> tuple[str, str, Trace | None]:
+    """Repeat the recovery check of *trace* after its *faults*. Return the verdict, its reason and the failing run."""
+    from checker.model.properties import as_property
+    from checker.raft.unbounded.recheck import RecoveryCheck, recovery_question, stuck_after
+    from checker.search.phases.guide import Inconclusive, guide_of
+    from checker.traces.schedule import saved_step
 
-    assert trace.violation is not None, "the caller has looked"
-    name, reason = trace.violation.property, trace.violation.reason
-    bounds = Bounds(Schedule.parse(run.system, "\n".join(trace.schedule)).budgets())
-    space = StateSpace(system=run.system, bounds=bounds, network=subject.network)
-    failure = Counterexample(name, reason, run.schedule, trace, space, None, original=subject.system)
+    if not guide_of(faults.system).tests_recovery:
+        raise UsageError("the trace is about a Raft that does not recover, and this system is no Raft: name an adapter")
+    steps = [step for line in faults.lines if (step := saved_step(faults.system, line))]
+    question = recovery_question(faults.system, map(as_property, properties), **space)
     try:
-        subject.write(failure, Path("replay.scenario"), source)  # it returns only a scenario that has failed
-    except ValueError as error:
-        return "unknown", f"the trace still fits the code, but {error}: search again"
-    return "fail", f"{name}: {reason}"
+        found = stuck_after(steps, RecoveryCheck.of(trace), question)
+    except Inconclusive:
+        return "unknown", "the cluster never settles after the saved faults: search again", None
+    if found is None:
+        return "pass", "the cluster recovers from the saved faults", None
+    return "fail", f"{found.property}: {found.reason}", found.trace
 
 
 def _end_with(

@@ -17,7 +17,7 @@ from scenarios.language.hints import has_similar, suggest_word
 from scenarios.language.parsing import SyntaxProblem
 from scenarios.language.reader import LineReader, Parts, is_word, operator_of
 from scenarios.language.terms import Condition, FieldRef, Items, Number, Selector, Span, Value, Word
-from scenarios.language.text import is_plain, is_string, quoted, split_at, words_in
+from scenarios.language.text import is_plain, is_string, quoted, split_at, unquoted, words_in
 from scenarios.language.tree import VaryItem
 from scenarios.raft.tree import (
     Change,
@@ -207,6 +207,17 @@ class RaftLineReader(LineReader):
         if what is not None and what != "unsynced":
             self.error(f"unexpected `{what}`", self._at(what), "did you mean `unsynced`?")
         return {"servers": self._servers_only(servers), "losing_unsynced": losing is not None}
+
+    def _recovers(self, _span: Span, gone: Selector | None, *parts: Any) -> Parts:
+        losing, reading, strictly, seed, *commands = parts
+        return {
+            "gone": None if gone is None else self._one_server(gone),
+            "loses_messages": losing is not None,
+            "reads_at_followers": reading is not None,
+            "is_strict": strictly is not None,
+            "seed": int(seed or 0),
+            "commands": tuple(map(unquoted, commands)),
+        }
 
     def _start(self, _span: Span, *parts: Any) -> Parts:
         return {"servers": self._servers_only(parts[:-1]), "empty": parts[-1] is not None}

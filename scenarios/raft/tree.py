@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal
+from typing import ClassVar, Literal
 
 from attrs import frozen
 
@@ -177,6 +177,19 @@ class Reconfigure(Statement):
 @frozen
 class LeaveJoint(Statement):
     target: Selector
+
+
+@frozen
+class Recovers(Statement):
+    """Check that the cluster would recover if all faults ended, but for the loss of the server *gone*."""
+
+    gone: Selector | None = None
+    loses_messages: bool = False
+    reads_at_followers: bool = False
+    is_strict: bool = False
+    seed: int = 0
+    commands: tuple[str, ...] = ()
+    is_check: ClassVar[bool] = True
 
 
 @frozen

@@ -41,6 +41,15 @@ _OF_ANY_RAFT: Final = {
             "run until the operation is no longer pending",
         ),
     ),
+    "search": (
+        Verb(
+            'recovers [without n] [losing messages] [reading anywhere] [strictly] [seed k] [sending "COMMAND", ...]',
+            raft.Recovers,
+            "recovers without s3",
+            "check that the cluster would recover if all faults ended",
+            modes=SIM,
+        ),
+    ),
 }
 _OF_BUILT_IN_RAFT: Final = {
     "events, time": (

@@ -171,7 +171,15 @@ def await_(run: RaftRun, statement: raft.Await) -> None:
     wait(run, statement, operation, statement.outcome)
 
 
+def recovers(run: RaftRun, statement: raft.Recovers) -> None:
+    """Run the recovery check of a random simulation from here."""
+    from scenarios.raft.recovery_check import check_recovery  # slow to import: the search
+
+    check_recovery(run, statement)
+
+
 HANDLERS: Handlers = {
+    raft.Recovers: recovers,
     raft.Elect: elect,
     raft.Timeout: timeout,
     raft.Heartbeat: heartbeat,

@@ -241,7 +241,10 @@ def _trace_of_first_violation(run: Trace, failures: Collection[Failure]) -> Trac
         return run
     trace, shared = run, len(run.steps)
     if first.explored is not None:
-        trace, shared = evolve(first.explored.trace, about=run.about), first.explored.begins_at
+        trace, shared = (
+            evolve(first.explored.trace, about={**run.about, **first.explored.trace.about}),
+            first.explored.begins_at,
+        )
     others = {violation.property: violation for violation in trace.others}
     for number, failure in enumerate(failures):
         if failure is first or failure.check == first.check not in EXPECTATIONS:

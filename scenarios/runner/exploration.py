@@ -27,7 +27,8 @@ from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo, Tempor
 from checker.search import wording
 from checker.search.facts import Missed, Why
 from checker.traces.files import write_file
-from checker.traces.lines import event_line, loop_text
+from checker.traces.lines import event_line, fold_text, folded_steps, loop_text
+from checker.traces.trace import FAULTS_END
 from scenarios.language import terms, tree
 from scenarios.language.project import project_of
 from scenarios.language.text import name_in_line
@@ -99,6 +100,10 @@ class Plan:
 
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
         """Finish the plan after all *options* were read. Raise ActionError if they do not go together."""
+
+    def recovery_scenario(self, stuck: Violated, where: Mapping[str, Any]) -> CounterexampleFile:
+        """Return the file of a run that does not recover. Raise ValueError if the dialect has no line for that."""
+        raise ValueError("only a Raft has a line that checks recovery")
 
     def restarting(self) -> set[str]:
         """Return the crashed servers that the search may restart, if the system's states do not say who is down."""
@@ -373,6 +378,8 @@ def fail_with(run: AnyRun, statement: tree.Statement, plan: Plan, violated: Viol
     messages = {each.number: each for step in violated.trace.steps for each in step.sent}
     messages |= {each.number: each for each in violated.trace.in_flight}
     lines = [f"  {number}: {event_line(step, messages)}" for number, step in enumerate(violated.trace.steps, 1)]
+    if folded := folded_steps(violated.trace):
+        lines[folded.start - 1 : folded.stop - 1] = [f"  {fold_text(violated.trace, folded)}"]
     extra = ["after these steps from here:", *lines, *(f"  {text}" for text in loop_text(violated.trace)), *advice]
     if plan.on_violation is not None and plan.on_violation.write is not None:
         extra.append(f"written: {_written(run, plan, plan.on_violation.write, violated, statement)}")
@@ -433,7 +440,8 @@ def _discovery(run: AnyRun, plan: Plan, violated: Violated) -> ExploredRun:
         for step in violated.trace.steps
     )
     others = tuple(evolve(other, step=len(recorder.steps) + other.step) for other in violated.trace.others)
-    so_far = recorder.trace({})
+    faults_end = violated.trace.faults_end
+    so_far = recorder.trace({} if faults_end is None else {FAULTS_END: str(len(recorder.steps) + faults_end)})
     loop = None if violated.trace.loop is None else len(recorder.steps) + violated.trace.loop
     trace = evolve(so_far, steps=(*so_far.steps, *steps), others=others, loop=loop)
     return ExploredRun(tuple(recorder.replayable_events), violated.schedule, trace)
@@ -449,7 +457,10 @@ def _written(run: AnyRun, plan: Plan, folder: str, violated: Violated, statement
     where: dict[str, Any] = {"handlers": run.handlers, "headers": headers, "place": path}
     try:
         events = replayable_events_of(run.setup, violated.schedule, given=run.cluster.recorder.replayable_events)
-        if violated.property in plan.endings:
+        example: CounterexampleFile
+        if violated.trace.faults_end is not None:
+            example = plan.recovery_scenario(violated, where)
+        elif violated.property in plan.endings:
             example = _endless_example(run, plan, events, violated, where)
         else:
             example = counterexample_of(

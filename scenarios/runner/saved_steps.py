@@ -98,7 +98,7 @@ def _is_step(line: tree.Statement) -> bool:
     statement = without_try(line)
     if isinstance(statement, tree.Deliver | tree.Drop | tree.Duplicate):
         return _names_one_message(statement.pattern) and not getattr(statement, "every", False)
-    return not isinstance(statement, _CHECKS) and not hasattr(statement, "body")
+    return not (isinstance(statement, _CHECKS) or hasattr(statement, "body") or getattr(statement, "is_check", False))
 
 
 def _names_one_message(pattern: Pattern) -> bool:

@@ -54,7 +54,10 @@ def _with_prefix(plan: exploration.Plan, start: GlobalState) -> ReachedState:
     cluster = plan.run.cluster
     down = sorted(map(cluster.names.index, plan.restarting()))
     crashes = (RecordedMove(Move(LOCAL, actor, cluster.step_count, CRASH), Step(None)) for actor in down)
-    return ReachedState(start.states, start.channels, start.used, start.monitors, (*cluster.moves, *crashes))
+    used = tuple(
+        sorted((cluster.used | dict(start.used)).items())
+    )  # the recovery check asks which events have happened
+    return ReachedState(start.states, start.channels, used, start.monitors, (*cluster.moves, *crashes))
 
 
 def budgets_spent(violated: Counterexample) -> list[str]:

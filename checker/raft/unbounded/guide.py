@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any
 
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.unbounded.recovery import DEMANDS, Calm, FaultEnding
+from checker.raft.unbounded.recheck import RECOVERY_CHECK, RecoveryCheck
+from checker.raft.unbounded.recovery import DEMANDS, READ, Calm, FaultEnding
 from checker.raft.unbounded.reigns import Reigns
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Stuck
@@ -31,6 +33,21 @@ class RaftGuide(RaftHints):
     def plainest(self, ending: Any) -> Any:
         """Lose the old messages."""
         return ending._replace(loses_messages=True)
+
+    def plainer_endings(self, ending: Any) -> Sequence[Any]:
+        """Let every server come back."""
+        return () if ending.gone is None else (ending._replace(gone=None),)
+
+    def describe_ending(self, ending: Any, stuck: Stuck) -> Mapping[str, str]:
+        """Return the scenario line that repeats the test."""
+        check = RecoveryCheck(
+            gone=dict(enumerate(self.reader.names)).get(ending.gone),
+            loses_messages=ending.loses_messages,
+            reads_at_followers=self.followers_answer_reads and READ in stuck.demand,
+            is_strict=stuck.is_excused,
+            seed=ending.seed,
+        )
+        return {RECOVERY_CHECK: str(check)}
 
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand a leader, commits, answers and equal logs."""

@@ -106,6 +106,14 @@ class Guide(Hints):
         """Return an ending like *ending* that leaves the fewest events of its own in a counterexample."""
         return ending
 
+    def plainer_endings(self, ending: Any) -> Sequence[Any]:
+        """Return endings with fewer faults than *ending*, the plainest first."""
+        return ()
+
+    def describe_ending(self, ending: Any, stuck: Stuck) -> Mapping[str, str]:
+        """Return what a trace must say, so that the test which has found *stuck* can be repeated."""
+        return {}
+
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """End the faults of *run*, and continue it. Return how it is stuck then, or None. Raise Inconclusive.
 

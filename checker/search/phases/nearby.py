@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from random import Random
@@ -146,6 +146,24 @@ class NearbySearch:
 
         return NearbyResult(self._sample(space, applies, GUIDED_STEPS, self._checked(), counts), counts.moves, space)
 
+    def closest_runs(self, count: int) -> Iterator[tuple[SampledRun, bool]]:
+        """Yield up to *count* runs for the caller to continue, each with whether all saved steps have applied.
+
+        The first takes only the saved steps. `space` must have the bounds of whatever follows them.
+        """
+        question = Question(space=self.space, properties=self.properties, predicates=Predicates(None, (), ()))
+        variant, random = Variant(question, Variation(), may_be_live=False), Random(0)
+        variant.stepped = self.actors
+        for number in range(count):
+            run = variant.new_run(
+                Mode.STEPPED, 0, random, self._checked() - {NO_HANDLER_ERROR}, MoveCounts(), Sightings()
+            )
+            run.begin()
+            follower = _Follower(run, self.steps, self, 0.0)
+            is_whole = follower.follow() if number else follower.follow_strictly()
+            follower.lose_dropped()
+            yield run, is_whole
+
     def _checked(self) -> set[str]:
         always = {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
         return always | {checked.name for checked in every_property(self.properties)}
@@ -226,6 +244,17 @@ class _Follower:
                 if not self._deliver_any(packet for packet in self._in_flight() if self._reading(packet) == "new"):
                     break
         return not skipped
+
+    def follow_strictly(self) -> bool:
+        """Take the saved steps that apply, and no other move. Return whether all of them have."""
+        self._order = "closest"
+        return sum(map(self._take, self._steps)) == len(self._steps)
+
+    def lose_dropped(self) -> None:
+        """Take the messages that saved steps have dropped off the network."""
+        for packet in list(self._run.flight):
+            if packet in self._dropped:
+                self._run.drop(packet)
 
     def finish(self) -> None:
         """Take a few more moves, in case the violation comes later than it did."""

@@ -107,11 +107,28 @@ class Finding:
     strategy: str = ""
 
 
-class _Failure(NamedTuple):
+class Failure(NamedTuple):
+    """A run that has just failed."""
+
     run: SampledRun
     reason: str
     length: int  # of the moves that were given; the rest are those of the recovery
     stuck: Stuck | None = None
+
+    def finding(self, name: str) -> Finding:
+        """Return the run as a violation of *name*, up to the end of its loop. Its nodes must keep their states."""
+        run, stuck = self.run, self.stuck
+        if stuck is not None:
+            del run.moves[stuck.loop[1] :]
+            stuck = evolve(stuck, loop=(len(run.actions(stuck.loop[0])), len(run.actions())))
+        return Finding(
+            name=name,
+            reason=self.reason,
+            actions=tuple(run.actions()),
+            is_warning=stuck is not None and stuck.is_excused,
+            stuck=stuck,
+            calm_from=len(run.actions(self.length)),
+        )
 
 
 def _is_other_size(variant: Variant, name: str) -> bool:
@@ -183,25 +200,21 @@ class Shrinker:
         run, failure = self._replay(suspect.moves, Mode.STEPPED)
         if failure is None and self._is_misread():
             raise StaleState
-        return self._finding(failure or _Failure(run, suspect.reason, len(run.moves)))
+        return self._finding(failure or Failure(run, suspect.reason, len(run.moves)))
 
     def _is_misread(self) -> bool:
         """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
         return self._variant.is_live and self._variant.question.is_user_property(self.suspect.name) and self.repeats()
 
-    def _finding(self, failure: _Failure) -> Finding:
-        suspect, run, stuck = self.suspect, failure.run, failure.stuck
+    def _finding(self, failure: Failure) -> Finding:
+        suspect, stuck = self.suspect, failure.stuck
         if stuck is not None:
-            del run.moves[stuck.loop[1] :]
-            stuck = evolve(stuck, loop=(len(run.actions(stuck.loop[0])), len(run.actions())))
-        return Finding(
-            name=suspect.name,
-            reason=failure.reason,
-            actions=tuple(run.actions()),
+            about = {**stuck.about, **self._variant.guide.describe_ending(self._ending, stuck)}
+            failure = failure._replace(stuck=evolve(stuck, about=about))
+        return evolve(
+            failure.finding(suspect.name),
             variation=self._variant.variation,
             is_warning=suspect.is_warning or _is_other_size(self._variant, suspect.name),
-            stuck=stuck,
-            calm_from=len(run.actions(failure.length)),
             strategy=suspect.strategy,
             symptom=suspect.symptom,
             is_cut_short=self._is_cut_short,
@@ -218,6 +231,7 @@ class Shrinker:
     def _minimise(self) -> None:
         if self._is_over() or not self.repeats():
             return
+        self._use_plainer_ending()
         shrinker = self._move_shrinker()
         shrinker.remove_large_parts()
         shrinker.remove_moves()
@@ -256,6 +270,14 @@ class Shrinker:
             if has_changed or move.number in needed:
                 needed |= {move.number, *([move.cause] if move.has_message else [])}
         return [move.number for move in moves if move.number not in needed and move.is_step]
+
+    def _use_plainer_ending(self) -> None:
+        before = self._ending
+        for ending in () if self.suspect.stuck is None else self._variant.guide.plainer_endings(before):
+            self._ending = ending
+            if self.repeats():
+                return
+        self._ending = before
 
     def _use_plainer_variant(self) -> None:
         for variation in () if self._is_over() else self._variant.variation.plainer():
@@ -296,7 +318,7 @@ class Shrinker:
 
     def _replay(
         self, moves: Sequence[Move], mode: Mode, changes: list[bool] | None = None
-    ) -> tuple[SampledRun, _Failure | None]:
+    ) -> tuple[SampledRun, Failure | None]:
         """Return the run of *moves*, and how it fails. Only the property of the suspect is checked.
 
         If *changes* is given, the run is not judged. The list is told of each step whether it has a visible effect.
@@ -325,7 +347,7 @@ class Shrinker:
                 self._apply(run, move, mode)
             return run, None if suspect.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
-            return run, _Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
+            return run, Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
         except (RunEnds, Inconclusive):
             return run, None
 
@@ -342,9 +364,9 @@ class Shrinker:
             if not run.can_fork:
                 raise RunEnds from None
 
-    def _recovery(self, run: SampledRun) -> _Failure | None:
+    def _recovery(self, run: SampledRun) -> Failure | None:
         length, wanted = len(run.moves), self.suspect.stuck
         stuck = self._variant.guide.recovery_problem(run, self._ending, is_hasty=self._is_hasty)
         if stuck is None or wanted is None or (stuck.demand, stuck.is_excused) != (wanted.demand, wanted.is_excused):
             return None
-        return _Failure(run, stuck.reason, length, stuck)
+        return Failure(run, stuck.reason, length, stuck)

@@ -140,7 +140,7 @@ def _with_output(trace: Trace, failure: Counterexample) -> Trace:
 def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path: Path) -> str:
     """Return the counterexample as a file for pytest."""
     assert options.reference is not None, "the built-in Raft has scenarios"
-    if failure.property == RECOVERS:  # only a scenario lets the cluster run on by its own timers
+    if failure.property == RECOVERS:  # only a scenario has the recovery check
         return render_scenario_test(subject.write(failure, path, options.command_line()), RECOVERS)
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
     is_resized = system.arguments is None and hasattr(subject.system, "with_servers")  # else a function has the size

@@ -36,6 +36,7 @@ from scenarios.raft.builtin.recovery import (
     search_recovery,
 )
 from scenarios.raft.builtin.simulated import SimCluster
+from scenarios.raft.plan import RaftPlan
 from scenarios.raft.reader import written_command
 from scenarios.raft.saved_requests import requests_by_line
 from scenarios.raft.tree import VaryRequest
@@ -49,11 +50,12 @@ DEFAULT_BUDGET: Final = {"timeouts": 2, "stores": 4, "receipts": 4, "applies": 2
 
 
 @define
-class BuiltInPlan(Plan):
+class BuiltInPlan(RaftPlan):
     """A plan with the requests of clients, the orders of operators, and bounds on terms and logs."""
 
     requests: list[Request] = field(factory=list)
     has_more_events: bool = False  # than a scenario's own system has
+    commands: Sequence[str] = ()  # that clients send if everything may happen, in place of those of the scenario
 
     @property
     def cluster(self) -> SimCluster:
@@ -155,6 +157,8 @@ class BuiltInPlan(Plan):
         operations = {
             written_command(unquoted(one.text)): one.operation for one in sent if not one.text.startswith(AGAIN)
         }
+        if self.commands:
+            operations = {written_command(text): parse(cast(Run[SimCluster], self.run), text) for text in self.commands}
         if all(is_read(parts.states, one) for one in operations.values()):
             operations |= _accepted(parts.states, parts.parse, ("credit 10", "x")[parts.parse is str :], most=1)
         if not operations:

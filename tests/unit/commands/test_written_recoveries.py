@@ -50,7 +50,8 @@ def test_the_scenario_fails_until_the_rules_are_mended(call, mixin, options, dem
 
     assert json.loads(Path("stuck.json").read_text(encoding="utf-8"))["about"]["demand"] == demand
     assert Path("stuck.scenario").exists(), errors
-    assert call("run", "stuck.scenario")[0] == 1
+    assert call("run", "stuck.scenario")[0] == call("replay", "stuck.json")[0] == 1
+    assert call("replay", "stuck.json", "--mutant", "none")[0] == 0
     code, out, _errors = call("run", "stuck.scenario", "--mutant", "none")
     assert code == 0, out
 
@@ -80,22 +81,9 @@ def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
 
     code, out, _errors = call("replay", "stuck.json")
     assert (code, "fail: stuck.json (recovers: " in out) == (1, True), out
-    assert call("replay", "stuck.json", "--system", "mended_pairs.py:raft")[0] == 3
+    assert call("replay", "stuck.json", "--system", "mended_pairs.py:raft")[0] == 0
     test = Path("test_stuck.py")
-    with pytest.raises(AssertionError, match="FAILED eventually"):
+    with pytest.raises(AssertionError, match="FAILED recovers"):
         runpy.run_path(str(test))["test_recovers"]()
     test.write_text(test.read_text(encoding="utf-8").replace("pairs.py", "mended_pairs.py"), encoding="utf-8")
     runpy.run_path(str(test))["test_recovers"]()
-
-
-@pytest.mark.slow
-def test_a_cluster_that_recovers_by_the_timers_of_a_scenario_is_written_as_a_simulation(call, monkeypatch):
-    monkeypatch.setattr("scenarios.raft.recovery_scenario._recovery_checks", lambda *_: ["eventually one leader"])
-    monkeypatch.setattr("scenarios.raft.recovery_scenario._condition", lambda *_: None)
-    Path("stuck_rarely.py").write_text(RULES.replace("MIXIN", "NeverCommitsTheNoOp"), encoding="utf-8")
-
-    call("check", "--state-map", "stuck_rarely.py:Rules", "--workers", "1", "--write", "stuck.scenario")
-
-    code, out, _errors = call("run", "stuck.scenario")
-    assert (code, "violated: recovers" in out) == (1, True), out
-    assert call("run", "stuck.scenario", "--mutant", "none")[0] == 0

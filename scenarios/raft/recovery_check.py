@@ -1,0 +1,62 @@
+"""Executes `recovers`: the recovery check of a random simulation, from the state of the scenario."""
+
+from __future__ import annotations
+
+from attrs import evolve
+
+from checker.errors import UsageError
+from checker.raft.unbounded.recheck import Recheck, RecoveryCheck, recovery_question
+from checker.search.phases.guide import Inconclusive
+from checker.search.phases.variants import Question
+from scenarios.raft import tree as raft
+from scenarios.raft.builtin.search import BuiltInPlan
+from scenarios.runner.errors import ActionError
+from scenarios.runner.exploration import Plan, fail_with, plan_of
+from scenarios.runner.run import AnyRun
+from scenarios.runner.unbounded import open_arguments
+
+
+def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
+    """Check that the cluster would recover if all faults ended now. The scenario continues from the same state."""
+    check = RecoveryCheck(
+        gone=None if statement.gone is None else run.resolver().server(statement.gone),
+        loses_messages=statement.loses_messages,
+        reads_at_followers=statement.reads_at_followers,
+        is_strict=statement.is_strict,
+        seed=statement.seed,
+    )
+    plan = plan_of(run, (), ())
+    if isinstance(plan, BuiltInPlan):
+        plan.commands = statement.commands
+    elif statement.commands:
+        raise ActionError("an adapted Raft numbers its commands itself: leave out `sending`")
+    try:
+        recheck = Recheck(
+            check, _question(plan), [(sent.source, sent.target, sent.message) for sent in plan.messages()]
+        )
+        found = recheck.counterexample()
+    except UsageError as error:
+        raise ActionError(str(error)) from error
+    except Inconclusive:
+        run.undecided = (
+            f"`recovers` (line {statement.span.line}) has no result: the cluster never settles; try another seed"
+        )
+        return
+    for warning in recheck.warnings.values():
+        run.warn(warning, statement)
+    if found is None:
+        run.record_pass()
+    else:
+        fail_with(run, statement, plan, found)
+
+
+def _question(plan: Plan) -> Question:
+    """Return the runs from the state of *plan*, with every link healed and no server paused."""
+    has_lost_disk = any(event.verb == "wipe" for event in plan.run.cluster.recorder.replayable_events)
+    plan.kinds |= {"wipe"} if has_lost_disk else set()
+    plan.temporal.clear()
+    given = open_arguments(plan)
+    system, network, start = given["system"], given["network"], given["initial"]
+    if has_lost_disk:
+        start = evolve(start, used=tuple(sorted((dict(start.used) | {"wipes": 1}).items())))
+    return recovery_question(system, given["properties"], network=network, bounds=given["bounds"], start=start)
