@@ -76,6 +76,7 @@ class Checklist:
     muted: Collection[str] = ()
     sightings: Sightings = Factory(Sightings)
     make_watch: Callable[[Sequence[State]], Watch] | None = None
+    twins: Collection[str] = ()  # the properties that a watch can stand for
     compares_views: bool = True
     shows_before: bool = True
 
@@ -102,13 +103,27 @@ class Checks:
         self._conditions = [(one, given.monitors.index(one.monitor) if one.monitor else -1) for one in conditions]
         self._views: list[dict[ActorId, Any]] = [{} for _ in conditions]
         self._watch = None if plan.make_watch is None else plan.make_watch(prefix.first_states if prefix else states)
-        if self._watch is not None and prefix is not None:
-            for reaction in prefix.steps:  # the scenario has judged them, but the watch must know who voted and led
-                self._watch.see(*reaction)
+        if prefix is not None:
+            self._catch_up(prefix)
         self._is_idle = not (self._rules or self._monitors or conditions)
         self.is_pruned = self.is_patient = False
         self.tolerated: Collection[str] = ()
         self.violations: dict[tuple[str, str], StepViolation] = {}
+
+    def _catch_up(self, prefix: Prefix) -> None:
+        """Show the steps of *prefix* to the watch, or to the monitors that it stands for. The scenario has judged them.
+
+        The scenario's own monitors hold saved values, such as log entries, which need not equal live ones.
+        """
+        if self._watch is not None:
+            for reaction in prefix.steps:
+                self._watch.see(*reaction)
+        for at, monitor in enumerate(self._monitors):
+            if monitor.name in self._plan.twins:
+                self._histories[at] = monitor.initial
+                for place, before, event, step in prefix.steps:
+                    if (seen := monitor.observe(self._plan.actors[place], before, event, step)) is not None:
+                        self._histories[at] = monitor.advance(self._histories[at], seen).state
 
     @property
     def histories(self) -> Sequence[Hashable]:

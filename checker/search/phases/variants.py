@@ -157,9 +157,9 @@ class Variant:
             self._nodes = None if isinstance(nodes, SteppedNodes) else nodes
         given = every_property(self.question.properties)
         twin = self.guide.fast_twin(given) if space.start is None or self.is_live else None  # it must see every step
-        names, self.make_watch = twin[0] if twin else (), twin[1] if twin else None
+        self._twins, self.make_watch = twin[0] if twin else (), twin[1] if twin else None
         readers = [one.monitor for one in self.question.predicates.all]
-        self._without_twins = Properties.by_shape((one for one in given if one.name not in names), readers)
+        self._without_twins = Properties.by_shape((one for one in given if one.name not in self._twins), readers)
 
     @property
     def is_live(self) -> bool:
@@ -185,6 +185,7 @@ class Variant:
             muted=muted,
             sightings=sightings,
             make_watch=self.make_watch if is_fast else None,
+            twins=self._twins,
             compares_views=nodes is None,
             shows_before=nodes is None or self.guide.shows_earlier_states,
         )
