@@ -34,7 +34,6 @@ class BrokenPrefix(NamedTuple):
 
     def pursue(self, guide: RaftHints, run: SampledRun) -> Reigns:
         """Apply the moves to *run*, and return the style that continues it."""
-        run.on_step = None  # it would only find its own prefix again
         for move in self.moves:
             run.sent.clear()
             run.apply(move)
@@ -69,8 +68,10 @@ class Pursuits:
         return bool(self._prefixes)
 
     def add(self, rule: str, variation: Variation, moves: Sequence[Move]) -> None:
-        """Keep *moves*, of which the last breaks *rule*."""
-        self._prefixes.setdefault(rule, deque(maxlen=MOST_PREFIXES)).append(BrokenPrefix(variation, tuple(moves)))
+        """Keep *moves*, of which the last breaks *rule*, unless they look like the replay of a pursuit."""
+        known = self._prefixes.setdefault(rule, deque(maxlen=MOST_PREFIXES))
+        if (variation, len(moves)) not in [(prefix.variation, len(prefix.moves)) for prefix in known]:
+            known.append(BrokenPrefix(variation, tuple(moves)))
 
     def next(self, random: Random) -> tuple[str, BrokenPrefix]:
         """Return the rule that was pursued least, and the shorter of two runs that break it."""
