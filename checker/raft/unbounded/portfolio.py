@@ -6,7 +6,6 @@ first. They leave the others a small share, because one pass over them can outla
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from functools import partial
 from random import Random
 from typing import Any, Final
@@ -18,7 +17,6 @@ from checker.raft.plans.sampling import perturb, sample_plan
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.plain import PlainStyle
 from checker.raft.unbounded.pursuit import Pursuits
-from checker.runs.moves import Move
 from checker.runs.run import SampledRun
 from checker.search.phases.portfolio import Recipe, RunPortfolio
 from checker.search.phases.variants import Question, Variation
@@ -56,9 +54,9 @@ class RaftPortfolio(RunPortfolio):
         self._charge(recipe, USUAL_EVENTS[recipe.strategy])
         return recipe
 
-    def on_broken_rule(self, rule: str, variation: Variation, moves: Sequence[Move]) -> None:
-        """Keep *moves* for a pursuit."""
-        self._pursuits.add(rule, variation, moves)
+    def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun) -> None:
+        """Keep the moves of *run* for a pursuit."""
+        self._pursuits.add(rule, variation, run.moves, [*map(self.guide.view, run.states)])
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Charge the strategy for its run."""
@@ -77,7 +75,7 @@ class RaftPortfolio(RunPortfolio):
         if strategy == SCENARIOS:
             return self._next_scenario(random)
         if strategy == PURSUIT:
-            rule, prefix = self._pursuits.next(random)
+            rule, prefix = self._pursuits.next()
             return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, is_pursuit=True)
         if strategy == PLAIN:
             return Recipe(PLAIN, self._sample_variation(random), PlainStyle)

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pkgutil import resolve_name
 from random import Random
 from typing import Any, NamedTuple
 
-from checker.runs.moves import Move
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Guide
 from checker.search.phases.phase import Style
@@ -50,8 +49,8 @@ class RunPortfolio:
         is_varied = number > 0 and not is_audited
         return Recipe("", self.choices.draw(Random(f"{self.seed} {number}")) if is_varied else Variation())
 
-    def on_broken_rule(self, rule: str, variation: Variation, moves: Sequence[Move]) -> None:
-        """Note that the last of *moves* breaks one of the guide's `warnings`."""
+    def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun) -> None:
+        """Note that the last move of *run* breaks one of the guide's `warnings`."""
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Note that a run has ended after so many *events*, and whether it has violated a safety property."""

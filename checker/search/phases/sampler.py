@@ -253,7 +253,7 @@ class Sampler:
             variant.users -= 1
             self._note_tolerated(blank, run)
         own.runs, own.longest = own.runs + 1, max(own.longest, len(run.moves))
-        self._portfolio.on_end(recipe, len(run.moves), has_failed=has_failed)
+        self._portfolio.on_end(recipe, len(run.moves), has_failed=has_failed or bool(run.checks.violations))
         own.strategy_runs[recipe.strategy] += 1
         own.strategy_moves[recipe.strategy] += sum([move.is_step for move in run.moves])
         own.progressed += variant.guide.has_progress(run)
@@ -314,7 +314,7 @@ class Sampler:
                 blank.broken_rules.append(rule.name)
             if is_pursuit:
                 return
-            self._portfolio.on_broken_rule(rule.name, variant.variation, moves)
+            self._portfolio.on_broken_rule(rule.name, variant.variation, run)
             self._suspects.append(evolve(blank, name=rule.name, reason=reason, moves=moves, rule=rule))
 
         watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead)

@@ -125,7 +125,7 @@ def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
 def test_a_pursuit_without_success_gets_ever_fewer_runs():
     chooser = portfolio(small_raft.raft)
     take(chooser, 400)
-    chooser.on_broken_rule("truncation", Variation(), ())
+    chooser.on_broken_rule("truncation", Variation(), new_run(open_variant(small_raft.raft), 0))
 
     early, _, late = ([recipe.strategy for recipe in take(chooser, count)].count(PURSUIT) for count in (200, 2000, 200))
 
