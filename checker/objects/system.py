@@ -16,6 +16,7 @@ from attrs import evolve
 from checker.errors import CannotCheckError, NondeterminismError, UsageError, did_you_mean
 from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message, show
+from checker.model.forward import FORWARD
 from checker.model.properties import as_tuple
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import (
@@ -163,7 +164,7 @@ class ObjectSystem:
         self._initial: dict[ActorId, NodeState] = {}
         self._states: dict[ActorId, dict[tuple[Any, ...], NodeState]] = {actor: {} for actor in self.actors}
         self.read_names: set[str] = set()
-        self._repeated = 0  # steps that were repeated from the same history
+        self._repeated = self._replays_due = 0  # steps that were repeated from the same history
         self._to_compare: list[Record] = []  # those that were reached in a second way
 
     @property
@@ -434,7 +435,7 @@ class ObjectSystem:
         if isinstance(known, RaisedError):
             if known.kind is BlockingCallError:  # once is enough to wait for
                 return BlockingCallError(known.text)
-        elif record.repeated.get(event) is last:
+        elif record.repeated.get(event) is last or self._skips_replay(last):
             return known
         elif last is record.histories[0]:
             if self._repeated == MAX_REPEATED:  # the step is repeated when another history of the state is found
@@ -447,6 +448,13 @@ class ObjectSystem:
         if not last.snapshot.can_put_back:  # each repetition is a replay, and the suite asks for a step many times
             record.repeated[event] = last
         return outcome if isinstance(known, RaisedError) else known
+
+    def _skips_replay(self, history: History) -> bool:
+        """Check whether a scenario leaves out the test of a known step, which would replay *history*."""
+        if not FORWARD.is_on or history.snapshot.can_put_back:
+            return False
+        self._replays_due += 1
+        return self._replays_due.bit_count() > 1
 
     def _compare_histories(self, reached: Record, record: Record, event: NodeEvent) -> None:
         """Repeat all known steps of *reached*, which *event* in the state of *record* has led to in a second way."""
@@ -471,7 +479,7 @@ class ObjectSystem:
 
     def _run_judged(self, record: Record, event: NodeEvent) -> Result:
         """Take a new step. Raise NondeterminismError if it has another result in a fresh process."""
-        history = record.histories[0]
+        history = record.latest if FORWARD.is_on and self.runner.is_parked(record.latest) else record.histories[0]
         try:
             fresh = self._judge.replay(history, event)
         except BlockingCallError as error:  # it must not happen in this process too
@@ -513,6 +521,8 @@ class ObjectSystem:
             state = states[key] = NodeState(Record(self, len(states), history))
         elif record_of(state).add(history):
             self._to_compare.append(record_of(state))
+        if FORWARD.is_on and history.snapshot.now == record_of(state).latest.snapshot.now:  # see `Record.add`
+            record_of(state).latest = history
         return state
 
     def _clock_in_key(self, history: History) -> tuple[float, ...]:

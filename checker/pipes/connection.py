@@ -32,6 +32,7 @@ class PipeConnection:
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
         self.warnings: set[str] = set()  # a program prints each only once
         self.taken_warnings: set[str] = set()
+        self.repeated_steps = 0  # that were due for a test of determinism
         self._program: Program | None = None
         self._resting: dict[bytes, int] = {}  # the ids of nodes by the digests of their histories, the oldest first
         self._dropped: list[int] = []  # the next line tells the program

@@ -5,6 +5,9 @@ search would take different states for one, and miss some. So each state has two
 which it was found. The last one is longer: it goes on with the events that seemed to change nothing, and comes from the
 last histories of earlier states. Each step is run after both, and has to come to the same.
 
+Each such test costs a replay. In a scenario (`checker/model/forward.py`), a program that has passed the first tests
+gets only a sample of them, and the node that has reached a state takes the next step from it.
+
 A program that announces `partial` prints only a part of each state. Then only equal histories are the same state.
 
 **What if a node sends when it starts?** An initial state has no messages. So they leave with the node's first step, and
@@ -18,7 +21,7 @@ import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
-from functools import cached_property, partial
+from functools import cached_property, lru_cache, partial
 from itertools import count
 from pathlib import Path
 from typing import Any, Final
@@ -29,6 +32,7 @@ from attrs import evolve
 from checker.errors import NondeterminismError, StaleCheckpointError, UsageError, did_you_mean
 from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message
+from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
@@ -41,6 +45,8 @@ from checker.pipes.protocol import START, WHOLE, FormatError, encode, event_text
 from checker.pipes.shown import ShownProgram
 
 MAX_HISTORY: Final = 2_000  # characters
+FIRST_TESTS: Final = 200  # of determinism; a scenario skips none of these
+TESTS_APART: Final = 64  # from then on
 
 
 class PipeState:
@@ -49,7 +55,19 @@ class PipeState:
     Two states are equal only if they are the same object: `PipeSystem` makes one for each distinct state.
     """
 
-    __slots__ = ("_contents", "actor", "conflicts", "details", "first", "last", "steps", "system", "text", "unsent")
+    __slots__ = (
+        "_contents",
+        "actor",
+        "conflicts",
+        "details",
+        "first",
+        "last",
+        "latest",
+        "steps",
+        "system",
+        "text",
+        "unsent",
+    )
     WRAPS_CONTENTS = True  # scenarios read the fields of `contents`, not these attributes
 
     def __init__(
@@ -57,6 +75,7 @@ class PipeState:
     ) -> None:
         self.system, self.actor, self.text, self.details = system, actor, text, details
         self.first = self.last = history  # None unless the program replays
+        self.latest = history  # of the node that has reached this state most recently
         self.steps: dict[Event, Step | None] = {}
         self.conflicts: dict[Event, str] = {}  # events after which a node differs from others in the same state
         self.unsent: Step | None = None  # the node's start, if its messages have not left yet
@@ -66,7 +85,7 @@ class PipeState:
     def contents(self) -> Any:
         """Return what the program printed. It cannot be changed."""
         if self._contents is None:
-            self._contents = _frozen(json.loads(self.text))
+            self._contents = _contents_of(self.text)
         return self._contents
 
     def __getitem__(self, name: Any) -> Any:
@@ -125,6 +144,7 @@ class PipeSystem:
         self._states: dict[tuple[ActorId, str, str] | tuple[ActorId, bytes], PipeState] = {}
         self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
         self._unsent: dict[ActorId, PipeState] = {}  # initial states with messages
+        self._starts: dict[ActorId, Step] = {}
         vars(self).pop("local_kinds", None)
         self._texts: dict[Message, str] = {}
 
@@ -199,9 +219,11 @@ class PipeSystem:
         is_plain = self._announced.version == 1
         event = encode({"name": START} if is_plain else start_fields(actor, self.actors, self._values))
         nothing = PipeState(self, actor, "null", None, "")
-        step = self._new_step(nothing, None, event)
+        is_known = actor in self._starts and self._skips_test()
+        step = self._starts[actor] if is_known else self._new_step(nothing, None, event)
         if step is None:
             raise ProgramError(f"{actor} must begin with a state, but its start is impossible")
+        self._starts[actor] = step
         for kind in self._announced.conditions:  # a misspelt field is refused before any search
             self._announced.rules_out(Local(kind), step.state)
         if not step.sends and (is_plain or not step.outputs):
@@ -252,14 +274,29 @@ class PipeSystem:
             raise NondeterminismError(state.conflicts[event])
         is_new, is_repeated = event not in state.steps, self._newest == (state, event)
         self._newest = (state, event) if is_new else None
+        if not is_new and self._skips_test():
+            return state.steps[event]
         try:  # a replay goes by the first history: the last one may show a conflict now that it did not show before
-            step = self._react(state, event, state.last if is_repeated else state.first)
+            step = self._react(state, event, state.last if is_repeated else self._history_for_step(state))
             if is_new and step is not None:
                 self._repeat_a_step(_state(step))
         except NondeterminismError as error:
             state.conflicts[event] = str(error)
             raise
         return step
+
+    @property
+    def _is_trusted(self) -> bool:
+        return FORWARD.is_on and self._connection.repeated_steps > FIRST_TESTS
+
+    def _skips_test(self) -> bool:
+        """Count a step that could be repeated, and check whether it is outside the sample."""
+        self._connection.repeated_steps += 1
+        return self._is_trusted and self._connection.repeated_steps % TESTS_APART != 0
+
+    def _history_for_step(self, state: PipeState) -> EventHistory | None:
+        is_running = self._is_trusted and state.latest is not None and self._connection.rests_after(state.latest)
+        return state.latest if is_running else state.first
 
     def read(self, state: Any, question: Callable[[Any], Any]) -> Any:
         """Return question(contents) for the contents of *state*. The state of a live node is its contents."""
@@ -302,6 +339,7 @@ class PipeSystem:
             if self._announced.version > 1 and printed.get("text"):
                 self._texts[send.message] = printed["text"]
         after = self._state_of(state.actor, encode(step.state), reached, _details(answer))
+        after.latest = reached if history is state.first else EventHistory(history, event)
         return Step(after, sends, step.marks, tuple(map(_frozen, step.outputs)), disconnects=step.disconnects)
 
     def _is_repeated(self, state: PipeState, history: EventHistory | None, event: str, known: Step | None) -> bool:
@@ -321,7 +359,7 @@ class PipeSystem:
 
         The last history of *reached* may be new. Besides, the program may have kept something since.
         """
-        if reached.steps:
+        if reached.steps and not self._skips_test():
             event = next(iter(reached.steps))
             reached.steps[event] = reached.steps.pop(event)
             self._react(reached, event, reached.last)
@@ -334,6 +372,7 @@ class PipeSystem:
         """Let go of the states that were reached so far. Later ones are never the same as these."""
         self._states.clear()
         self._texts.clear()
+        self._starts.clear()
         self._newest = None
         for waiting in self._unsent.values():
             if waiting.unsent is not None:
@@ -477,6 +516,11 @@ def _state(step: Step) -> PipeState:
 
 def _details(answer: Mapping[str, Any]) -> str:
     return "" if answer.get("details") is None else encode(answer["details"])
+
+
+@lru_cache(maxsize=256)  # many states differ only in their details
+def _contents_of(text: str) -> Any:
+    return _frozen(json.loads(text))
 
 
 def _frozen(value: Any) -> Any:

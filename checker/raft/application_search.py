@@ -26,7 +26,7 @@ from checker.model.real_types import without_real_types
 from checker.model.state_space import Action, Delivery, GlobalState, LocalEvent, StateSpace, check_invariant
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import ActorId, Bounds
-from checker.raft import application
+from checker.raft import application, fair
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.search.alone import Findings
 from checker.search.confirm import CounterexampleReplay
@@ -327,15 +327,20 @@ class _CalmCluster:
     def _rest(self) -> None:
         """Deliver messages and complete deferred work, until none is left."""
         delivered = set[Action]()  # the network `ever-sent` keeps them
-        for _ in range(MOST_EVENTS_TO_REST):
-            offered = list(self.space.actions(self.state))
-            work: list[Action] = [one for one in offered if getattr(one, "kind", None) in (STORE, RECEIPT, APPLY)]
-            messages = [one for one in offered if isinstance(one, Delivery) and one not in delivered]
-            taken = next(filter(self._take, (*work, *messages)), None)
-            if taken is None:
-                return
-            if self.space.network_rules.keeps_messages:
+
+        def deliver() -> bool:
+            offered = self.space.actions(self.state)
+            messages = [action for action in offered if isinstance(action, Delivery) and action not in delivered]
+            taken = next(filter(self._take, messages), None)
+            if taken is not None and self.space.network_rules.keeps_messages:
                 delivered.add(taken)
+            return taken is not None
+
+        def work() -> bool:
+            events = [action for action in self.space.actions(self.state) if isinstance(action, LocalEvent)]
+            return any(self._take(event) for event in events if event.kind in (STORE, RECEIPT, APPLY))
+
+        fair.settle(deliver, work, MOST_EVENTS_TO_REST)
 
     def _take(self, action: Action) -> bool:
         """Take *action*. Return False if it is impossible, or if the run has its violation already."""

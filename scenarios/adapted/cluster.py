@@ -16,18 +16,20 @@ from weakref import WeakKeyDictionary
 
 from attrs import evolve
 
+from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
 from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
+from checker.raft import fair
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.events import RETRY_DISTANCES
 from checker.raft.adapter.faults import APPLY, FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.views import Confirmation
-from checker.raft.features import EXPIRE_LEADER, FAIL_CALL, MOST_OPEN_CALLS
+from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE_TYPES, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
@@ -38,6 +40,7 @@ from scenarios.raft.elections import likely_winners
 from scenarios.raft.setup import RaftSetup
 from scenarios.runner.cluster.controlled import Link, Scheduled, StepCause
 from scenarios.runner.cluster.messages import Envelope, Matcher
+from scenarios.runner.cluster.scheduler import MOST_STEPS
 from scenarios.runner.cluster.trace_recorder import name_of
 from scenarios.runner.errors import ActionError, NotReached
 
@@ -108,7 +111,7 @@ class AdaptedCluster(RaftCluster):
             return super().outcomes(name, event)
         known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
         if key not in known:
-            with OUTPUT.discarded(), PREEMPTION.only_if(False):  # most steps are only tried, and never taken
+            with OUTPUT.discarded(), PREEMPTION.only_if(False), FORWARD:
                 known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
         return known[key]
 
@@ -238,6 +241,29 @@ class AdaptedCluster(RaftCluster):
         self.local(name, kind)
         self.flush(name)
 
+    def try_work(self, name: str, kind: str) -> bool:
+        """Let a local event happen if it would do something, and check whether it has."""
+        is_possible = self.can(name, kind)
+        if is_possible:
+            self.work(name, kind)
+        return is_possible
+
+    def settle(self, group: Collection[str], fits: Callable[[Envelope], bool], until: Callable[[], bool]) -> None:
+        """Deliver the messages that *fits* accepts, and let *group* work, until none is left or *until* holds."""
+
+        def deliver() -> bool:
+            if (envelope := self.next_message(fits)) is not None:
+                self.deliver(envelope)
+            return envelope is not None
+
+        def work() -> bool:
+            if (action := self.own_work(group)) is not None:
+                action()
+            return action is not None
+
+        if not fair.settle(deliver, work, MOST_STEPS, until):
+            raise NotReached(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")
+
     def beat(self, group: Collection[str]) -> None:
         """Let every leader in *group* send a heartbeat."""
         self.idle_rounds += 1
@@ -248,18 +274,10 @@ class AdaptedCluster(RaftCluster):
             self.flush(leader)
 
     def give_up_calls(self, servers: Iterable[str]) -> bool:
-        """Let the open calls of *servers* fail, and check whether there were any. Nothing can move that would end them.
-
-        A server may call again at once. Its other calls then wait for the next time.
-        """
-        known = self.step_count
-        for name in servers if self.system.stepper.fails_calls else ():
-            said = len(self.messages.everything)
-            for _ in range(MOST_OPEN_CALLS):
-                if len(self.messages.everything) > said or not self.can(name, FAIL_CALL):
-                    break
-                self.work(name, FAIL_CALL)
-        return self.step_count > known
+        """Let the open RPCs of *servers* fail, and check whether there were any."""
+        return fair.give_up_calls(
+            servers, partial(self.try_work, kind=FAIL_CALL), lambda: len(self.messages.everything)
+        )
 
     def end_wait(self, name: str) -> None:
         """Let the calls fail for which the candidate *name* waits. One that calls again and again is left alone."""

@@ -25,7 +25,7 @@ from scenarios.raft.elections import likely_winners
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.scheduler import FOREVER_MS, MOST_STEPS
 from scenarios.runner.dialect import Handlers
-from scenarios.runner.errors import ActionError, NothingToActOn, NotReached
+from scenarios.runner.errors import ActionError, NothingToActOn
 from scenarios.runner.run import Run
 from scenarios.runner.verbs.acting import acting, not_running
 
@@ -39,24 +39,6 @@ MOST_IDLE_ROUNDS: Final = 12
 """The heartbeats without progress after which `exchange` gives up on a server that lags behind."""
 MOST_ROUNDS_OF_WAITING: Final = 50
 """The heartbeats for which a client waits for its leader. Some Rafts count them to tell an election timeout."""
-
-
-def _move(
-    cluster: AdaptedCluster, group: Collection[str], fits: Callable[[Envelope], bool], done: Callable[[], bool]
-) -> None:
-    """Deliver the messages that *fits* accepts, and let *group* do its own work, until *done* or until none is left."""
-    for _ in range(MOST_STEPS):
-        if done():
-            return
-        envelope = cluster.next_message(fits)
-        work = None if envelope is not None else cluster.own_work(group)
-        if envelope is not None:
-            cluster.deliver(envelope)
-        elif work is not None:
-            work()
-        else:
-            return
-    raise NotReached(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")
 
 
 # Elections
@@ -78,15 +60,15 @@ def _stand(
         behind = cluster.messages.live if cluster.setup.network_rules.is_ordered else (envelope,)
         return any(is_wanted(other) for other in behind if (other.source, other.target) == ends)
 
-    _move(cluster, (), lambda envelope: isinstance(envelope.message, Disconnected) and fits(envelope), lambda: False)
+    cluster.settle((), lambda envelope: isinstance(envelope.message, Disconnected) and fits(envelope), lambda: False)
     cluster.forget_leader([voter for voter in voters if not cluster.leads(voter)], may_stand=VOTE in types)
     for _ in cluster.names:
         cluster.fire(name, Timer.ELECTION)
         cluster.flush(name)
-        _move(cluster, (name, *voters), fits, done)
+        cluster.settle((name, *voters), fits, done)
         for _ in cluster.names:  # it may call one voter after the other
             if not done() and cluster.give_up_calls([name]):
-                _move(cluster, (name, *voters), fits, done)
+                cluster.settle((name, *voters), fits, done)
         if done() or not cluster.has_more_to_ask(name):
             return
 
@@ -106,7 +88,7 @@ def _steps_down(cluster: AdaptedCluster, name: str, voters: Collection[str]) -> 
     for _ in range(REFUSALS):
         if later and cluster.leads(name):
             cluster.beat([name])
-            _move(cluster, (name, *later), fits, lambda: not cluster.leads(name))
+            cluster.settle((name, *later), fits, lambda: not cluster.leads(name))
     return not cluster.leads(name)
 
 
@@ -168,7 +150,7 @@ def campaign(run: AdaptedRun, statement: adapted.Campaign) -> None:
     for _ in range(REFUSALS):
         _stand(cluster, name, voters, (PRE_VOTE, PRE_VOTE_RESPONSE), stands)
         if stands():
-            _move(cluster, (name,), lambda _envelope: False, lambda: False)
+            cluster.settle((name,), lambda _envelope: False, lambda: False)
             return
     raise NothingToActOn(f"{name} does not become a candidate: it is {cluster.view(name).role}")
 
@@ -235,7 +217,7 @@ def pass_time(run: AdaptedRun, statement: adapted.PassTime) -> None:
 def settle(run: AdaptedRun, statement: tree.Settle) -> None:
     """Deliver the messages to the servers, and let them do their own work, until none is left. No timer fires."""
     group = run.resolver(statement).servers(statement.servers) if statement.servers else run.cluster.names
-    _move(run.cluster, group, lambda envelope: envelope.target in group, lambda: False)
+    run.cluster.settle(group, lambda envelope: envelope.target in group, lambda: False)
 
 
 def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
@@ -249,15 +231,15 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
         return envelope.source in group and envelope.target in group
 
     for rounds in range(MOST_STEPS):
-        _move(cluster, group, fits, done)
+        cluster.settle(group, fits, done)
         for name in [*group] * len(cluster.names):
             if cluster.has_more_to_ask(name) and not done():
                 cluster.fire(name, Timer.ELECTION)
                 cluster.flush(name)
-                _move(cluster, group, fits, done)
+                cluster.settle(group, fits, done)
             elif cluster.waits_for_call(name, group) and not done():
                 cluster.end_wait(name)
-                _move(cluster, group, fits, done)
+                cluster.settle(group, fits, done)
         leaders = cluster.leaders(group)
         is_needed = not rounds or statement.until is not None or any(cluster.has_work(one, group) for one in leaders)
         if done() or not leaders or not is_needed or cluster.idle_rounds >= MOST_IDLE_ROUNDS:
@@ -303,7 +285,7 @@ def _await_acceptance(cluster: AdaptedCluster, name: str, *, follows: bool) -> s
         if not cluster.leads(name) or cluster.accepts(name, "write"):
             break
         cluster.beat([name])
-        _move(cluster, cluster.names, lambda _envelope: True, lambda: False)
+        cluster.settle(cluster.names, lambda _envelope: True, lambda: False)
         is_waiting = cluster.leads(name) and not cluster.accepts(name, "write")
         if is_waiting and rounds % PATIENCE == 0:
             cluster.expire([name], EXPIRE_TRANSFER)

@@ -12,6 +12,7 @@ from typing import Any, Final
 from attrs import define
 
 from checker.errors import CannotCheckError, UsageError
+from checker.model.forward import FORWARD
 from checker.model.system import ActorId, Local, Send
 from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.objects.ground.choices import NodeEvent, Taken, without_options
@@ -267,7 +268,7 @@ class ObjectRunner:
         node, begins, may_park = start.node, self._needs_replay(start.snapshot), False
         if start in self._parked:
             node, begins, may_park = self._parked.take(start), False, True
-        elif is_step and len(events) >= LONG_REPLAY and len(events) >= 2 * len(start.events) and self._can_park:
+        elif is_step and (begins or events) and self._is_worth_parking(start, len(events)):
             # Objects that were put back are shared with other states, so a node that is to stay makes its own.
             node, begins, may_park = self._driver.new_node(history.actor), True, True
             events += reversed(start.events)
@@ -296,6 +297,14 @@ class ObjectRunner:
             return result
 
         return self._controlled(node, repeat_and_act)
+
+    def is_parked(self, history: History) -> bool:
+        """Check whether a node is alive at the end of *history*."""
+        return history in self._parked
+
+    def _is_worth_parking(self, start: History, replayed: int) -> bool:
+        """Check whether a node that has to repeat so many events after *start* should stay alive."""
+        return (FORWARD.is_on or replayed >= LONG_REPLAY) and replayed >= 2 * len(start.events) and self._can_park
 
     @property
     def _can_park(self) -> bool:

@@ -53,6 +53,7 @@ class Record:
         "fingerprint",
         "histories",
         "kind",
+        "latest",
         "number",
         "options",
         "outcomes",
@@ -64,6 +65,7 @@ class Record:
     def __init__(self, system: StateReader, number: int, history: History) -> None:
         self.system, self.actor, self.number = system, history.actor, number
         self.histories = [history]
+        self.latest = history  # by which a scenario has come here; its node may still be alive
         self.outcomes: dict[NodeEvent, Outcome] = {}
         self.options: dict[NodeEvent, Taken] = {}
         self.conflicts: dict[NodeEvent, str] = {}

@@ -6,7 +6,7 @@ thread. The step then ends before the election or the heartbeat, and the backgro
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
@@ -43,11 +43,6 @@ class HoldingStepper(Stepper):
         super().__init__(system, reader, *given, **named)
         system.runner.question = reader._read_server
         system.begin_connected(lambda message: reader.message(message).type == OTHER)
-
-    def spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
-        """Deliver all that follows from the first of *steps*, and hold no thread."""
-        with PREEMPTION.only_if(False):
-            return super().spread(servers, name, steps)
 
     def _recovered(self, name: str, server: AdaptedServer) -> Steps:
         with PREEMPTION.only_if(False):

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 import math
-from collections import deque
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cached_property
-from typing import cast
 
 from attrs import evolve
 
@@ -26,7 +25,8 @@ from checker.model.system import (
 from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import ServerClock
-from checker.raft.adapter.events import adapted_events, find_timer, number_of, replaced_events
+from checker.raft.adapter.events import adapted_events, adapted_kinds, find_timer, number_of, replaced_events
+from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.timers import (
     LEAST_TICKS,
@@ -74,6 +74,7 @@ class Stepper:
         self.most_ticks = MOST_TICKS  # until an election
         self.keeps_names = all(name == actor for name, actor in self._actors.items())
         self.meanings = adapted_events({*events, "crash", *["expire"] * (self.timer is not None)}, self.names)
+        self.local_kinds = tuple(adapted_kinds(system, events, self.meanings))
         self._commands = {kind for kind, event in self.meanings.items() if event.name in ("command", "retry")}
         self.orders = {  # the events about servers, as the user's system gets them
             kind: Local(events[event.name], number_of(event, self.names))
@@ -224,28 +225,16 @@ class Stepper:
 
         A first leader shows that: one heartbeat reaches everybody, although it leaves for only some.
         """
-        servers, leader = {name: self.initial(name) for name in self.names}, self.names[0]
-        self.spread(servers, leader, self.step(leader, servers[leader], Local("timeout")))
-        beats = self._until(leader, servers[leader].state, self.events["heartbeat"], self._beats)[:1]
-        at_once = {send.target for beat in beats for send in self._sends(beat)}
-        steps = [self.checked(servers[leader], Local("heartbeat"), beat) for beat in beats]
-        return len(self.spread(servers, leader, steps) - {leader}) > len(at_once)
-
-    def spread(self, servers: dict[str, AdaptedServer], name: str, steps: Sequence[Step]) -> set[str]:
-        """Take the first of *steps* at *name*, and deliver all that follows. Return the servers that got a message."""
-        wire: deque[tuple[str, Send]] = deque()
-        reached = set()
-        for _ in range(MOST_TICKS):
-            for step in steps[:1]:
-                servers[name] = cast(AdaptedServer, step.state)
-                wire += [(name, send) for send in step.sends]
-            if not wire:
-                break
-            source, send = wire.popleft()
-            name = str(send.target)
-            reached.add(name)
-            steps = self.step(name, servers[name], Deliver(source, send.message))
-        return reached
+        if self.events["heartbeat"] != self.timer:
+            return False
+        plain = copy.copy(self)
+        plain.beats_in_turn = True  # so its heartbeat ends with the first timer that sends
+        cluster = first_leader(plain, ["timeout"])
+        cluster.run.arrived.clear()
+        cluster.take(self.names[0], "heartbeat")
+        at_once = {packet.target for packet in cluster.run.sent}
+        cluster.settle()
+        return len({packet.target for packet in cluster.run.arrived} - {0}) > len(at_once)
 
     def _sequences(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> list[tuple[Step, Step]]:
         found = sequences(self.system, self._actors[name], state, kind, happens, most or self.patience)

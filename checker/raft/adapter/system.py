@@ -11,6 +11,7 @@ from typing import Any, Final, cast
 
 from checker.errors import UsageError, did_you_mean
 from checker.model.description import shorten, show
+from checker.model.forward import FORWARD
 from checker.model.lanes import shared_nodes
 from checker.model.live import SteppedNodes, SupportsSettings
 from checker.model.preemption import PREEMPTION
@@ -39,7 +40,7 @@ from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
-from checker.raft.adapter.events import FAIL_WRITE, adapted_kinds, events_left_out, find_events
+from checker.raft.adapter.events import FAIL_WRITE, events_left_out, find_events
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
@@ -360,7 +361,8 @@ class RaftAdapter:
         original = self._original
         if original._trial is None:
             with OUTPUT.discarded():
-                original._trial = run_trial(original.with_servers(3).stepper, self.features)
+                raft = original.with_servers(3)
+                original._trial = run_trial(raft.stepper, self.features, raft.live)
         return original._trial
 
     @cached_property
@@ -372,7 +374,7 @@ class RaftAdapter:
         if other is not self:
             return other.behaviour
         with OUTPUT.discarded():
-            result = run_trial(self.stepper, self.features - {"prevote"})
+            result = run_trial(self.stepper, self.features - {"prevote"}, self.live)
         return result if result.is_whole else self.trial
 
     def shows(self, probe: Callable[[Stepper], bool]) -> bool:
@@ -394,7 +396,7 @@ class RaftAdapter:
     @cached_property
     def ticker(self) -> Ticker | None:
         """The way to let a part of an election timeout pass, if the system has one."""
-        with OUTPUT.discarded():
+        with OUTPUT.discarded(), FORWARD:
             return find_ticker(self.stepper)
 
     @cached_property
@@ -437,7 +439,7 @@ class RaftAdapter:
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """The events of Raft, each with a budget of its own, and the system's other events."""
-        kinds = tuple(adapted_kinds(self.system, self.stepper.events, self.stepper.meanings))
+        kinds = self.stepper.local_kinds
         if self.stepper.clock is None:
             return kinds
         return *(kind for kind in kinds if kind.name != ELAPSE), EventKind(ELAPSE, ELAPSES, is_expected=False)

@@ -18,6 +18,7 @@ from attrs import evolve, frozen
 from checker.model.system import ActorId, Event, Local, State, Step, Steps, as_steps
 from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.system import ObjectSystem
+from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
 from checker.raft.adapter.views import AdaptedServer
@@ -89,11 +90,8 @@ def election_timeout_s(stepper: Stepper) -> float:
 
 
 def _first_follower(stepper: Stepper) -> tuple[str, AdaptedServer]:
-    servers, leader = {name: stepper.initial(name) for name in stepper.names}, stepper.names[0]
-    stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("timeout")))
-    stepper.spread(servers, leader, stepper.step(leader, servers[leader], Local("heartbeat")))
     name = stepper.names[:2][-1]
-    return name, servers[name]
+    return name, first_leader(stepper).server(name)
 
 
 def _tickers(stepper: Stepper, name: str, server: AdaptedServer) -> Iterator[Ticker]:

@@ -4,34 +4,43 @@ Even a Raft with bugs elects a leader and commits in this run. If the views do n
 and the error says which of its parts. A later step that a bug of the Raft can spoil refuses nothing: the suite has a
 file for it, whose failure then names the *doubt* about the adapter.
 
+The run uses live nodes. If it shows any trouble, it is repeated on saved states, which try every timer and explain each
+error; only that second run can refuse an adapter.
+
 The *probes* at the end of this module find out whether a Raft does at all what some files are about.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Collection, Mapping
-from contextlib import suppress
+import sys
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import closing, suppress
 from functools import partial
 from operator import attrgetter
-from typing import Final
+from typing import Final, cast
 
 from attrs import fields, frozen
 
 from checker.errors import UsageError
 from checker.model.description import show
+from checker.model.forward import FORWARD
+from checker.model.live import LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
-from checker.model.system import Deliver, Local, Message
+from checker.model.system import Deliver, Event, Local, State, Step
 from checker.model.tracebacks import explanation_of
+from checker.objects.system import ObjectSystem
 from checker.objects.world.network.packets import Segment
+from checker.raft.adapter.commands import describe_difference
+from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
 from checker.raft.view import APPEND, APPENDED, LEADER, PRE_VOTE, REQUEST_VOTE, VOTE, MessageView, ServerView
 
-MOST_MESSAGES: Final = 2_000
+MOST_UNSEEN_WORK: Final = 16  # background events in a row that show no effect; live nodes cannot tell if they have one
 MOST_ROUNDS: Final = 8
 
 
@@ -60,21 +69,24 @@ class TrialResult:
     error: AdapterError | None
 
 
-def run_trial(stepper: Stepper, features: Collection[str]) -> TrialResult:
+def run_trial(
+    stepper: Stepper, features: Collection[str], live: Callable[[], LiveNodes | None] = lambda: None
+) -> TrialResult:
     """Return what the run has shown. Raise AdapterError if the servers cannot even be made and read."""
-    trial = _Trial(stepper, features)
-    is_whole, error = False, None
-    try:
-        with PREEMPTION.only_if(False):
-            trial.run()
-        is_whole = True
-    except AdapterError as mistake:
-        error = mistake
-    except _RaftRaised:
-        pass
-    types = frozenset(view.type for view, _, _ in trial.sent)
-    habits = trial.sticks, trial.forgets, trial.has_lease, trial.doubts
-    return TrialResult(frozenset(trial.worked), frozenset(trial.shown), types, *habits, is_whole, error)
+    with FORWARD, PREEMPTION.only_if(False):
+        with suppress(Exception, SystemExit, StaleState):  # the second run meets it again
+            if (nodes := live()) is not None:
+                with closing(nodes):
+                    result = _Trial(stepper, features, nodes).result()
+                if result.is_whole and not result.doubts:
+                    return result
+        return _Trial(stepper, features, tries_every_timer=True).result()
+
+
+def _show_progress(text: str) -> None:
+    """Replace the terminal's current line with *text*."""
+    if sys.stderr is not None and sys.stderr.isatty():
+        print(f"\r\x1b[K{text}", end="", file=sys.stderr, flush=True)
 
 
 class _RaftRaised(Exception):
@@ -87,102 +99,127 @@ class _Unexpected(AdapterError):
     what = ""
 
 
-class _Trial:
-    """A cluster whose messages arrive in order. `sent` has each message, with its sender before and after the step."""
+class _Trial(FaultFreeRun):
+    """The checks, and what they have seen. `sent` has each message, with its sender before and after the step."""
 
-    def __init__(self, stepper: Stepper, features: Collection[str]) -> None:
-        self.stepper, self.features = stepper, features
+    def __init__(
+        self,
+        stepper: Stepper,
+        features: Collection[str] = (),
+        live: LiveNodes | None = None,
+        *,
+        tries_every_timer: bool = False,
+    ) -> None:
+        self.stepper, self.features, self.tries_every_timer = stepper, features, tries_every_timer
         try:
-            self.servers = {name: stepper.initial(name) for name in stepper.reader.names.values()}
+            super().__init__(stepper, stepper.free_kinds, live)
         except UsageError:
             raise
         except Exception as error:
             raise AdapterError(f"making a server raised {describe_error(error)}") from error
-        self.wire: deque[tuple[str, str, Message]] = deque()
+        self.run.on_step = self.observe
+        self.may_have_queued: set[int] = set()  # these servers may have left work to their timer
+        self.unseen_work: Counter[int] = Counter()  # the steps of each server since its last visible one
         self.sent: list[tuple[MessageView, ServerView, ServerView]] = []
         self.answers: list[Confirmation] = []
         self.worked: set[str] = set()
         self.shown: set[str] = set()
         self.doubts: dict[str, str] = {}
-        self.cut_off, self.has_elected, self.was_joint, self.sticks = "", False, False, False
+        self.has_elected = self.was_joint = self.sticks = False
         self.has_lease = self.forgets = False
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
     # --- the run ------------------------------------------------------------------------------------------------------
 
-    def run(self) -> None:
-        self.check_start()
-        self.check_election()
-        self.check_commands()
-        if len(self.servers) > 1:
-            self.check_messages()
-        self.try_feature("reads", self.check_reads, servers=1)
-        self.check_features()
-        self.try_feature("learners", self.check_learners, servers=2)
-        self.try_feature("joint", self.check_joint_change, servers=3)
-        self.has_read_all = True
-        if len(self.servers) > 2:
-            self.sticks = not self.elects_again(voters_stand=False) and self.elects_again(voters_stand=True)
-        if "persistence" in self.features:
-            self.check_restart()
+    def result(self) -> TrialResult:
+        is_whole, error, checks = False, None, list(self.checks())
+        try:
+            for number, (title, check) in enumerate(checks, 1):
+                _show_progress(f"validating the adapter: {title} ({number}/{len(checks)})")
+                check()
+            is_whole = True
+        except AdapterError as mistake:
+            error = None if self.has_read_all and isinstance(mistake, ImpossibleValueError) else mistake
+        except _RaftRaised:
+            pass
+        finally:
+            _show_progress("")
+        types = frozenset(view.type for view, _, _ in self.sent)
+        behaviour = self.sticks, self.forgets, self.has_lease, self.doubts
+        return TrialResult(frozenset(self.worked), frozenset(self.shown), types, *behaviour, is_whole, error)
 
-    def try_feature(self, feature: str, check: Callable[[], None], *, servers: int) -> None:
-        """Run *check* if the Raft has *feature* and enough *servers*, and put the cluster back."""
-        if feature not in self.features or len(self.servers) < servers:
-            return
-        before = self.servers.copy(), self.wire.copy()
+    def checks(self) -> Iterator[tuple[str, Callable[[], None]]]:
+        yield "start", self.check_start
+        yield "election", self.check_election
+        yield "commands", self.check_commands
+        if len(self.names) > 1:
+            yield "messages", self.check_messages
+        if "reads" in self.features:
+            yield "reads", partial(self.try_feature, "reads", self.check_reads)
+        yield "features", self.check_features
+        for feature, check, servers in ("learners", self.check_learners, 2), ("joint", self.check_joint_change, 3):
+            if feature in self.features and len(self.names) >= servers:
+                yield feature, partial(self.try_feature, feature, check)
+        yield "failover", self.try_failover
+        if "persistence" in self.features:
+            yield "restart", self.check_restart
+
+    def try_feature(self, feature: str, check: Callable[[], None]) -> None:
+        """Run *check*, and put the cluster back."""
+        before = self.checkpoint()
         try:
             check()
         except _Unexpected as error:
             self.doubts[feature] = error.what
         except _RaftRaised:
             pass
-        self.servers, self.wire = before
+        self.restore(before)
 
-    def view(self, name: str) -> ServerView:
-        return self.servers[name].view
+    def explain(self, name: str, event: Event, error: BaseException) -> BaseException:
+        if self.has_elected:
+            return _RaftRaised()
+        what = self.stepper.reader.describe(event.message) if isinstance(event, Deliver) else cast(Local, event).kind
+        return self.wrong(f"{name} raised {describe_error(error)} on {what}{explanation_of(error)}")
 
-    def take(self, name: str, event: Local | Deliver) -> bool:
-        before = self.servers[name]
-        try:
-            steps = self.stepper.step(name, before, event)
-        except ImpossibleValueError as error:
-            if self.has_read_all:
-                raise _RaftRaised from error
-            raise
-        except UsageError:
-            raise
-        except Exception as error:
-            if self.has_elected:
-                raise _RaftRaised from error
-            what = event.kind if isinstance(event, Local) else self.stepper.reader.describe(event.message)
-            raise self.wrong(f"{name} raised {describe_error(error)} on {what}{explanation_of(error)}") from error
-        for step in steps[:1]:
-            self.servers[name] = server_of(step.state)
-            self.has_elected |= self.view(name).role == LEADER
-            self.wire += [(name, str(send.target), send.message) for send in step.sends]
-            self.sent += [(self.stepper.reader.message(s.message), before.view, self.view(name)) for s in step.sends]
-            self.answers += [output for output in step.outputs if isinstance(output, Confirmation)]
-            self.shown.update(_shown(self.view(name)))
-            self.was_joint |= bool(self.view(name).outgoing)
-            for send in step.sends:
-                self.shown.update(f"message.{field}" for field in _shown(self.stepper.reader.message(send.message)))
-        return bool(steps)
+    def observe(self, server: int, state: State, event: Event, step: Step) -> None:
+        before, after, read = server_of(state).view, server_of(step.state).view, self.stepper.reader.message
+        self.has_elected |= after.role == LEADER
+        self.was_joint |= bool(after.outgoing)
+        self.answers += [output for output in step.outputs if isinstance(output, Confirmation)]
+        self.shown.update(_shown(after))
+        for message in [read(send.message) for send in step.sends]:
+            self.sent.append((message, before, after))
+            self.shown.update(f"message.{field}" for field in _shown(message))
+        if step.sends or step.outputs or after != before:
+            self.unseen_work[server] = 0
+        elif not (after.role == LEADER and isinstance(event, Deliver)) and event != Local("expire"):
+            self.may_have_queued.add(server)
 
-    def works(self, name: str, kind: str) -> bool:
-        before = self.servers[name]
-        has_worked = self.take(name, Local(kind)) and self.servers[name] != before
-        self.worked |= {kind} if has_worked else set()
-        return has_worked
+    def try_work(self, server: int, kind: str) -> bool:
+        if kind == "timer" and not self.is_timer_due(server):
+            return False
+        if not super().try_work(server, kind):
+            return False
+        self.worked.add(kind)
+        self.unseen_work[server] += 1
+        if self.unseen_work[server] > MOST_UNSEEN_WORK and not self.run.can_fork:
+            raise StaleState
+        return True
 
-    def settle(self) -> None:
-        for _ in range(MOST_MESSAGES):
-            if self.wire:
-                source, target, message = self.wire.popleft()
-                if self.cut_off not in (source, target):
-                    self.take(target, Deliver(source, message))
-            elif not any(self.works(name, kind) for name in self.servers for kind in self.stepper.free_kinds):
-                return
+    def is_timer_due(self, server: int) -> bool:
+        """Check whether *server* shows unfinished work. A timer that finds none has to be undone by a replay."""
+        view, has_queued = self.view(self.names[server]), server in self.may_have_queued
+        self.may_have_queued.discard(server)
+        if has_queued or self.tries_every_timer or "timer" in self.worked:
+            return True
+        if view.applied is not None and view.applied < view.commit:
+            return True
+        requests = self.run.used.get("commands", 0) + self.run.used.get("reads", 0)
+        return view.role == LEADER and (view.commit < view.log.last_index or len(self.answers) < requests)
+
+    def settle(self, backlog: int = 0) -> bool:
+        if super().settle(backlog):
+            return True
         if self.has_elected:
             raise _RaftRaised
         raise self.wrong(f"the servers are still sending after {MOST_MESSAGES} messages, without any timer")
@@ -192,11 +229,11 @@ class _Trial:
             self.settle()
             if holds():
                 return True
-            self.take(leader, Local("heartbeat"))
+            self.take(leader, "heartbeat")
         return False
 
-    def commit(self, number: int) -> None:
-        self.beat_until("s1", lambda: self.take("s1", Local("command", number)))
+    def commit(self) -> None:
+        self.beat_until("s1", lambda: self.take("s1", "command"))
         self.beat_until("s1", lambda: self.view("s1").commit == self.view("s1").log.last_index)
 
     def wrong(self, what: str) -> AdapterError:
@@ -204,7 +241,7 @@ class _Trial:
             f"\n  {name}: {view.role}, term {view.term}, vote {view.vote}, commit {view.commit}, applied "
             f"{view.applied}, "
             f"terms of the log {list(view.log.terms)}"
-            for name, view in ((name, self.view(name)) for name in self.servers)
+            for name, view in ((name, self.view(name)) for name in self.names)
         ]
         last = "".join(f"\n  {text}" for text in [*dict.fromkeys(str(view) for view, _, _ in self.sent)][-6:])
         messages = f"\nthe last messages:{last}" if last else ""
@@ -214,6 +251,16 @@ class _Trial:
         error.what = what
         return error
 
+    def values(self, field: str) -> str:
+        return ", ".join(f"{show(attrgetter(field)(self.view(name)))} at {name}" for name in self.names)
+
+    def first_difference(self) -> str:
+        own = self.view("s1").log
+        for name in self.names:
+            if difference := describe_difference(own, self.view(name).log, "at s1", f"at {name}"):
+                return f": {difference}"
+        return ""
+
     def expect(self, holds: object, otherwise: str) -> None:
         if not holds:
             raise self.wrong(otherwise)
@@ -222,57 +269,73 @@ class _Trial:
 
     def check_start(self) -> None:
         self.settle()
-        for name in self.servers if len(self.servers) > 1 else ():
+        for name in self.names if len(self.names) > 1 else ():
             role = self.view(name).role
             self.expect(role != LEADER, f"{name} begins as a {role}; check `role` in server=")
 
     def check_election(self) -> None:
         event, term = self.stepper.events["timeout"], self.view("s1").term
         self.expect(
-            self.take("s1", Local("timeout")) or self.view("s1").role == LEADER,
+            self.take("s1", "timeout") or self.view("s1").role == LEADER,
             f"s1 starts no election on the event {event!r}, however often it is repeated. The event must let the "
-            f"election timer fire; `role` and `term` in server= must then show a candidate in a later term",
+            f"election timer fire; `role` and `term` in server= must then show a candidate in a later term"
+            + self.clock_advice(),
         )
         self.settle()
         self.expect(
-            self.sent or len(self.servers) == 1,
+            self.sent or len(self.names) == 1,
             "s1 sends nothing when its election begins; the system must hand its messages to the checker",
         )
         types = {view.type for view, _, _ in self.sent}
         self.expect(
             self.view("s1").role == LEADER,
-            "s1 does not lead after its election; check `role` in server=, and that each message is handled at once",
+            f"s1 does not lead after its election, but is a {self.view('s1').role}; check `role` in server=, and that "
+            "each message is handled at once",
         )
-        self.expect(self.view("s1").term > term or len(self.servers) == 1, "s1 leads in its first term; check `term`")
-        for kind in (REQUEST_VOTE, VOTE) if len(self.servers) > 1 else ():
+        self.expect(
+            self.view("s1").term > term or len(self.names) == 1,
+            f"s1 leads in its first term: it had {term} before its election, and has {self.view('s1').term}; "
+            "check `term`",
+        )
+        for kind in (REQUEST_VOTE, VOTE) if len(self.names) > 1 else ():
             self.expect(
                 kind in types, f"s1 was elected without a {kind}; message= must give that `type`, not {_listed(types)}"
             )
         self.expect(
-            PRE_VOTE in types or "prevote" not in self.features or len(self.servers) == 1,
+            PRE_VOTE in types or "prevote" not in self.features or len(self.names) == 1,
             f"features has 'prevote', but s1 was elected without a message of the type {PRE_VOTE}",
         )
-        votes = {self.view(name).vote for name in self.servers}
+        votes = {self.view(name).vote for name in self.names}
         self.expect(votes <= {"s1", None}, f"s1 is the only candidate, but `vote` in server= shows {_listed(votes)}")
+
+    def clock_advice(self) -> str:
+        """Return the way out for a timer event that only reads the clock, or "" if the servers never read it."""
+        system = self.stepper.system
+        if not isinstance(system, ObjectSystem) or not system.runner.driver.has_read_clock:
+            return ""
+        return (
+            ". The server reads the clock, which moves only when it sleeps: if the event compares it with a deadline, "
+            "begin the event with time.sleep(SECONDS), which takes no real time"
+        )
 
     def check_commands(self) -> None:
         self.expect(
-            len(self.servers) == 1 or self.take("s1", Local("heartbeat")),
+            len(self.names) == 1 or self.take("s1", "heartbeat"),
             f"the leader s1 sends nothing on the event {self.stepper.events['heartbeat']!r}; it must let the heartbeat "
-            f"timer fire",
+            f"timer fire{self.clock_advice()}",
         )
         commands = []
         for number in (0, 1):
             self.expect(
-                self.beat_until("s1", partial(self.take, "s1", Local("command", number))),
+                self.beat_until("s1", partial(self.take, "s1", "command")),
                 f"the leader s1 appends no entry on the event {self.stepper.events['command']!r}; the event must give "
                 f"it a command, and `log` in server= must show all entries, committed or not",
             )
             log = self.view("s1").log
             self.expect(
                 log.last_term == self.view("s1").term,
-                f"the new entry of s1 has the term {log.last_term}; `log` in server= is a list of pairs (term, "
-                "command)",
+                f"the new entry of s1 has the term {log.last_term}, and s1 leads term {self.view('s1').term}; `log` in "
+                "server= is a list of pairs (term, command)",
             )
             commands += [entry.command for entry in log.entries[-1:]]
             try:
@@ -280,6 +343,8 @@ class _Trial:
             except _Unexpected:
                 if number:  # a wrong field stays wrong, but a Raft may stumble over its first entry
                     raise
+        self.may_have_queued.update(self.servers[:2])  # no field announces periodic work, such as compaction
+        self.settle()
         self.expect(
             len(set(commands)) == len(commands),
             f"two commands are both {show(commands[:1])} in the log; put the event's number into the command, and the "
@@ -300,11 +365,12 @@ class _Trial:
 
     def _check_commit(self, last: int) -> None:
         def is_everywhere(field: str) -> bool:
-            return self.beat_until(
-                "s1", lambda: all(attrgetter(field)(self.view(name)) == last for name in self.servers)
-            )
+            return self.beat_until("s1", lambda: all(attrgetter(field)(self.view(name)) == last for name in self.names))
 
-        self.expect(is_everywhere("log.last_index"), "the followers do not get the entries of s1")
+        self.expect(
+            is_everywhere("log.last_index"),
+            f"the followers do not get the entries of s1: the last index is {self.values('log.last_index')}",
+        )
         for name in ("commit", "applied"):
             # If only a follower lags, the field is read rightly, and the Raft is wrong.
             if not (
@@ -314,17 +380,22 @@ class _Trial:
                     last - 1: "if the first entry of a log has the index 0, write first_index=0",
                     last + 1: "`log` lacks an entry at its beginning, or first_index is wrong",
                 }.get(getattr(self.view("s1"), name), f"`{name}` in server= is the index of the last such entry")
-                raise self.wrong(f"every log has {last} entries, but `{name}` is not that of the last one; {hint}")
-        views = [*map(self.view, self.servers)]
+                raise self.wrong(
+                    f"every log has {last} entries, but `{name}` is not that of the last one: it is "
+                    f"{self.values(name)}; {hint}"
+                )
+        views = [*map(self.view, self.names)]
         logs = [view.log for view in views]
         self.expect(
             all(log.starts_with(logs[0]) for log in logs),
-            "the logs differ; a command in `log` must be the same on every server, without callbacks or local marks",
+            f"the logs differ{self.first_difference()}; a command in `log` must be the same on every server, without "
+            "callbacks or local marks",
         )
         self.expect(
             len({view.data for view in views if (view.commit, view.applied) == (views[0].commit, views[0].applied)})
             == 1,
-            "`data` differs between servers that have applied the same entries; give only the replicated state",
+            f"`data` differs between servers that have applied the same entries: it is {self.values('data')}; give "
+            "only the replicated state",
         )
 
     def check_messages(self) -> None:
@@ -375,11 +446,12 @@ class _Trial:
                     or message.log_term is None
                     or message.index <= after.log.base_index
                     or after.log.has(message.index, message.log_term),
-                    f"a leader sent {message}; `index` and `log_term` are those of the entry before the new ones",
+                    f"a leader whose log has the terms {list(after.log.terms)} sent {message}; `index` and `log_term` "
+                    "are those of the entry before the new ones",
                 )
 
     def check_reads(self) -> None:
-        self.take("s1", Local("read", 0))
+        self.take("s1", "read")
         self.has_lease = any(answer.kind == "read" for answer in self.answers)
         self.beat_until("s1", lambda: any(answer.kind == "read" for answer in self.answers))
         reads = [answer for answer in self.answers if answer.kind == "read"]
@@ -392,7 +464,7 @@ class _Trial:
     def check_features(self) -> None:
         if "snapshots" in self.features:
             before = self.view("s1").log
-            self.take("s1", Local("compact"))
+            self.take("s1", "compact")
             self.settle()
             log = self.view("s1").log
             self.expect(
@@ -404,35 +476,38 @@ class _Trial:
                 f"of the entry before the log's first one",
             )
         self.expect(
-            "membership" not in self.features or self.view("s1").members == tuple(sorted(self.servers)),
-            "features has 'membership', so `members` in server= must list the voters, the server itself included",
+            "membership" not in self.features or self.view("s1").members == tuple(sorted(self.names)),
+            "features has 'membership', so `members` in server= must list the voters, the server itself included: "
+            f"{_listed(self.names)}, not {_listed(self.view('s1').members or ())}",
         )
 
     def check_learners(self) -> None:
         """Make the last server a learner, and a voter again."""
-        name, everybody = [*self.servers][-1], tuple(sorted(self.servers))
-        self.take("s1", Local(f"learner {name}"))
+        name, everybody = self.names[-1], tuple(sorted(self.names))
+        self.take("s1", f"learner {name}")
         self.expect(
             self.beat_until("s1", lambda: self.view("s1").learners == (name,))
             and name not in (self.view("s1").members or ()),
-            f"after the event 'demote' for {name}, `learners` in server= must list it, and `members` only the voters",
+            f"after the event 'demote' for {name}, `learners` in server= must list it, and `members` only the voters; "
+            f"they are {self.view('s1').learners} and {self.view('s1').members}",
         )
         self._await_commit()
-        self.take("s1", Local(f"add {name}"))
+        self.take("s1", f"add {name}")
         self.expect(
             self.beat_until("s1", lambda: self.view("s1").members == everybody),
-            f"the event 'add' must make the learner {name} a voter again",
+            f"the event 'add' must make the learner {name} a voter again, but `members` is {self.view('s1').members}",
         )
         self._await_commit()
 
     def check_joint_change(self) -> None:
         """Remove the last server in a joint change."""
-        others = [*self.servers][:-1]
-        self.take("s1", Local(f"voters {' '.join(others)}"))
+        others = self.names[:-1]
+        self.take("s1", f"voters {' '.join(others)}")
         self.expect(
             self.beat_until("s1", lambda: self.view("s1").members == tuple(sorted(others))),
             f"after the event 'change_voters' with the number {2 ** len(others) - 1:#b}, `members` in server= must be "
-            f"{', '.join(others)}: the number has a bit for each new voter, the lowest one for the first actor",
+            f"{', '.join(others)}, not {_listed(self.view('s1').members or ())}: the number has a bit for each new "
+            "voter, the lowest one for the first actor",
         )
         self._await_commit()
         self.expect(
@@ -441,44 +516,55 @@ class _Trial:
 
     def _await_commit(self) -> None:
         self.beat_until(
-            "s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.servers)
+            "s1", lambda: all(self.view(one).commit == self.view("s1").log.last_index for one in self.names)
         )
+
+    def try_failover(self) -> None:
+        self.has_read_all = True
+        if len(self.names) > 2:
+            self.sticks = not self.elects_again(voters_stand=False) and self.elects_again(voters_stand=True)
 
     def elects_again(self, *, voters_stand: bool) -> bool:
         """Check whether s2 is elected when s1 is gone. The others wait, or stand once themselves and are not heard."""
-        self.cut_off, voters = "s1", [*self.servers][2:]
+        self.isolated, voters = "s1", self.names[2:]
         for name in voters if voters_stand else ():
-            self.take(name, Local("timeout"))
-            self.wire.clear()
+            self.take(name, "timeout")
+            self.run.sent.clear()
         for _ in range(MOST_ROUNDS):
             for name in voters:
                 self.expire_silently(name)
-            self.take("s2", Local("timeout"))
+            self.take("s2", "timeout")
             self.settle()
             if self.stepper.fails_calls and self.view("s2").role != LEADER:
-                self.take("s2", Local(FAIL_CALL))
+                self.take("s2", FAIL_CALL)
                 self.settle()
             if self.view("s2").role == LEADER:
                 return True
         return False
 
     def expire_silently(self, name: str) -> None:
-        before, wire, kind = self.servers[name], self.wire.copy(), self.stepper.expiry(EXPIRE_LEADER)
-        if kind is not None:
-            self.take(name, Local(kind))
+        before, checkpoint, kind = self.server(name), self.checkpoint(), self.stepper.expiry(EXPIRE_LEADER)
+        if kind is None or not self.take(name, kind):
+            return
         if self.view(name).term != before.view.term:
-            self.servers[name], self.wire = before, wire
-        self.forgets |= self.servers[name] != before
+            self.restore(checkpoint)
+        elif self.run.can_fork or kind not in self.stepper.events:
+            self.forgets |= self.server(name) != before
+        elif not self.forgets:  # only saved states show whether the user's own event has changed anything
+            cluster = first_leader(self.stepper, background=[kind for kind in self.background if kind in self.worked])
+            before = cluster.server(name)
+            self.forgets = cluster.take(name, kind) and cluster.server(name) != before
 
     def check_restart(self) -> None:
-        name = [*self.servers][-1]
-        self.expect(
-            self.take(name, Local("restart")), f"the event {self.stepper.events['restart']!r} is impossible at {name}"
-        )
+        name = self.names[-1]
+        before = self.view(name)
+        self.expect(self.take(name, "restart"), f"the event {self.stepper.events['restart']!r} is impossible at {name}")
         first = self.stepper.initial(name).view
         self.expect(
             (self.view(name).term, self.view(name).log) != (first.term, first.log),
-            f"{name} has lost its term and its whole log in a restart. Let it store them in files, or if this Raft "
+            f"{name} has lost its term and its whole log in a restart: it had term {before.term} and last index "
+            f"{before.log.last_index}, and has {first.term} and {first.log.last_index}. "
+            f"Let it store them in files, or if this Raft "
             f'keeps nothing on disk, write events={{"restart": None}}',
         )
 
@@ -489,11 +575,12 @@ class _Trial:
 class _DiskProbe(_Trial):
     has_written = False
 
-    def works(self, name: str, kind: str) -> bool:
-        before = self.servers[name]
-        has_worked = super().works(name, kind)
+    def try_work(self, server: int, kind: str) -> bool:
+        name = self.names[server]
+        before = self.server(name)
+        has_worked = super().try_work(server, kind)
         if has_worked and not self.has_written and kind != "timer":
-            then, now = (self.stepper.stored(name, one)[:1] for one in (before, self.servers[name]))
+            then, now = (self.stepper.stored(name, one)[:1] for one in (before, self.server(name)))
             self.has_written = [(one.term, one.vote, one.log) for one in then] != [
                 (one.term, one.vote, one.log) for one in now
             ]
@@ -504,26 +591,26 @@ def writes_in_background(stepper: Stepper) -> bool:
     """Check whether background work changes the term, the vote or the log that a restart finds."""
     if "restart" not in stepper.events or {*stepper.free_kinds} <= {"timer"}:
         return False
-    probe = _DiskProbe(stepper, ())
+    probe = _DiskProbe(stepper)
     with suppress(Exception):  # a file will show it
-        probe.take("s1", Local("timeout"))
+        probe.take("s1", "timeout")
         probe.settle()
-        probe.commit(0)
+        probe.commit()
     return probe.has_written
 
 
 def sends_snapshots(stepper: Stepper) -> bool:
     """Return False if a follower that has missed compacted entries gets them all the same, as entries."""
-    probe, late = _Trial(stepper, ()), stepper.names[-1]
+    probe, late = _Trial(stepper), stepper.names[-1]
     with suppress(Exception):  # a file will show it
-        probe.take("s1", Local("timeout"))
+        probe.take("s1", "timeout")
         probe.settle()
-        probe.cut_off, base = late, probe.view(late).log.base_index
-        probe.commit(0)
-        probe.commit(1)
-        probe.take("s1", Local("compact"))
+        probe.isolated, base = late, probe.view(late).log.base_index
+        probe.commit()
+        probe.commit()
+        probe.take("s1", "compact")
         probe.settle()
-        probe.cut_off = ""
+        probe.isolated = ""
         has_all = probe.beat_until("s1", lambda: probe.view(late).commit == probe.view("s1").commit)
         return not has_all or probe.view(late).log.base_index > base
     return True
@@ -531,23 +618,23 @@ def sends_snapshots(stepper: Stepper) -> bool:
 
 def awaits_responses(stepper: Stepper) -> bool:
     """Return False if a leader only writes to connections that it keeps open. Then no call of it can fail."""
-    probe = _Trial(stepper, ())
+    probe = _Trial(stepper)
     with suppress(Exception):  # a file will show it
-        probe.take("s1", Local("timeout"))
-        probe.commit(0)
-        probe.take("s1", Local("heartbeat"))
-        has_streams = any(type(message) is Segment for _, _, message in probe.wire)
-        return not has_streams or probe.take("s1", Local(FAIL_CALL))
+        probe.take("s1", "timeout")
+        probe.commit()
+        probe.take("s1", "heartbeat")
+        has_streams = any(type(packet.message) is Segment for packet in probe.run.sent)
+        return not has_streams or probe.take("s1", FAIL_CALL)
     return True
 
 
 def overlaps_commands(stepper: Stepper) -> bool:
     """Return False if a leader takes no command while it replicates another one."""
-    probe = _Trial(stepper, ())
+    probe = _Trial(stepper)
     with suppress(Exception):  # a file will show it
-        probe.take("s1", Local("timeout"))
-        probe.commit(0)
-        return not probe.take("s1", Local("command", 1)) or probe.take("s1", Local("command", 2))
+        probe.take("s1", "timeout")
+        probe.commit()
+        return not probe.take("s1", "command") or probe.take("s1", "command")
     return True
 
 

@@ -9,6 +9,7 @@ from typing import Any
 
 from checker.model.properties import Monitor, Property
 from checker.model.system import Deliver, Event, EventKind, Local, State, Step, as_steps
+from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.faults import counts_writes, write_kinds
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
@@ -54,15 +55,13 @@ class AdapterGuide(RaftGuide):
         """True if `expire` is possible at a follower of a first leader. Often it only ends a transfer."""
         if not self._has_expire:
             return self._sticks
-        raft, stepper = self._raft, self._raft.stepper
-        servers = {name: stepper.initial(name) for name in stepper.names}
-        first, last, event = stepper.names[0], stepper.reader.founders[-1], Local(str(self._forgetting))
+        stepper = self._raft.stepper
+        first, last = stepper.names[0], stepper.reader.founders[-1]
         if first == last:  # a lone founder has no follower to try it on
             return True
         try:
-            stepper.spread(servers, first, stepper.step(first, servers[first], Local("timeout")))
-            stepper.spread(servers, first, stepper.step(first, servers[first], Local("heartbeat")))
-            return servers[first].role != LEADER or raft.step(last, servers[last], event) is not None
+            cluster = first_leader(stepper)
+            return cluster.view(first).role != LEADER or cluster.take(last, str(self._forgetting))
         except Exception:  # a run will show it
             return True
 

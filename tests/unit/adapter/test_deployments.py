@@ -7,6 +7,7 @@ from attrs import evolve
 
 from checker import AdapterError, Bounds, Local, RaftAdapter, Unbounded, check
 from checker.raft.adapter.builtin import adapt
+from checker.raft.adapter.fault_free import first_leader
 from checker.raft.mutants import find_mutant
 from examples import small_raft
 from raftframe import Configuration, Options
@@ -165,11 +166,9 @@ def test_a_setting_outsiders_that_cannot_work_is_refused(values, way_out):
 @pytest.mark.parametrize(("wrap", "is_given"), [(rafts.with_sessions, False), (rafts.with_forwarding, True)])
 def test_a_follower_gets_commands_only_with_the_feature_forwarding(wrap, is_given):
     stepper = wrap(rafts.Forwarder).stepper
-    servers = {name: stepper.initial(name) for name in stepper.names}
-    for kind in "timeout", "heartbeat":
-        stepper.spread(servers, "s1", stepper.step("s1", servers["s1"], Local(kind)))
+    follower = first_leader(stepper).server("s2")
 
-    steps = stepper.step("s2", servers["s2"], Local("command", 0))
+    steps = stepper.step("s2", follower, Local("command", 0))
 
     assert [send.target for step in steps for send in step.sends] == ["s1"] * is_given
 

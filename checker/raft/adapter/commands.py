@@ -1,0 +1,45 @@
+"""Compares the commands in the logs of an adapted Raft."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from checker.model.description import show
+from checker.objects.ground.values import FrozenDict, FrozenList
+from raftframe import Log
+
+
+class _Sequence(tuple[Any, ...]):
+    """A tuple that equals the list of the same items. It has the hash of that `FrozenList` too."""
+
+    FROZEN_COPY_OF = tuple
+    IS_IMMUTABLE = True
+    __slots__ = ()
+
+    def __eq__(self, other: object) -> bool:
+        return tuple.__eq__(self, tuple(other) if isinstance(other, list) else other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = tuple.__hash__
+
+
+def equal_after_json(command: Any) -> Any:
+    """Return the frozen *command* with tuples that equal lists, since JSON returns a list for a tuple."""
+    if type(command) is tuple:
+        return _Sequence(map(equal_after_json, command))
+    if type(command) is FrozenList:
+        return FrozenList(map(equal_after_json, command))
+    if type(command) is FrozenDict:
+        return FrozenDict({name: equal_after_json(value) for name, value in command.items()})
+    return command
+
+
+def describe_difference(first: Log, second: Log, first_place: str, second_place: str) -> str:
+    """Return both values of the first entry in which two logs differ, or "" if they agree wherever both have one."""
+    for index in range(max(first.base_index, second.base_index) + 1, min(first.last_index, second.last_index) + 1):
+        if first.at(index) != second.at(index):
+            here, there = (f"{show(log.at(index).command)} of term {log.at(index).term}" for log in (first, second))
+            return f"index {index} is {here} {first_place}, and {there} {second_place}"
+    return ""
