@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import closing
+from contextlib import closing, nullcontext
 from functools import partial
 from itertools import cycle
 from typing import Any
@@ -30,6 +30,7 @@ from checker.engine.walks import ActionClasses, RandomWalks, RandomWalkSearch, W
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.engine.workers import Workers
 from checker.errors import StaleCheckpointError, UsageError, expect
+from checker.model.exclusive import exclusive
 from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property
 from checker.model.sample import Sample
 from checker.model.second_process import SWITCH, begin
@@ -121,23 +122,28 @@ def check(
     strategy = strategy if liveness is None else strategy_for_liveness(strategy)
     checked = Properties.by_shape(plain, _monitors_read(predicates, liveness))
     _validate_names(checked, predicates)
-    watchdog = Watchdog(limits, progress, stop, clock=SearchClock.of(clock))
-    if isinstance(strategy, Unbounded) and (late := report_if_too_slow(system, network, bounds, watchdog, strategy)):
-        return late
-    space = StateSpace(
-        system=system,
-        bounds=bounds or Bounds(),
-        network=network,
-        start=initial,
-        blocked=blocked,
-        allow=allow or EventFilter(),
-        state_constraint=state_constraint,
-        monitors=checked.monitors,
-        step_rules=checked.step_rules,
-    )
-    sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
-    problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
-    report = with_scope(_solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step), problem)
+    with exclusive() if isinstance(system, SupportsHistories) else nullcontext():  # its steps borrow the process
+        watchdog = Watchdog(limits, progress, stop, clock=SearchClock.of(clock))
+        if isinstance(strategy, Unbounded) and (
+            late := report_if_too_slow(system, network, bounds, watchdog, strategy)
+        ):
+            return late
+        space = StateSpace(
+            system=system,
+            bounds=bounds or Bounds(),
+            network=network,
+            start=initial,
+            blocked=blocked,
+            allow=allow or EventFilter(),
+            state_constraint=state_constraint,
+            monitors=checked.monitors,
+            step_rules=checked.step_rules,
+        )
+        sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
+        problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
+        report = with_scope(
+            _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step), problem
+        )
     warn_in_tests(report)
     return report
 

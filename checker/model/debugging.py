@@ -7,8 +7,6 @@ notes each `HandlerCall` of the user's code. The recorder then repeats those tha
 
 from __future__ import annotations
 
-import io
-import logging
 import os
 import sys
 from collections.abc import Callable, Iterator
@@ -16,6 +14,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from typing import Any, Final, NamedTuple
 
 from checker.errors import CheckerError
+from checker.model.exclusive import MutedStream, without_logs
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import ActorId, Deliver, Event, State, Step, System
 
@@ -94,16 +93,15 @@ class Debugging:
 
 @contextmanager
 def silenced() -> Iterator[None]:
-    """Discard what is printed and logged, and ignore breakpoints, until the context ends."""
-    before, level = (sys.stdout, sys.stderr, sys.breakpointhook), logging.root.manager.disable
-    sys.stdout = sys.stderr = io.StringIO()
-    sys.breakpointhook = lambda *_given, **_named: None
-    logging.disable()
-    try:
-        yield
-    finally:
-        sys.stdout, sys.stderr, sys.breakpointhook = before
-        logging.disable(level)
+    """Discard what this thread prints and logs, and ignore breakpoints, until the context ends."""
+    with without_logs():
+        before = sys.stdout, sys.stderr, sys.breakpointhook
+        sys.stdout, sys.stderr = MutedStream().replace(sys.stdout), MutedStream().replace(sys.stderr)
+        sys.breakpointhook = lambda *_given, **_named: None
+        try:
+            yield
+        finally:
+            sys.stdout, sys.stderr, sys.breakpointhook = before
 
 
 @contextmanager

@@ -27,7 +27,7 @@ class Judge:
         self._runner = runner
         self._process = fresh.start(partial(_answer, runner))
         self.gaps: set[str] = set() if hasattr(os, "fork") else {fresh.NO_FORK_GAP}
-        self._deaths: dict[ActorId, str | None] = {}  # why the object of a node cannot be made
+        self._deaths: dict[ActorId, BlockingCallError | None] = {}  # why the object of a node cannot be made
 
     def try_to_make(self, actor: ActorId) -> None:
         """Raise BlockingCallError if making the object of *actor* would crash or hang the process."""
@@ -36,9 +36,9 @@ class Judge:
             try:
                 self._ask(actor, ())
             except BlockingCallError as error:
-                self._deaths[actor] = str(error)
-        if self._deaths[actor] is not None:
-            raise BlockingCallError(self._deaths[actor])
+                self._deaths[actor] = error
+        if (death := self._deaths[actor]) is not None:
+            raise type(death)(str(death))
 
     def replay(self, history: History, event: NodeEvent) -> Observation | None:
         """Return the result of a new step in a fresh process, or None if the step is not in the sample.

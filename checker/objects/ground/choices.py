@@ -85,12 +85,13 @@ class Choices:
         self.missed: int | None = None
         self._planned: tuple[int, ...] = ()
         self._points: list[str] = []  # at which a thread could be held
+        self._counts = [0, 0]  # of the ordinary points among them, and of the extra ones
         self.listing: tuple[list[str], int] | None = None  # the first names that were listed, and their chosen order
 
     def begin(self, event: NodeEvent) -> None:
         """Take the options that belong to *event*."""
         self.is_open, self.texts, self.taken = True, (), ()
-        self.listing, self._points = None, []
+        self.listing, self._points, self._counts = None, [], [0, 0]
         self._planned = event.options if isinstance(event, Chosen) else ()
 
     @property
@@ -137,14 +138,18 @@ class Choices:
         """Check whether it is known that this step takes the first option of each choice."""
         return self.chooser is None and not self._planned
 
-    def holds(self, text_of: Callable[[], str], is_allowed: Callable[[], bool]) -> bool:
+    def holds(self, text_of: Callable[[], str], is_allowed: Callable[[], bool], *, is_extra: bool = False) -> bool:
         """Return False, and True in another outcome of the step, whose choice is text_of(): a thread is held here.
 
         Unless it *is_allowed*, that outcome repeats the one without a hold, and the caller of the step has to drop it.
+        Extra points are limited separately, so that they displace no point that a saved trace names.
         """
         points, place, chooser = self._points, len(self.taken), self.chooser
-        if not self.is_open or len(points) >= MAX_POINTS or (points and place > len(points) and self._is_crowded()):
+        count = self._counts[is_extra]
+        rivals = len(points) if is_extra else count
+        if not self.is_open or count >= MAX_POINTS or (rivals and place > len(points) and self._is_crowded(rivals)):
             return False
+        self._counts[is_extra] += 1
         if chooser is None and place >= len(self._planned):  # no later point is chosen, so no text is needed
             points.append("")
             self.taken += ((0, _HOLD_OR_GO),)
@@ -158,14 +163,15 @@ class Choices:
             is_held = self._select((None, text)) == 1
         self.taken += ((int(is_held), _HOLD_OR_GO),)
         if is_held and not is_allowed():
-            points += [""] * MAX_POINTS * (chooser is None)
+            if chooser is None:
+                self._counts = [MAX_POINTS, MAX_POINTS]
             return False
         self.texts += (text,) if is_held else ()
         return is_held
 
-    def _is_crowded(self) -> bool:
-        """Check whether another point could give the step too many outcomes."""
-        return 2 * (len(self._points) + 1) * math.prod(count for _, count in self.taken if count > 0) > MAX_OUTCOMES
+    def _is_crowded(self, points: int) -> bool:
+        """Check whether one more than *points* could give the step too many outcomes."""
+        return 2 * (points + 1) * math.prod(count for _, count in self.taken if count > 0) > MAX_OUTCOMES
 
     def decide(self, text: str, is_sure: Callable[[], bool] | None = None) -> bool:
         """Return False, and True in another outcome of the step, which alone has *text* as its choice.

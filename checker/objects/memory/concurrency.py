@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import dis
 import itertools
+import threading
 import types
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
 from checker.model.real_types import codes_in
 from checker.objects.ground.installation import is_user_file
+from checker.objects.ground.redirects import real_thread
 
 # The names with which code makes blocking calls to other nodes, by the package that has them.
 _BLOCKING: Final = {
@@ -34,11 +36,22 @@ class UserCode:
     def __init__(self) -> None:
         self.entries: set[str] = set()  # the names of the functions that the system itself calls
         self.thread_classes: set[str] = set()
+        self.initial: list[types.CodeType] = []  # known before any step, and so the same in a fresh process
+        self._codes: set[types.CodeType] = set()  # of these functions, and of those inside of them
         self._functions: list[tuple[types.CodeType, set[str]]] = []
 
     def add(self, code: types.CodeType, names: set[str]) -> None:
         """Add a function with the *names* that it has."""
         self._functions.append((code, names))
+        self._codes.update(codes_in(code))
+
+    def belongs_to_other_thread(self, code: types.CodeType) -> bool:
+        """Check whether *code* is the user's, out of reach for the nodes, and another real thread may be running it."""
+        return is_user_file(code.co_filename) and code not in self._codes and has_other_user_thread()
+
+    def note_start(self) -> None:
+        """Keep the functions so far as the `initial` ones."""
+        self.initial = [code for code, _ in self._functions]
 
     def may_block(self, packages: Collection[str], *, only_called: bool, beside_asyncio: bool = False) -> bool:
         """Check whether the user's own code names a thread, or a blocking call of one of *packages*.
@@ -73,6 +86,26 @@ class UserCode:
                 if _computes_a_name(code):
                     starts |= {text for text in _texts_in(code) if text.endswith("_")} or {""}
         return found
+
+
+def has_other_user_thread() -> bool:
+    """Check whether the user's program has a real thread beside the calling one."""
+    others = [one for ident, one in vars(threading)["_active"].copy().items() if ident != real_thread()]
+    return any(
+        not str(getattr(getattr(one, "_target", None), "__module__", "")).startswith("checker.") for one in others
+    )
+
+
+def used_as_values(code: types.CodeType) -> set[str]:
+    """Return the variables that *code* reads for more than one fixed attribute, as in `getattr(handlers, name)`."""
+    pairs = (pair for one in codes_in(code) for pair in itertools.pairwise(dis.get_instructions(one)))
+    return {
+        name
+        for step, following in pairs
+        if step.opname.startswith("LOAD_") and "CONST" not in step.opname
+        if following.opname not in ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR") or following.argval == "__dict__"
+        for name in (step.argval if type(step.argval) is tuple else [step.argval])
+    }
 
 
 def _computes_a_name(code: types.CodeType) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
-from checker.objects.ground.clock import Instant
+from checker.objects.ground.clock import INSTANTS, Instant
 
 Pick: TypeAlias = Callable[[Any], tuple[Any, ...]]  # returns some items of a dict or tuple
 _EXACT: Final = frozenset({int, str, bytes, bool, type(None)})  # two equal values of one of these types are the same
@@ -155,7 +155,7 @@ class ValueSplit:
                 simple.append(place)
             elif kind is float:
                 floats.append(place)
-            elif kind is Instant:
+            elif kind in INSTANTS:
                 moments.append(place)
             elif kind is tuple or _is_metaclass(kind):
                 constants.append(place)

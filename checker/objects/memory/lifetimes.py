@@ -11,8 +11,10 @@ only die within one.
 from __future__ import annotations
 
 import gc
+import io
 import types
 import weakref
+from collections.abc import Callable
 from typing import Any, Final
 
 from checker.objects.ground.libraries import CARRIERS
@@ -24,6 +26,7 @@ from checker.objects.memory.snapshots import Snapshotter
 
 _ONLY_CLEAN_UP: Final = CARRIERS | {"asyncio", "checker", "_pyio"}
 _NEEDED: Final = ("_pyio", "_socket", "sqlite3")  # they flush a node's file, or free something real
+_REAL_FILES: Final = frozenset({io.FileIO, io.BufferedReader, io.BufferedWriter, io.BufferedRandom, io.TextIOWrapper})
 _MOST_CLASSES: Final = 1_000  # a step can make classes
 _COLLECTIONS_APART: Final = 100  # of one generation, until the next one is collected too
 _target: Final[Any] = weakref.ref.__call__  # a subclass, such as WeakMethod, returns another object
@@ -78,6 +81,7 @@ class Finalizers:
     """
 
     def __init__(self) -> None:
+        self.is_foreign: Callable[[types.CodeType], bool] = lambda _code: False  # only other real threads run it
         self._first: list[object] = []  # object of this run
         self._watched: list[weakref.ref[Any]] = []  # to the objects of earlier runs
         self._references: list[weakref.ref[Any]] = []  # that the node's code has made in earlier runs
@@ -150,9 +154,26 @@ class Finalizers:
         for thing in reversed(young):
             if thing is first:
                 break
-            if is_disarmed[type(thing)]:
+            if is_disarmed[type(thing)] and not self._belongs_to_other_thread(thing):
                 found.append(thing)
         return found
+
+    def _belongs_to_other_thread(self, thing: Any) -> bool:
+        """Check whether another real thread has certainly made *thing* during the run."""
+        kind = type(thing)
+        if kind in _REAL_FILES:
+            return _is_real_file(thing)
+        finalizer = thing.__callback__ if kind is weakref.ref else getattr(kind, "__del__", None)
+        if type(finalizer) is weakref.finalize:
+            return finalizer.alive and finalizer not in _PENDING
+        code = thing.gi_code if kind is types.GeneratorType else getattr(finalizer, "__code__", None)
+        return type(code) is types.CodeType and self.is_foreign(code)
+
+
+def _is_real_file(file: Any) -> bool:
+    return type(file) is io.FileIO or any(
+        _is_real_file(one) for one in gc.get_referents(file) if type(one) in _REAL_FILES
+    )
 
 
 def collect_garbage(most_young: int) -> None:

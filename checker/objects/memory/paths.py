@@ -15,7 +15,7 @@ from typing import Any, Final, TypeVar
 import attrs
 
 from checker.model.description import show
-from checker.objects.ground.clock import Instant
+from checker.objects.ground.clock import INSTANTS
 from checker.objects.memory.holders import holder_of
 
 T = TypeVar("T")
@@ -151,7 +151,7 @@ def contents(
             if name in left_out or getattr(kind, "IS_ENVIRONMENT", False) or kind.__module__.startswith(_NOT_CONTENTS):
                 continue
             if issubclass(kind, _SIMPLE) or is_value_class(kind):
-                text = "a time" if kind is Instant else _ADDRESS.sub("", show(part))
+                text = "a time" if kind in INSTANTS else _ADDRESS.sub("", show(part))
                 found.setdefault(path + name, []).append(text)
             elif (
                 identity(part) not in known and len(queue) < most and kind.__module__.partition(".")[0] not in stops_at

@@ -33,7 +33,7 @@ from checker.objects.ground.libraries import LIBRARIES, is_service_module
 from checker.objects.ground.raw_memory import body_of
 from checker.objects.ground.redirects import namespace_of
 from checker.objects.ground.values import ATOMS
-from checker.objects.memory.concurrency import UserCode
+from checker.objects.memory.concurrency import UserCode, has_other_user_thread, used_as_values
 from checker.objects.memory.holders import BASIC, CACHE, Holder, Items, holder_of
 from checker.objects.memory.key_parts import Marker
 from checker.objects.memory.paths import has_dict, identity, is_python_class, is_value_class, slot_values, slots_of
@@ -107,6 +107,7 @@ class PlaceFinder:
         self.names: set[str] = set()  # that the code has
         self.has_finalizers = False
         self.code = UserCode()
+        self._open: set[int] = set()  # the namespaces of modules in which code can reach a variable without its name
         self._visited: dict[int, Any] = {}
         self._waiting: dict[str, list[tuple[Any, Way]]] = {}  # global variables that no code has named
         self._queues: tuple[collections.deque[tuple[Any, Way]], ...] = collections.deque(), collections.deque()
@@ -142,6 +143,8 @@ class PlaceFinder:
     def _push(self, thing: Any, way: Way) -> None:
         if (way.is_shared or way.above) and issubclass(type(thing), types.FunctionType | type):  # or in a table
             self.code.entries.add(thing.__name__)
+        if way.above and type(thing) is types.ModuleType:
+            self._open_module(thing)
         if type(thing) not in ATOMS and identity(thing) not in self._visited:
             self._queues[way.is_shared].append((thing, way))
 
@@ -196,6 +199,8 @@ class PlaceFinder:
 
     def _globals(self, space: dict[str, Any], module: Any, *, everything: bool = False) -> None:
         name = str(space.get("__name__"))
+        if everything:
+            self._open.add(identity(space))
         if identity(space) not in self._visited or everything:
             self._visited[identity(space)] = space
             place = self._namespace(space, module or types.ModuleType(name), Way(name))
@@ -297,8 +302,30 @@ class PlaceFinder:
                     self._push(imported, Way(name))
             for value, way in self._waiting.pop(name, ()):
                 self._push(value, way)
+        self._open_modules_of(code, space, names)
         self.names |= names
         self.code.add(code, names)
+
+    def _open_modules_of(self, code: types.CodeType, space: dict[str, Any], names: set[str]) -> None:
+        """Walk through all variables of the user's modules in which *code* may look up a computed name."""
+        found = {name: space.get(name, sys.modules.get(name)) for name in sorted(names)}
+        modules = {name: module for name, module in found.items() if _is_user_module(module)}
+        finds_by_name = "getattr" in names and not names.isdisjoint(("modules", "import_module", "__import__"))
+        passed_on = used_as_values(code) if modules else set()
+        for name, module in modules.items():
+            if finds_by_name or (name in passed_on and (name in space or "getattr" in names)):
+                self._open_module(module)
+        if finds_by_name and "__name__" in names:
+            self._open_module(sys.modules.get(str(space.get("__name__"))))
+
+    def _open_module(self, module: Any) -> None:
+        if _is_user_module(module) and identity(vars(module)) not in self._open:
+            self._globals(vars(module), module, everything=True)
+
+    def belongs_to_other_thread(self, place: StatePlace, name: str) -> bool:
+        """Check whether only another real thread can have assigned the global variable *name* during a step."""
+        is_out_of_reach = name not in self.names and identity(place.thing) not in self._open
+        return isinstance(place.owner, types.ModuleType) and is_out_of_reach and has_other_user_thread()
 
     # --- data ---------------------------------------------------------------------------------------------------------
 
@@ -374,6 +401,10 @@ class PlaceFinder:
             )
         else:
             self.caches.append((way, cache))
+
+
+def _is_user_module(thing: Any) -> bool:
+    return type(thing) is types.ModuleType and is_user_file(vars(thing).get("__file__"))
 
 
 def _links_of(thing: Any) -> list[Any] | None:

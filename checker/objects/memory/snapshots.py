@@ -35,7 +35,7 @@ import weakref
 from collections.abc import Callable, Iterable
 from typing import Any, Final, TypeAlias
 
-from checker.objects.ground.clock import Instant
+from checker.objects.ground.clock import INSTANTS, Instant
 from checker.objects.ground.redirects import Running
 from checker.objects.memory.awaitables import Contents, reader_of
 from checker.objects.memory.foreign import CannotSnapshot, ForeignObjects, is_tool
@@ -90,7 +90,7 @@ class Snapshotter(ForeignObjects):
         self._handlers: dict[type, Handler] = {
             bool: self._bool,
             float: self._float,
-            Instant: self._instant,
+            **dict.fromkeys(INSTANTS, self._instant),
             tuple: self._tuple,
             list: self._list,
             dict: self._dict,

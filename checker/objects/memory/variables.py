@@ -198,12 +198,13 @@ class Variables:
         space = place.thing
         if len(space) == len(first) and all(map(is_, space.values(), first.values())) and [*space] == [*first]:
             return None
-        changed = [name for name, value in space.items() if first.get(name, ABSENT) is not value]
+        changed = [name for name, value in space.copy().items() if first.get(name, ABSENT) is not value]
         pairs: list[Any] = []
         for name in sorted({*changed, *(first.keys() - space.keys())}, key=str):
             value = space.get(name, ABSENT)
-            if is_special(name) or (isinstance(value, types.ModuleType) and name not in first):
-                first.pop(name) if value is ABSENT else first.update({name: value})  # Python's own doing
+            is_pythons = is_special(name) or (isinstance(value, types.ModuleType) and name not in first)
+            if is_pythons or self.finder.belongs_to_other_thread(place, name):
+                first.pop(name) if value is ABSENT else first.update({name: value})
             elif not is_same((value,), (first.get(name, ABSENT),)):
                 pairs += (name, value)
         return tuple(pairs) or None

@@ -20,6 +20,7 @@ from functools import cache, partial
 from typing import Any, Final
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.exclusive import acquire_process, exclusive, owns_process, release_process
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.libraries import LIBRARIES
 from checker.objects.ground.loans import LENDER, Loan
@@ -32,7 +33,7 @@ from checker.objects.memory.variables import Changes, IgnoredChanges, Sharing, V
 from checker.objects.world import boundary
 from checker.objects.world.clocks import timed_waits
 from checker.objects.world.file_maps import REAL_MAP
-from checker.objects.world.guard import GUARD, BlockingCallError, StepInterrupted, refuse
+from checker.objects.world.guard import GUARD, StepInterrupted, refuse
 from checker.objects.world.node import Node
 from checker.objects.world.output import OUTPUT
 from checker.objects.world.randomness import unique_bytes
@@ -56,6 +57,7 @@ class Control:
     of the user, those that the code names.
     """
 
+    @exclusive()  # during a step, global variables have the values of its node
     def __init__(
         self, functions: Sequence[Any], packages: Iterable[str], ignore: Iterable[str], actors: Iterable[Hashable]
     ) -> None:
@@ -69,6 +71,7 @@ class Control:
         for module in self._named:
             self.finder.add_module(module)
         self.finder.add((function, Way("what make= holds", is_shared=True)) for function in functions)
+        self.finder.code.note_start()
         for place in self.finder.places:
             if place.holder is None and isinstance(place.owner, types.ModuleType):
                 place.thing.update({name: mmap.mmap for name, value in place.first.items() if value is REAL_MAP})
@@ -135,7 +138,15 @@ class Control:
         self.survey.add(package for package in packages if not self.finder.is_tracked(package, None))
 
     def enter(self, node: Node) -> None:
-        """Begin a step of *node*, whose contents were put back."""
+        """Begin a step of *node*, whose contents were put back. Wait while another real thread takes steps."""
+        acquire_process()
+        try:
+            self._enter(node)
+        except BaseException:
+            release_process()
+            raise
+
+    def _enter(self, node: Node) -> None:
         outer = None
         if _ENTERED:
             outer = RUNNING.thread, RUNNING.node, RUNNING.watch, _ENTERED[-1].context, _ENTERED[-1].suspend()
@@ -150,6 +161,7 @@ class Control:
         else:
             self.context = node.context
         node.begin_step()
+        node.finalizers.is_foreign = self.finder.code.belongs_to_other_thread
         for way, resource in self.finder.resources:
             _fence(resource, way)
         OUTPUT.begin_step()
@@ -158,6 +170,12 @@ class Control:
 
     def leave(self) -> None:
         """End the step. Call `save` before: here the global variables get their first values."""
+        try:
+            self._leave()
+        finally:
+            release_process()
+
+    def _leave(self) -> None:
         RUNNING.thread = None
         OUTPUT.end_step()
         _ENTERED.pop()
@@ -174,6 +192,7 @@ class Control:
 
         That needs a node that has no variables of its own, between two steps.
         """
+        acquire_process()
         _ENTERED.append(self)
         OUTPUT.begin_step()
         LENDER.lend(self.loan)
@@ -181,12 +200,13 @@ class Control:
         try:
             return question(node.memory.object)
         except StepInterrupted as interruption:
-            raise BlockingCallError(str(interruption)) from None
+            raise interruption.ERROR(str(interruption)) from None
         finally:
             RUNNING.thread = None
             OUTPUT.end_step()
             _ENTERED.pop()
             LENDER.lend(None)
+            release_process()
 
     def can_peek(self, node: Node) -> bool:
         """Check whether the process looks like the machine of *node* as it is."""
@@ -336,6 +356,8 @@ def _fence(resource: Any, way: Way | None) -> None:
     elif hasattr(resource, "set_authorizer"):
 
         def deny(*_action: Any) -> int:
+            if not RUNNING.is_here:
+                return 0
             StepInterrupted(str(text))  # SQLite would swallow it; the user's next line raises it
             return 1
 
@@ -344,9 +366,13 @@ def _fence(resource: Any, way: Way | None) -> None:
     elif isinstance(resource, io.IOBase) and not _is_standard_stream(resource):
         for name in _FILE_METHODS:
             if text:
-                vars(resource)[name] = lambda *_given: refuse(text)
+                vars(resource)[name] = partial(_refuse_in_steps, text, resource, name)
             else:
                 vars(resource).pop(name, None)
+
+
+def _refuse_in_steps(text: str, file: Any, method: str, *given: Any) -> Any:
+    return refuse(text) if owns_process() else getattr(type(file), method)(file, *given)
 
 
 def _fence_c_function(function: Any, way: Way | None) -> None:

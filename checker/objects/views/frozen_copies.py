@@ -6,7 +6,7 @@ import collections
 from collections.abc import Callable, Iterable
 from typing import Any, Final, NoReturn
 
-from checker.objects.ground.clock import Instant
+from checker.objects.ground.clock import INSTANTS
 from checker.objects.ground.values import ATOMS, FrozenDict, FrozenList, FrozenSet
 from checker.objects.memory.messages import is_constant
 from checker.objects.memory.paths import contents, is_value_class
@@ -126,7 +126,7 @@ def copy_data(thing: Any, other: Callable[[Any], Any]) -> Any:
         return thing
     if kind in CONTAINERS:
         return copy_as(kind, thing, other)
-    if kind is Instant:
+    if kind in INSTANTS:
         return float(thing)
     if issubclass(kind, tuple) and hasattr(kind, "_fields") and not getattr(thing, "__dict__", None):
         return tuple.__new__(kind, [copy_data(one, other) for one in thing])

@@ -29,6 +29,7 @@ from checker.objects.ground.redirects import (
     original,
     outside,
     redirect,
+    redirect_method,
     rehash_tables,
 )
 from checker.objects.memory.foreign import OF_NODE
@@ -197,6 +198,22 @@ def _refuse_library(package: str, *names: str) -> Callable[[Any], None]:
     return _refuse_calls(text, *names)
 
 
+def _refuse_zeromq(module: Any) -> None:
+    """Refuse new contexts and sockets, and the use of those that exist before the search."""
+    refuse = refusal(
+        "uses ZeroMQ (zmq), which is not modelled: while the class is checked, let it send through "
+        "node.send(target, message), or through plain sockets"
+    )
+    for kind, methods in (
+        (module.Context, ("__init__", "socket", "term")),
+        (module.Socket, ("__init__", "bind", "connect", "send", "recv", "recv_into", "send_multipart", "close")),
+        (module.Poller, ("poll",)),
+    ):
+        for name in methods:
+            if hasattr(kind, name):
+                redirect_method(kind, name, refuse)
+
+
 class LibraryHooks:
     """Redirects the functions of some modules, as soon as they are imported."""
 
@@ -217,6 +234,7 @@ class LibraryHooks:
             "duckdb": _refuse_library("duckdb", "connect"),
             "psycopg2": _refuse_library("psycopg2", "connect"),
             "uvloop": _refuse_library("uvloop", "new_event_loop", "run"),
+            "zmq": _refuse_zeromq,
         }
 
     def add(self, name: str, hook: Callable[[Any], None]) -> None:

@@ -21,8 +21,10 @@ from checker.objects.memory.holders import Holder, add_holder
 from checker.objects.world import refusals, vfs
 from checker.objects.world.database_disk import DatabaseHandle, Handle, JournalHandle
 from checker.objects.world.database_files import plain_database
+from checker.objects.world.database_waits import RepeatableRows, run_statement, statements_in
 from checker.objects.world.guard import StepInterrupted
 from checker.objects.world.randomness import unique_bytes
+from checker.objects.world.switches import BEFORE_IO, io_point, running_threads, system_call
 
 _SETTINGS: Final = frozenset(  # the pragmas that belong to a connection, and change what later statements do
     {
@@ -31,6 +33,7 @@ _SETTINGS: Final = frozenset(  # the pragmas that belong to a connection, and ch
         *("recursive_triggers", "reverse_unordered_selects", "synchronous", "wal_autocheckpoint", "writable_schema"),
     }
 )
+_MOST_LATER_STATEMENTS: Final = 8  # that tell open cursors apart; without a limit, no state would repeat
 _IN_MEMORY: Final = ("", ":memory:")
 _VACUUM_INTO: Final = re.compile(r"\bvacuum\s+(\w+\s+)?into\b", re.IGNORECASE)
 _ATTACH: Final = "attaches the database {!r}, which would be a real file: open it with a connection of its own"
@@ -45,43 +48,68 @@ class Cursor(sqlite3.Cursor):
     """A cursor that knows where it stands."""
 
     connection: DatabaseConnection
-    __slots__ = ("_fetched", "_statement")
+    __slots__ = ("_fetched", "_serial", "_statement")
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
         """Run one statement."""
-        self._statement, self._fetched = (sql, parameters), 0
-        self.connection._settings.note_statement(sql)
-        return super().execute(sql, parameters)
+        return run_statement(Cursor._run, self, "execute", sql, parameters)
 
     def executemany(self, sql: str, parameters: Any, /) -> Any:
         """Run one statement for each of *parameters*."""
-        self.connection._settings.note_statement(sql)
-        return super().executemany(sql, parameters)
+        return run_statement(Cursor._run, self, "executemany", sql, RepeatableRows(parameters))
 
     def executescript(self, script: str, /) -> Any:
-        """Run several statements."""
-        self.connection._settings.note_statement(script)
-        return super().executescript(script)
+        """Run several statements. Other threads can run between them."""
+        if running_threads() is None or not isinstance(script, str):
+            return Cursor._run(self, "executescript", script)
+        if self.connection.in_transaction:
+            run_statement(Cursor._run, self, "executescript", "")  # it commits first
+        for sql in statements_in(script):
+            run_statement(Cursor._run_in_script, self, sql)
+        return self
+
+    def _run_in_script(self, sql: str) -> None:
+        """Run a statement without the commit of `executescript`, and without the implicit `BEGIN` of `execute`."""
+        if self.connection.in_transaction:
+            Cursor(self.connection)._run("execute", sql).fetchall()
+        else:
+            Cursor._run(self, "executescript", sql)
+
+    def _run(self, method: str, sql: str, *parameters: Any) -> Any:
+        self.connection._settings.note_statement(sql)
+        if method == "execute":
+            self._statement, self._fetched, self._serial = (sql, *parameters), 0, self.connection._settings.statements
+        return getattr(super(), method)(sql, *parameters)
+
+    def fetchall(self) -> list[Any]:
+        """Return the remaining rows."""
+        self.connection._settings.check_thread()
+        return super().fetchall()
 
     def fetchmany(self, size: int | None = None) -> list[Any]:
         """Return the next rows."""
+        self.connection._settings.check_thread()
         rows = super().fetchmany(self.arraysize if size is None else size)
         self._fetched = getattr(self, "_fetched", 0) + len(rows)
         return rows
 
     def fetchone(self) -> Any:
         """Return the next row, or None."""
+        self.connection._settings.check_thread()
         self._fetched = getattr(self, "_fetched", 0) + 1
         return super().fetchone()
 
     def __next__(self) -> Any:
+        self.connection._settings.check_thread()
         self._fetched = getattr(self, "_fetched", 0) + 1
         return super().__next__()
 
     def read_contents(self) -> tuple[Any, ...]:
         """Return what tells this cursor from others, beside its attributes."""
         has_rows = self.description and any(type(one).__name__ == "Statement" for one in gc.get_referents(self))
-        position = (self._statement, self._fetched) if has_rows else ()
+        # SQLite has read the next row already, so it does not show the later statements of other threads.
+        later = has_rows and min(self.connection._settings.statements - self._serial, _MOST_LATER_STATEMENTS)
+        position = (self._statement, self._fetched, later) if has_rows else ()
         return self.connection, self.lastrowid, self.rowcount, self.description, self.arraysize, position
 
 
@@ -95,11 +123,21 @@ class _Settings:
         self.schemas: set[str] = set()  # beside the main one: temporary tables, and attached databases in memory
         self.may_attach = self.is_inspected = self.is_bound_to_thread = False
         self.was_made_in_thread = 0
+        self.statements = 0  # that threads have run
+
+    def check_thread(self) -> None:
+        """Raise ProgrammingError if the connection belongs to another thread. A property may use any connection."""
+        if not self.is_bound_to_thread or not RUNNING.is_here or self.was_made_in_thread == _thread_number():
+            return
+        if running_threads() is not None:
+            raise sqlite3.ProgrammingError("SQLite objects created in a thread can only be used in that same thread.")
+        if not RUNNING.node.can_start_threads:
+            RUNNING.node.gaps.add(_THREAD_GAP)
 
     def note_statement(self, sql: object) -> None:
-        """Note the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""
-        if self.is_bound_to_thread and self.was_made_in_thread != RUNNING.node.is_in_thread:
-            RUNNING.node.gaps.add(_THREAD_GAP)
+        """Check the thread of a statement. Allow `VACUUM INTO`, which attaches its file for a moment."""
+        self.check_thread()
+        self.statements += running_threads() is not None
         self.may_attach = isinstance(sql, str) and _VACUUM_INTO.search(sql) is not None
 
     def authorize(self, further: Any, action: int, first: str | None, second: str | None, *rest: Any) -> int:
@@ -156,6 +194,7 @@ class DatabaseConnection(sqlite3.Connection):
 
     def cursor(self, factory: Any = Cursor) -> Any:
         """Return a cursor."""
+        self._settings.check_thread()
         return super().cursor(_combined(factory, Cursor) if isinstance(factory, type) else factory)
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
@@ -170,6 +209,27 @@ class DatabaseConnection(sqlite3.Connection):
         """Run several statements."""
         return self.cursor().executescript(script)
 
+    def commit(self) -> None:
+        """Commit the open transaction, once the readers in other threads have finished."""
+        self._settings.check_thread()
+        run_statement(_commit, self)
+
+    @system_call
+    def rollback(self) -> None:
+        """Undo the open transaction."""
+        self._settings.check_thread()
+        super().rollback()
+
+    def __exit__(self, kind: Any, error: Any, traceback: Any) -> Any:
+        if running_threads() is None or not isinstance(error, Exception | None):
+            return super().__exit__(kind, error, traceback)
+        try:
+            (DatabaseConnection.commit if kind is None else DatabaseConnection.rollback)(self)
+        except sqlite3.Error:
+            DatabaseConnection.rollback(self)
+            raise
+        return False
+
     def deserialize(self, data: Any, /, *, name: str = "main") -> None:
         """Replace a database by one in memory."""
         with self._settings.inspected():  # SQLite attaches it
@@ -180,13 +240,18 @@ class DatabaseConnection(sqlite3.Connection):
 
     def close(self) -> None:
         """Close the connection. An open transaction is lost."""
+        self._settings.check_thread()
+        io_point(BEFORE_IO)
+        self._close_anywhere()
+
+    def _close_anywhere(self) -> None:
         self._is_closed, is_current = True, RUNNING.is_here and self._handle.is_current
         with nullcontext() if is_current else outside():  # else SQLite would remove the journal of another run
             super().close()
         if is_current and not self._handle.path:
             self._handle.close()
 
-    def __del__(self, close: Any = close, failure: Any = Exception) -> None:
+    def __del__(self, close: Any = _close_anywhere, failure: Any = Exception) -> None:
         try:  # noqa: SIM105  # while Python ends, it clears the globals of modules
             close(self)  # else Python warns about each state that the search forgets
         except failure:
@@ -203,7 +268,8 @@ class DatabaseConnection(sqlite3.Connection):
         counts_frames = "main.wal_autocheckpoint" in settings.pragmas  # the plain form of a log has fewer
         others = handle.databases.handles if counts_frames and handle.databases else ()
         sizes = [one.copy.end for one in others if isinstance(one, JournalHandle)]
-        modes = self.in_transaction, self.isolation_level, self.row_factory, self.text_factory
+        owner = settings.is_bound_to_thread and settings.was_made_in_thread
+        modes = self.in_transaction, self.isolation_level, self.row_factory, self.text_factory, owner
         return handle.file, handle.read_contents(), images, *sorted(settings.pragmas.items()), *modes, *sizes
 
     def _image(self, schema: str) -> bytes:
@@ -217,6 +283,10 @@ class DatabaseConnection(sqlite3.Connection):
         return sqlite3.Cursor(self).execute(sql).fetchall()
 
 
+def _commit(connection: sqlite3.Connection) -> None:
+    sqlite3.Connection.commit(connection)
+
+
 for _kind in (Cursor, DatabaseConnection):
     add_holder(_kind, Holder(_kind.read_contents))
 
@@ -225,6 +295,7 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
     """Do what `sqlite3.connect` does."""
     order = ("timeout", "detect_types", "isolation_level", "check_same_thread", "factory", "cached_statements", "uri")
     named |= dict(zip(order, given, strict=False))
+    io_point(BEFORE_IO)
     vfs.register()
     name, options = _name_and_options(os.fsdecode(database), named.get("uri", False))
     handle = None
@@ -241,8 +312,13 @@ def connect(database: Any, *given: Any, **named: Any) -> DatabaseConnection:
     )
     connection._join_node(handle or vfs.last_database())
     connection._settings.is_bound_to_thread = named.get("check_same_thread", True)
-    connection._settings.was_made_in_thread = RUNNING.node.is_in_thread
+    connection._settings.was_made_in_thread = _thread_number()
     return connection
+
+
+def _thread_number() -> int:
+    threads = running_threads()
+    return int(RUNNING.node.is_in_thread) if threads is None else threads.ident
 
 
 def _name_and_options(name: str, is_address: bool) -> tuple[str, dict[str, str]]:

@@ -20,6 +20,7 @@ from checker.objects.world.disk import File, OpenFile, fail, find, names, opened
 from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file, set_mode
 from checker.objects.world.guard import refuse
 from checker.objects.world.randomness import unique_bytes
+from checker.objects.world.switches import system_call
 from checker.objects.world.write_faults import crash_point, failure_point
 
 ACCESS: Final = os.O_RDONLY | os.O_WRONLY | os.O_RDWR
@@ -442,4 +443,5 @@ def install() -> None:
     system = __import__(os.name)
     for name, call in calls.items():
         if hasattr(system, name):
-            redirect(getattr(system, name), call)
+            polls = name in ("stat", "lstat", "access", "listdir")
+            redirect(getattr(system, name), call if name.startswith("getcwd") else system_call(call, polls=polls))

@@ -10,12 +10,14 @@ import errno
 import os
 import struct
 import sys
+from functools import partial
 from typing import Any, Final
 
 from checker.objects.ground.redirects import RUNNING, original, redirect
 from checker.objects.world import disk, file_calls
 from checker.objects.world.guard import refuse
 from checker.objects.world.refusals import REPLACE
+from checker.objects.world.switches import running_threads, system_call
 
 _WAITS: Final = (
     "waits for a lock on {!r} that another open file of the same node holds, and nothing can free it during a step: "
@@ -27,7 +29,7 @@ _CLONE_FILE: Final = 0x40049409  # the request FICLONE, which most file systems 
 def install(fcntl: Any) -> None:
     """Redirect the functions of the module *fcntl*."""
     for function in (flock, lockf, ioctl):
-        redirect(getattr(fcntl, function.__name__), function)
+        redirect(getattr(fcntl, function.__name__), system_call(function))
     redirect(fcntl.fcntl, control)
 
 
@@ -53,13 +55,23 @@ def flock(fd: Any, operation: int, /) -> None:
     disk.set_or_forget(target, "lock", 0)
     if wanted == fcntl.LOCK_UN:
         return
-    subject = target.file or target.path
-    held = {other.lock for other in disk.descriptors().values() if (other.file or other.path) == subject} - {0}
-    if held and fcntl.LOCK_EX in (wanted, *held):
-        if not operation & fcntl.LOCK_NB:
+    is_free = partial(_is_free, disk.descriptors(), target, is_exclusive=wanted == fcntl.LOCK_EX)
+    if not is_free():
+        if operation & fcntl.LOCK_NB:
+            disk.fail(errno.EWOULDBLOCK)
+        threads = running_threads()
+        if threads is None:
             refuse(_WAITS.format(disk.shown_path(target.path)))
-        disk.fail(errno.EWOULDBLOCK)
+        threads.wait_for_file_lock(is_free, None)
     target.lock = wanted
+
+
+def _is_free(descriptors: dict[int, Any], target: disk.OpenFile, *, is_exclusive: bool) -> bool:
+    import fcntl
+
+    subject = target.file or target.path
+    others = [one for one in descriptors.values() if (one.file or one.path) == subject and one is not target]
+    return not any(one.lock == fcntl.LOCK_EX or (one.lock and is_exclusive) for one in others)
 
 
 def lockf(fd: Any, command: int, *_range: int) -> None:

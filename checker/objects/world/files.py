@@ -20,11 +20,13 @@ from typing import Any, Final, NoReturn
 
 from checker.objects.ground.redirects import RUNNING, original, redirect
 from checker.objects.world import disk, file_calls, file_maps
+from checker.objects.world.switches import BEFORE_IO, io_point, running_threads, system_call
 
 _FLAGS: Final = {"r": 0, "w": os.O_CREAT | os.O_TRUNC, "x": os.O_CREAT | os.O_EXCL, "a": os.O_CREAT | os.O_APPEND}
 _REPLACES: Final = os.O_WRONLY | _FLAGS["w"]
 _UTF8: Final = (None, "utf-8", "locale") if os.linesep == "\n" else ()  # the encodings for which text has a shortcut
 _OPEN_PATH: Final = Path.open  # a subclass or a mock can replace it
+_write_to: Final = system_call(file_calls.write_to)
 _python_io: Any = importlib.import_module("_pyio")
 
 
@@ -105,6 +107,10 @@ class RawFile(_StandIn, _python_io.RawIOBase):  # type: ignore[misc]  # `_pyio` 
         """Move to another position."""
         return file_calls.lseek(self.fileno(), offset, whence)
 
+    def tell(self) -> int:
+        """Return the position."""
+        return file_calls.lseek(self.fileno(), 0, os.SEEK_CUR)
+
     def truncate(self, size: int | None = None) -> int:
         """Cut the file at *size*, or at the current position."""
         self._checkWritable()
@@ -147,6 +153,7 @@ class BinaryWriter(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  
 
     def write(self, data: Any) -> int:
         """Add *data* to the buffer, and flush that if it is full."""
+        io_point(BEFORE_IO, is_direct=True)  # another thread may write to the same file object
         if self._raw.closed:
             raise ValueError("write to closed file")
         data = data if type(data) is bytes else bytes(memoryview(data))
@@ -155,6 +162,7 @@ class BinaryWriter(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  
             self.flush()
         return len(data)
 
+    @system_call
     def flush(self) -> None:
         """Write the buffer into the file."""
         raw = self._raw
@@ -171,11 +179,15 @@ class BinaryWriter(_StandIn, _python_io.BufferedWriter):  # type: ignore[misc]  
         """Flush and close the file."""
         raw = self._raw
         if raw is not None and raw._target is not None:
-            try:
-                if self._write_buf and not raw.closed:
-                    self.flush()
-            finally:
-                raw.close()
+            self._close(raw)
+
+    @system_call
+    def _close(self, raw: RawFile) -> None:
+        try:
+            if self._write_buf and not raw.closed:
+                self.flush()
+        finally:
+            raw.close()
 
     __exit__ = close
 
@@ -188,6 +200,17 @@ class BinaryUpdater(_StandIn, _python_io.BufferedRandom):  # type: ignore[misc] 
     """Does what `io.BufferedRandom` does."""
 
     REAL = io.BufferedRandom
+
+
+# Each of these methods is atomic in C, where a buffered file has one lock.
+for _kind, _names in (
+    (RawFile, "readinto readall write seek truncate"),
+    (BinaryReader, "read read1 readinto readline peek seek"),
+    (BinaryWriter, "seek truncate"),
+    (BinaryUpdater, "read read1 readinto readline peek seek write flush truncate close"),
+):
+    for _name in _names.split():
+        setattr(_kind, _name, system_call(getattr(_kind, _name)))
 
 
 class TextFile(_StandIn, _python_io.TextIOWrapper):  # type: ignore[misc]  # `_pyio` has no types
@@ -243,6 +266,7 @@ for _name, _value in vars(_python_io.TextIOWrapper(io.BytesIO(), "utf-8")).items
         setattr(TextWriter, _name, _value)  # all that `__init__` of the base class would set
 
 
+@system_call
 def open_file(
     file: Any,
     mode: str = "r",
@@ -312,8 +336,9 @@ def _write_bytes(path: Path, data: Any) -> int:
         return int(original(Path.write_bytes)(path, data))
     given = str(path)
     name = disk.resolve(given)
+    io_point(BEFORE_IO)
     file = file_calls.file_to_open(name, given, _REPLACES, 0o666)
-    return file_calls.write_to(disk.OpenFile(name, file, _REPLACES), data)
+    return _write_to(disk.OpenFile(name, file, _REPLACES), data)
 
 
 def _write_text(path: Path, data: Any, encoding: str | None = None, *given: Any, **named: Any) -> int:
@@ -326,7 +351,7 @@ def _write_text(path: Path, data: Any, encoding: str | None = None, *given: Any,
 
 def _read_text(path: Path, encoding: str | None = None, *given: Any, **named: Any) -> str:
     """Do what `Path.read_text` does, without a file object if the text needs no translation."""
-    if encoding in _UTF8 and not given and not named and type(path).open is _OPEN_PATH:
+    if encoding in _UTF8 and not given and not named and type(path).open is _OPEN_PATH and running_threads() is None:
         disk.settle_maps()
         file = disk.names().get(disk.resolve(str(path)))
         if file is not None and file.data.isascii() and b"\r" not in file.data:

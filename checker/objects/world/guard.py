@@ -24,7 +24,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from checker.errors import CheckerError
+from checker.errors import CannotCheckError, CheckerError
 from checker.model.step_runner import NOT_USER_CODE
 from checker.objects.ground.installation import is_user_file
 from checker.objects.ground.raw_memory import raise_in_thread, set_handled_exception
@@ -45,15 +45,27 @@ class BlockingCallError(CheckerError):
     """An object called something that cannot be checked, or did not return. The message says what to do instead."""
 
 
+class RefusedCallError(BlockingCallError, CannotCheckError):
+    """An object called something that is not modelled. That is no bug of the object, so it is no violation."""
+
+
 class StepInterrupted(BaseException):
     """Ends a step. The guard remembers the first one, and raises it again wherever the user's code goes on."""
+
+    ERROR: type[BlockingCallError] = RefusedCallError  # that the caller of the step gets
 
     def __init__(self, text: str) -> None:
         super().__init__(text)
         GUARD.note(self)
 
 
-class _Overdue(StepInterrupted):
+class StepFailed(StepInterrupted):
+    """Ends a step that hangs, or that ends its process. Unlike a refusal, that is a violation."""
+
+    ERROR = BlockingCallError
+
+
+class _Overdue(StepFailed):
     """The interruption that the watchdog raises in another thread. Python makes it there, without arguments."""
 
     def __init__(self) -> None:
@@ -142,7 +154,7 @@ class StepGuard:
         """Make *tracer* the trace function when the interrupted step has ended."""
         self._tracer = tracer
 
-    def error_for(self, interruption: BaseException) -> BlockingCallError:
+    def error_for(self, interruption: StepInterrupted) -> BlockingCallError:
         """Return the error for a step that was interrupted, with the place in the user's code.
 
         An interruption inside of an `except` block leaves that block's exception behind as the handled one.
@@ -150,7 +162,7 @@ class StepGuard:
         set_handled_exception(self._handled)
         text = str(interruption)
         advice = self.overdue_advice if text.startswith(_OVERDUE) else ""
-        return BlockingCallError((text if _PLACE in text else f"{text}{self._place}") + advice)
+        return interruption.ERROR((text if _PLACE in text else f"{text}{self._place}") + advice)
 
     def note(self, interruption: BaseException) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
@@ -227,8 +239,8 @@ class StepGuard:
                 original(signal.setitimer)(signal.ITIMER_VIRTUAL, 0)  # the world of a node outlasts its watch
         elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= self.limit_s):
             if _place_of(frame) or self.interruption is not None:
-                raise StepInterrupted(self._text_of(frame))
-            StepInterrupted(self._text_of(None))  # the event loop runs: the user's next line raises it
+                raise StepFailed(self._text_of(frame))
+            StepFailed(self._text_of(None))  # the event loop runs: the user's next line raises it
 
     def _text_of(self, frame: types.FrameType | None) -> str:
         return f"{_OVERDUE} {self.limit_s:g} seconds{_place_of(frame)}"
@@ -294,4 +306,4 @@ GUARD: Final = StepGuard()
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=GUARD.stop_timer)  # a child has neither the timer nor the thread
 
-__all__ = ["GUARD", "BlockingCallError", "StepInterrupted", "refuse"]
+__all__ = ["GUARD", "BlockingCallError", "RefusedCallError", "StepFailed", "StepInterrupted", "refuse"]

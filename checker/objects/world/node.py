@@ -45,6 +45,8 @@ class Node:
         self.has_read_clock = False
         self.on_clock: Callable[[Node], None] | None = None  # a thread that only reads the clock has to wait
         self.on_sleep: Callable[[Node, float], None] = Node.advance
+        self.on_send: Callable[[Node], None] | None = None
+        self.reading: type[Instant] = Instant  # the class of what the user's code reads from a clock
         self.can_start_threads = False
         self.need_threads: Callable[[], None] = _do_nothing  # within `make`, it begins again in a runtime with threads
         self._first_lead_s = START - monotonic_start(name)
@@ -72,6 +74,8 @@ class Node:
     def send(self, target: Hashable, message: Any) -> None:
         """Send a copy of *message* to the node named *target*."""
         self.sends.append(Send(target, self.pack(message)))
+        if self.on_send is not None:
+            self.on_send(self)
 
     def reply(self, result: Any) -> None:
         """Answer a client, or anybody else outside of the system."""
@@ -91,7 +95,7 @@ class Node:
             self.has_read_clock = is_called_by_service()
         if self.on_clock is not None:
             self.on_clock(self)
-        return Instant(self.now)
+        return self.reading(self.now)
 
     @property
     def lead_s(self) -> float:
@@ -104,7 +108,7 @@ class Node:
             self.has_read_clock = is_called_by_service()
         if self.on_clock is not None:
             self.on_clock(self)
-        return Instant(self.now - self.lead_s)
+        return self.reading(self.now - self.lead_s)
 
     def monotonic_now(self) -> float:
         """Return the same for a runtime, whose look at the clock is none of the service's."""

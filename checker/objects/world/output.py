@@ -2,23 +2,13 @@
 
 from __future__ import annotations
 
-import io
-import logging
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
 from checker.model.debugging import DEBUGGING
-
-
-class _Nowhere(io.TextIOBase):
-    """Accepts any text."""
-
-    IS_TOOL = True  # it belongs to the real process, as the streams that it replaces do
-
-    def write(self, text: str, /) -> int:
-        return len(text)
+from checker.model.exclusive import MutedStream, without_logs
 
 
 class StepOutput:
@@ -27,7 +17,7 @@ class StepOutput:
     IS_TOOL = True
 
     def __init__(self) -> None:
-        self._nowhere: Any = _Nowhere()
+        self._muted: tuple[Any, Any] = MutedStream(), MutedStream()
         self._is_discarded = False
         self._outside: tuple[Any, Any] = (sys.stdout, sys.stderr)  # both streams, as they were before the step
         self._depth = 0  # steps can be nested: a state may be read while another one is
@@ -37,7 +27,9 @@ class StepOutput:
         if self._is_discarded or DEBUGGING.is_on:
             if not self._depth:
                 self._outside = sys.stdout, sys.stderr
-            sys.stdout = sys.stderr = self._nowhere
+                for muted, stream in zip(self._muted, self._outside, strict=True):
+                    muted.replace(stream)
+            sys.stdout, sys.stderr = self._muted
         self._depth += 1
 
     def end_step(self) -> None:
@@ -53,17 +45,15 @@ class StepOutput:
 
     @contextmanager
     def discarded(self) -> Iterator[None]:
-        """Discard the output of all steps, and whatever is logged, until the context ends."""
-        before = logging.root.manager.disable
-        streams, was_discarded = (sys.stdout, sys.stderr), self._is_discarded
-        self._is_discarded, self._depth = True, 0
-        logging.disable()
-        try:
-            yield
-        finally:
-            sys.stdout, sys.stderr = streams  # a step that was interrupted has not brought them back
-            self._is_discarded = was_discarded
-            logging.disable(before)
+        """Discard the output of all steps, and whatever this thread logs, until the context ends."""
+        with without_logs():
+            streams, was_discarded = (sys.stdout, sys.stderr), self._is_discarded
+            self._is_discarded, self._depth = True, 0
+            try:
+                yield
+            finally:
+                sys.stdout, sys.stderr = streams  # a step that was interrupted has not brought them back
+                self._is_discarded = was_discarded
 
 
 OUTPUT = StepOutput()

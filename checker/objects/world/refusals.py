@@ -15,12 +15,13 @@ import threading
 import traceback
 import types
 from collections.abc import Callable, Collection
+from functools import partial
 from typing import Any, Final, NoReturn
 
 from checker.objects.ground import raw_memory
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
-from checker.objects.world.guard import refuse
+from checker.objects.world.guard import StepFailed, refuse
 
 REPLACE: Final = "replace the call while the class is checked"
 _SEND: Final = (
@@ -114,12 +115,15 @@ def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> No
     for name, function in list(vars(module).items()):
         if isinstance(function, types.BuiltinFunctionType) and name not in harmless and original(function) is function:
             if name.startswith(_PROCESSES):
-                text = f"starts a process ({shown}.{name}), {_NO_ANSWER}: {_NO_PROCESS}"
+                redirect(function, refusal(f"starts a process ({shown}.{name}), {_NO_ANSWER}: {_NO_PROCESS}"))
             elif name in ("_exit", "abort"):
-                text = f"ends the process ({shown}.{name}): raise an exception instead"
+                redirect(function, partial(_end_process, f"{shown}.{name}"))
             else:
-                text = _not_modelled(f"{shown}.{name}")
-            redirect(function, refusal(text))
+                redirect(function, refusal(_not_modelled(f"{shown}.{name}")))
+
+
+def _end_process(call: str, *_given: Any, **_named: Any) -> NoReturn:
+    raise StepFailed(f"ends the process ({call}): raise an exception instead")
 
 
 def refusal(text: str) -> Function:

@@ -31,6 +31,7 @@ from checker.objects.world.database_disk import (
     JournalHandle,
     store_copies,
 )
+from checker.objects.world.database_waits import BUSY_WAIT
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.write_faults import crash_point, write_fails
 
@@ -160,8 +161,11 @@ def _full_path(name: bytes, size: int, target: int) -> int:
 
 
 def _sleep(microseconds: int) -> int:
-    RUNNING.node.gaps.add(WAIT_GAP)
-    RUNNING.node.advance(microseconds / 1e6)
+    if BUSY_WAIT.seconds is None:
+        RUNNING.node.gaps.add(WAIT_GAP)
+        RUNNING.node.advance(microseconds / 1e6)
+    else:
+        BUSY_WAIT.seconds += microseconds / 1e6
     return microseconds
 
 

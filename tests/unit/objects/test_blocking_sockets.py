@@ -13,7 +13,7 @@ import time
 import pytest
 import requests
 
-from checker import Bounds, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, check
 from checker.errors import UsageError
 
 SERVER = "server", 7000
@@ -220,9 +220,10 @@ class OwnSocket(socket.socket):
     ],
 )
 def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):
-    report = check(system_of(act), bounds=Bounds({"call": 1}), network="tcp")
+    with pytest.raises(UsageError) as refusal:
+        check(system_of(act), bounds=Bounds({"call": 1}), network="tcp")
 
-    assert reason in report.violations[0].reason
+    assert reason in str(refusal.value)
 
 
 @pytest.mark.skipif(not os.path.isdir("/proc/self/fd"), reason="it counts the open files of the process")  # noqa: PTH112
@@ -248,3 +249,11 @@ def test_a_socket_can_be_closed_on_exec_as_a_file_can():
     system = ObjectSystem(["it"], make)
 
     assert system.read(system.initial("it"), list) == [0, fcntl.FD_CLOEXEC]
+
+
+def test_a_connect_without_a_timeout_can_fail_but_has_no_deadline():
+    system = system_of(ask, interleave="none")
+    connecting = system.step("client", system.initial("client"), Local("call")).state
+
+    assert system.step("client", connecting, Local("deadline")) is None
+    assert system.step("client", connecting, Local("fail_call")).state.seen == ["ConnectionRefusedError"]

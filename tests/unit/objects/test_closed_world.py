@@ -47,6 +47,12 @@ def run(act, **named):
     return report, system.states("a")[-1].result
 
 
+def refusal_of(act):
+    with pytest.raises(UsageError) as refusal:
+        run(act)
+    return str(refusal.value)
+
+
 @pytest.fixture
 def folder(tmp_path, monkeypatch):
     """Return a folder with real files, and check afterwards that they are as they were."""
@@ -97,7 +103,6 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
         (lambda: Path("link").symlink_to("data"), "calls os.symlink"),
         (lambda: os.mkfifo("pipe"), "calls os.mkfifo"),
         (lambda: os.kill(os.getpid(), 0), "calls os.kill"),
-        (lambda: os._exit(1), "ends the process"),
         (lambda: signal.alarm(0), "calls signal.alarm"),
         (lambda: ctypes.string_at(b"text"), "calls ctypes."),
         (lambda: sqlite3.connect(":memory:").execute("ATTACH 'new.db' AS new"), "attaches the database 'new.db'"),
@@ -111,41 +116,49 @@ def test_a_change_of_a_file_that_the_node_lacks_leaves_the_real_one(name, folder
     ],
 )
 def test_an_unmodelled_call_is_refused_with_its_place(act, words, folder):
-    report, _ = run(act)
+    reason = refusal_of(act)
 
-    assert words in report.violations[0].reason
-    assert "test_closed_world.py:" in report.violations[0].reason
+    assert words in reason
+    assert "test_closed_world.py:" in reason
+
+
+def test_ending_the_process_is_a_violation():
+    report, _ = run(lambda: os._exit(1))
+
+    assert (
+        "ends the process (os._exit): raise an exception instead (test_closed_world.py:" in report.violations[0].reason
+    )
 
 
 def test_a_real_file_that_was_open_before_is_refused(folder):
     with Path("data/kept").open("a") as file:
-        report, _ = run(lambda: print("more", file=file))
+        reason = refusal_of(lambda: print("more", file=file))
 
-    assert "uses file, a real file or database that was opened before the search" in report.violations[0].reason
+    assert "uses file, a real file or database that was opened before the search" in reason
 
 
 def test_a_real_database_that_was_open_before_is_refused(folder):
     with closing(sqlite3.connect("real.db", isolation_level=None)) as database:
-        report, _ = run(lambda: database.execute("DROP TABLE log"))
+        reason = refusal_of(lambda: database.execute("DROP TABLE log"))
 
-        assert "open it in make=" in report.violations[0].reason
+        assert "open it in make=" in reason
         assert database.execute("SELECT count(*) FROM log").fetchone() == (0,)
 
 
 def test_a_real_socket_that_was_open_before_is_refused():
     one, other = socket.socketpair()
     with one, other:
-        report, _ = run(lambda: one.sendall(b"hello"))
+        reason = refusal_of(lambda: one.sendall(b"hello"))
 
-    assert "uses a real socket (sendall)" in report.violations[0].reason
+    assert "uses a real socket (sendall)" in reason
 
 
 @pytest.mark.skipif(os.name != "posix", reason="it needs the C library")
 def test_a_c_function_that_was_looked_up_before_is_refused(folder):
     unlink = ctypes.CDLL(None).unlink
-    report, _ = run(lambda: unlink(b"data/kept"))
+    reason = refusal_of(lambda: unlink(b"data/kept"))
 
-    assert "ctypes" in report.violations[0].reason
+    assert "ctypes" in reason
     assert unlink.argtypes is None
 
 

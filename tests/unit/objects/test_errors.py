@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, Local, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, UsageError, check
 from checker.objects import Node
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world.guard import GUARD
@@ -86,8 +86,10 @@ class HidesInTask(Toy):
     ],
 )
 def test_a_call_that_would_wait_for_ever_is_refused(kind: type[Toy], what: str, advice: str) -> None:
-    reason = failure_of(kind)
+    with pytest.raises(UsageError) as refusal:
+        failure_of(kind)
 
+    reason = str(refusal.value)
     assert what in reason
     assert advice in reason
     assert "(test_errors.py:" in reason

@@ -12,7 +12,7 @@ from functools import partial
 import grpc
 import pytest
 
-from checker import Bounds, ObjectSystem, check
+from checker import Bounds, ObjectSystem, UsageError, check
 from checker.model.system import Deliver, Local
 from tests.differential.network.runs import Run
 from tests.differential.network.stubs import messages, services
@@ -292,9 +292,10 @@ RETRIES = [("grpc.service_config", '{"methodConfig": [{"retryPolicy": {}}]}')]
     ],
 )
 def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):
-    report = check(system_of(act), bounds=Bounds({"call": 1}))
+    with pytest.raises(UsageError) as refusal:
+        check(system_of(act), bounds=Bounds({"call": 1}))
 
-    assert reason in report.violations[0].reason
+    assert reason in str(refusal.value)
 
 
 def test_a_channel_from_before_the_search_is_refused():
@@ -321,3 +322,16 @@ assert check(system, bounds=Bounds({"go": 1})).verdict == "pass"
 assert not {"grpc", "google.protobuf", "flask", "requests"} & {*sys.modules}
 """
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+@pytest.mark.extended
+def test_a_server_that_nobody_refers_to_stops():
+    def forgetful():
+        bank = Bank()
+        bank.server = None
+        return bank
+
+    system = system_of(pay, forgetful, interleave="none")
+
+    assert {seen for seen, _ in endings(system)} == {("UNAVAILABLE",)}
+    assert "nothing referred to it" in system.not_explored()

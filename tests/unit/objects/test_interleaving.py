@@ -10,7 +10,7 @@ from contextlib import suppress
 
 import pytest
 
-from checker import Bounds, Full, LeadsTo, ObjectSystem, check
+from checker import Bounds, Full, LeadsTo, ObjectSystem, UsageError, check
 
 
 def search(make, rule, budget=2, *, event="go", **named):
@@ -206,7 +206,8 @@ class BlockingForEver(Blocking):
 def test_asyncio_run_in_a_plain_event_runs_to_its_end():
     assert search(Blocking, lambda nodes: nodes["it"].waited_s in (0, 2), 1).verdict == "pass"
     assert search(Blocking, lambda nodes: nodes["it"].waited_s != 2, 1).verdict == "fail"
-    assert "let the event return the coroutine" in search(BlockingForEver, lambda _: True, 1).violations[0].reason
+    with pytest.raises(UsageError, match="let the event return the coroutine"):
+        search(BlockingForEver, lambda _: True, 1)
 
 
 def test_a_search_can_be_started_from_a_task():
@@ -281,4 +282,7 @@ class BlockingClient:
     ("kind", "call"), [(UnixClient, "create_unix_connection"), (BlockingClient, "outside of the system")]
 )
 def test_a_socket_that_is_not_modelled_is_refused_although_the_code_catches_errors(kind, call):
-    assert call in search(kind, lambda _: True, 1).violations[0].reason
+    with pytest.raises(UsageError) as refusal:
+        search(kind, lambda _: True, 1)
+
+    assert call in str(refusal.value)

@@ -20,7 +20,6 @@ import pytest
 
 from checker import Deliver, Local, ObjectSystem, Unbounded, UsageError, check
 from checker.objects.memory.messages import unpack
-from checker.objects.world.guard import BlockingCallError
 from checker.search.phases import sampler
 
 total = 0
@@ -160,10 +159,9 @@ def test_an_earlier_state_has_only_what_was_read_in_time(live):
         _ = earlier.count
 
 
-def test_a_refused_call_is_the_answer(live):
-    answer = take(live, "connect")
-
-    assert isinstance(answer, BlockingCallError) and "calls an address outside of the system" in str(answer)
+def test_a_refused_call_is_a_usage_error(live):
+    with pytest.raises(UsageError, match="calls an address outside of the system"):
+        take(live, "connect")
 
 
 @lru_cache(maxsize=4)

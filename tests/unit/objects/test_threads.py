@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import asyncio
 import gc
+import importlib
 import logging
 import multiprocessing
 import queue
 import subprocess
+import sys
 import threading
 import time
+import types
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from checker import Bounds, Full, Local, ObjectSystem, check
+from checker import Bounds, Full, Local, ObjectSystem, UsageError, check
 from checker.model.preemption import PREEMPTION
+from checker.objects.world import boundary
 from checker.objects.world.guard import GUARD, BlockingCallError
 from tests.differential.test_live_objects import compare
 from tests.unit.runner.support import passes
@@ -197,17 +202,22 @@ def runs_a_program(_log):
 @pytest.mark.parametrize(
     ("work", "words"),
     [
-        (raises, "ValueError: no more paper (test_threads.py"),
         (asks, "waits for input"),
         (asks_in_a_pool, "waits for input"),
         (forks, "can be a node of its own, or a thread"),
         (runs_a_program, "can be a node of its own, or a thread"),
+        (lambda _log: threading.settrace(None), "threading.settrace"),
     ],
 )
-def test_a_thread_that_raises_or_leaves_the_world_is_a_violation(work, words):
-    (violation,) = check(workers(work), bounds=Bounds({"go": 1}), strategy=Full()).violations
+def test_a_thread_that_leaves_the_world_is_a_usage_error(work, words):
+    with pytest.raises(UsageError, match=rf"{words}.*test_threads.py:\d+"):
+        check(workers(work), bounds=Bounds({"go": 1}), strategy=Full())
 
-    assert words in violation.reason
+
+def test_a_thread_that_raises_is_a_violation():
+    (violation,) = check(workers(raises), bounds=Bounds({"go": 1}), strategy=Full()).violations
+
+    assert "ValueError: no more paper (test_threads.py" in violation.reason
 
 
 def test_a_make_that_waits_for_a_later_event_says_so():
@@ -454,3 +464,77 @@ def counts_in_a_local(log):
 
 def test_a_loop_that_changes_only_a_local_of_its_thread_is_not_taken_for_polling():
     assert plain_step(workers(counts_in_a_local), "it", "go").state.log == ["done"]
+
+
+def leaks_a_lock(log):
+    lock = threading.Lock()
+
+    def take():
+        lock.acquire()
+        if log:
+            lock.release()
+
+    start(take)
+    start(take)
+
+
+def test_a_lock_that_no_other_function_releases_is_a_deadlock_once_its_thread_has_ended():
+    with pytest.raises(RuntimeError, match="a lock whose thread has ended"):
+        plain_step(workers(leaks_a_lock), "it", "go")
+
+
+@pytest.mark.parametrize(("method", "expected"), [("call_soon", []), ("call_soon_threadsafe", ["called"])])
+def test_only_a_thread_safe_call_wakes_the_loop_of_another_thread(method, expected):
+    def work(log):
+        loop = asyncio.new_event_loop()
+        start(loop.run_forever)
+        time.sleep(1)
+        getattr(loop, method)(log.append, "called")
+
+    system = ObjectSystem(["it"], lambda _name, _node: Worker(work), events={"go": Worker.go}, interleave="locks")
+
+    assert plain_step(system, "it", "go", "timer").state.log == expected
+    assert ("the loop slept on" in system.not_explored()) == (not expected)
+
+
+def test_a_thread_can_be_held_between_a_send_and_its_next_line():
+    def ask(node):
+        node.send("it", "request")
+        node.mark("registered")
+
+    system = ObjectSystem(["it"], lambda _name, node: [node], events={"go": lambda it: start(ask, it[0])})
+
+    assert any(step.sends and not step.marks for step in system.step("it", system.initial("it"), Local("go")))
+
+
+def test_extra_points_neither_rename_nor_displace_those_of_saved_traces():
+    def work(_log):
+        for _ in range(2):
+            with [Path("file").exists() for _ in range(5)] and GLOBAL_LOCK:
+                pass
+
+    choice = f"thread 1 in work is held at test_threads.py:{work.__code__.co_firstlineno + 2} #2"
+    with closing(workers(work).live()) as live:
+        live.begin(0)
+
+        assert live.take([(0, "it", Local("go"), choice)])[0].choice == choice
+
+
+def test_the_variables_behind_a_computed_name_belong_to_the_node(tmp_path, monkeypatch):
+    (tmp_path / "computed_handlers.py").write_text("ITEMS = []\ndef on_put(): ITEMS.append(1); return len(ITEMS)")
+    monkeypatch.syspath_prepend(tmp_path)
+    handlers = importlib.import_module("computed_handlers")
+    monkeypatch.delitem(sys.modules, handlers.__name__)
+    system = workers(lambda log, kind="put": log.append(getattr(handlers, f"on_{kind}")()))
+
+    assert (plain_step(system, "it", "go", "go").state.log, handlers.ITEMS) == ([1, 2], [])
+
+
+def test_zeromq_is_refused_by_name(monkeypatch):
+    zmq = types.ModuleType("zmq")
+    zmq.Context, zmq.Socket, zmq.Poller = (type(name, (), {}) for name in ("Context", "Socket", "Poller"))
+    monkeypatch.setitem(sys.modules, "zmq", zmq)
+    boundary.LIBRARY_HOOKS.add("zmq", boundary.LibraryHooks()._waiting["zmq"])
+
+    with pytest.raises(UsageError, match=r"uses ZeroMQ.*test_threads.py:\d+"):
+        plain_step(workers(lambda _log: zmq.Context()), "it", "go")

@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import bisect
 import itertools
-import logging
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -21,6 +20,7 @@ from typing import Any, Final, NoReturn
 
 from attrs import frozen
 
+from checker.model.exclusive import without_logs
 from checker.objects.ground.choices import Unfinished
 from checker.objects.ground.clock import NEVER_S, Instant
 from checker.objects.runtimes.aio.executors import AWAIT_GAP, Threads
@@ -278,7 +278,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
         self.sockets.forget()
         if not self.tasks:
             return
-        with self._running(), without_logs():
+        with self._running(), without_logs():  # no real process would say it
             STEP.is_over = True
             while self.tasks:
                 tasks, self.tasks = self.tasks, set()
@@ -496,21 +496,6 @@ def _refuse(name: str) -> Any:
 for _name in dir(asyncio.AbstractEventLoop):
     if not _name.startswith("_") and _name not in vars(VirtualLoop) and _name not in vars(LoopNetwork):
         setattr(VirtualLoop, _name, _refuse(f"loop.{_name}()"))
-
-
-@contextmanager
-def without_logs() -> Iterator[None]:
-    """Discard what tasks and threads log when they are closed: no real process would say it."""
-    real = logging.Logger.callHandlers
-    logging.Logger.callHandlers = _discard  # type: ignore[method-assign]  # for all loggers
-    try:
-        yield
-    finally:
-        logging.Logger.callHandlers = real  # type: ignore[method-assign]  # as above
-
-
-def _discard(self: logging.Logger, record: logging.LogRecord) -> None:
-    pass
 
 
 def _continue() -> None:

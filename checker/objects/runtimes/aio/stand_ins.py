@@ -127,6 +127,10 @@ def _skipped(method: Callable[..., Any]) -> Callable[..., Any]:
     return lambda *given, **named: method(*given, **named) if not RUNNING.is_here else None
 
 
+def _in_steps(stand_in: Callable[..., Any], real: Callable[..., Any]) -> Callable[..., Any]:
+    return lambda *given, **named: (stand_in if RUNNING.is_here else real)(*given, **named)
+
+
 def _is_readable(sock: Any) -> bool:
     """Check whether an idle connection has got something, which tells httpcore that the server has closed it."""
     connection = getattr(sock, "connection", None)
@@ -190,10 +194,18 @@ def _patches() -> Iterator[Patch]:
         if hasattr(modules.get(user), name) and hasattr(modules.get(home), twin):
             yield modules[user], name, getattr(modules[home], twin)
     if "httpcore._backends.anyio" in modules:
-        yield modules["httpcore._backends.anyio"], "is_socket_readable", _is_readable
+        yield (
+            modules["httpcore._backends.anyio"],
+            "is_socket_readable",
+            _in_steps(_is_readable, modules["httpcore._backends.anyio"].is_socket_readable),
+        )
     backend = getattr(modules.get("anyio._backends._asyncio"), "AsyncIOBackend", None)
     if backend is not None:
-        yield backend, "run_sync_in_worker_thread", classmethod(_run_in_worker)
+        yield (
+            backend,
+            "run_sync_in_worker_thread",
+            classmethod(_in_steps(_run_in_worker, backend.run_sync_in_worker_thread.__func__)),
+        )
 
 
 class StandIns:

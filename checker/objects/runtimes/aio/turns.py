@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from checker.objects.ground.libraries import LIBRARIES, is_service_module
+from checker.objects.ground.redirects import RUNNING
 
 _READ: Final = asyncio.StreamReader.read
 _WRAPPERS: Final = ("coroutine_wrapper", "async_generator_asend", "async_generator_athrow", "anext_awaitable")
@@ -141,7 +142,8 @@ def surely_runs_service(handle: Any) -> bool:
 async def read_stream(reader: asyncio.StreamReader, n: int = -1) -> bytes:
     """Read from a stream, and note it if the result depends on how the bytes have arrived."""
     data = await _READ(reader, n)
-    STEP.has_read_unframed |= n > 1 and bool(data)
+    if RUNNING.is_here:
+        STEP.has_read_unframed |= n > 1 and bool(data)
     return data
 
 

@@ -66,6 +66,7 @@ class Poll:
     def __init__(self) -> None:
         self._sockets: Sockets = RUNNING.node.memory.sockets
         self._masks: dict[int, int] = {}
+        self._is_polling = False
 
     def register(self, fd: Any, eventmask: int = READABLE | _URGENT | WRITABLE) -> None:
         """Watch a socket."""
@@ -83,7 +84,17 @@ class Poll:
 
     def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
         """Return the sockets that have events, with these. *timeout* is in milliseconds."""
-        wait(self._ready, None if timeout is None or timeout < 0 else timeout / 1000)
+        if self._is_polling:
+            raise RuntimeError("concurrent poll() invocation")
+        self._is_polling, call = True, Poll()
+        call._masks = dict(self._masks)  # unlike epoll, it misses the sockets that other threads register meanwhile
+        try:
+            return call._wait(timeout)
+        finally:
+            self._is_polling = False
+
+    def _wait(self, timeout_ms: float | None) -> list[tuple[int, int]]:
+        wait(self._ready, None if timeout_ms is None or timeout_ms < 0 else timeout_ms / 1000)
         return self._ready()
 
     def _watched(self) -> Mapping[int, int]:
@@ -140,7 +151,7 @@ class Epoll(Poll):
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
         """Return the sockets that have events, with these. *timeout* is in seconds."""
-        return super().poll(None if timeout is None else timeout * 1000)[: maxevents if maxevents > 0 else None]
+        return self._wait(None if timeout is None else timeout * 1000)[: maxevents if maxevents > 0 else None]
 
     def close(self) -> None:
         """Stop watching all sockets."""

@@ -32,11 +32,13 @@ from checker.objects.world.network.buffers import (
 from checker.objects.world.network.calls import SocketWait, deadline_in
 from checker.objects.world.network.raw_sockets import VirtualSocket
 from checker.objects.world.network.sockets import FLOW_GAP, HIGH_WATER, MAX_DATAGRAM, SPLIT_GAP, Sockets
+from checker.objects.world.switches import AFTER_IO, BEFORE_IO, io_point
 
 _FLAGS: Final = socket.MSG_PEEK | socket.MSG_WAITALL | socket.MSG_DONTWAIT | getattr(socket, "MSG_NOSIGNAL", 0)
 _NUMERIC: Final = {"": "0.0.0.0", "localhost": "127.0.0.1"}
 _RESETS: Final = struct.pack("ii", 1, 0)  # as SO_LINGER
 _KERNEL_TIMEOUTS: Final = {(socket.SOL_SOCKET, socket.SO_RCVTIMEO)}
+_CLOSE_GAP: Final = "close() woke the thread that waited for the socket, which Linux does not do: call shutdown() first"
 
 
 def numeric_host(host: str) -> str:
@@ -79,6 +81,11 @@ class _SocketFile(_RawFile):  # type: ignore[misc]  # `_pyio` has no types
         self._sock: Any = sock
         self._mode, self._reading, self._writing, self._timeout_occurred = mode, "r" in mode, "w" in mode, False
 
+    def seekable(self) -> bool:
+        if self.closed:
+            raise ValueError("I/O operation on closed socket.")
+        return False
+
     def close(self) -> None:
         if not self.closed:
             super().close()
@@ -86,7 +93,7 @@ class _SocketFile(_RawFile):  # type: ignore[misc]  # `_pyio` has no types
             sock._decref_socketios()
 
 
-for _name in ("readinto", "write", "readable", "writable", "seekable", "fileno", "name", "mode"):
+for _name in ("readinto", "write", "readable", "writable", "fileno", "name", "mode"):
     setattr(_SocketFile, _name, vars(socket.SocketIO)[_name])
 
 
@@ -168,6 +175,7 @@ class BlockingSocket(VirtualSocket):
         if not is_in_time:
             raise TimeoutError("timed out") if timeout else os_error(errno.EAGAIN)
         if self._file is None:  # another thread has closed it
+            self._sockets.node.gaps.add(_CLOSE_GAP)
             raise os_error(errno.EBADF)
 
     def is_readable(self) -> bool:
@@ -178,7 +186,10 @@ class BlockingSocket(VirtualSocket):
         deadline = deadline_in(self._sockets.node, timeout)
         if deadline is None or is_ready():
             return wait(is_ready)
-        call, waits = SocketWait(name, deadline, is_ready), self._sockets.calls.waits
+        return self._wait_for_call(SocketWait(name, deadline, is_ready))
+
+    def _wait_for_call(self, call: SocketWait) -> bool:
+        waits = self._sockets.calls.waits
         waits.append(call)
         try:
             wait(call.is_over)
@@ -190,6 +201,7 @@ class BlockingSocket(VirtualSocket):
 
     def bind(self, address: Any) -> None:
         """Take a port. Raise OSError if it is in use."""
+        io_point(BEFORE_IO, is_direct=True)
         (host, port), buffer = _checked_address(address), self._buffer
         if self.local is not None:
             raise os_error(errno.EINVAL)
@@ -203,6 +215,7 @@ class BlockingSocket(VirtualSocket):
 
     def listen(self, _backlog: int = 0) -> None:
         """Accept connections from now on, however many."""
+        io_point(BEFORE_IO, is_direct=True)
         if type(self._buffer) is Buffer:
             self.bind(("", 0))
         port = self._buffer
@@ -219,10 +232,12 @@ class BlockingSocket(VirtualSocket):
             raise os_error(errno.EOPNOTSUPP if isinstance(port, Mailbox) else errno.EINVAL)
         connection = port.accepted.pop(0)
         number = OpenSocket(connection).add_to(self._sockets)
+        io_point(AFTER_IO, is_direct=True)
         return BlockingSocket(self._sockets, self.family, self.type, self.proto, number), connection.remote
 
     def connect(self, address: Any) -> None:
         """Connect to a node. No answer can come while `make` runs, so there a refusal shows at the next call."""
+        io_point(BEFORE_IO, is_direct=True)
         address, buffer = _checked_address(address), self._buffer
         if isinstance(buffer, Mailbox):
             self.remote = buffer.remote = address
@@ -241,7 +256,12 @@ class BlockingSocket(VirtualSocket):
             connection.is_hasty = True
         if self.timeout == 0:
             raise os_error(errno.EINPROGRESS)
-        self._wait(connection.has_answer, "connect")
+        if self.timeout is not None or connection.has_answer():
+            self._wait(connection.has_answer, "connect")
+        elif not self._wait_for_call(SocketWait(f"connect to {connection.peer}", None, connection.has_answer)):
+            connection.release()  # a real `connect` always ends, so `fail_call` can refuse it
+            connection.error = errno.ECONNREFUSED
+        self._expect_open()
         if connection.error == errno.ECONNREFUSED:
             self._connect_again(connection)
 
@@ -284,6 +304,7 @@ class BlockingSocket(VirtualSocket):
         if isinstance(buffer, Mailbox):
             self._wait(buffer.can_receive, "recv", flags)
             datagram = buffer.datagrams[0] if peeks else buffer.datagrams.pop(0)
+            io_point(AFTER_IO, is_direct=True)
             return datagram.data[:size], datagram.source
         if not isinstance(buffer, StreamBuffer):
             raise os_error(errno.ENOTCONN)
@@ -291,7 +312,9 @@ class BlockingSocket(VirtualSocket):
             self._sockets.node.gaps.add(SPLIT_GAP)
         waits_for_all = flags & socket.MSG_WAITALL and self.timeout is None
         self._wait(partial(_has_bytes, buffer, size if waits_for_all else min(size, 1)), "recv", flags)
-        return buffer.take(size, peeks=peeks), None
+        data = buffer.take(size, peeks=peeks)
+        io_point(AFTER_IO, is_direct=True)
+        return data, None
 
     def recv(self, size: int, flags: int = 0) -> bytes:
         """Return up to *size* bytes, or none at the end of the data."""
@@ -333,6 +356,7 @@ class BlockingSocket(VirtualSocket):
         return self._send(file.read(-1 if count is None else count), 0, None)
 
     def _send(self, data: bytes, flags: int, target: Any) -> int:
+        io_point(BEFORE_IO, is_direct=True)
         buffer = self._buffer
         if flags & ~_FLAGS or (isinstance(buffer, TcpConnection) and buffer.is_pending):
             self._wait(getattr(buffer, "has_answer", _always), "connect", flags)
@@ -369,7 +393,10 @@ class BlockingSocket(VirtualSocket):
             file: Any = _pyio.BufferedRWPair(raw, raw, size)
         else:
             file = _pyio.BufferedReader(raw, size) if reads else _pyio.BufferedWriter(raw, size)
-        return file if "b" in mode else _pyio.TextIOWrapper(file, **text)
+        if "b" not in mode:
+            file = _pyio.TextIOWrapper(file, **text | {"encoding": text.get("encoding") or "utf-8"})
+            file.mode = mode
+        return file
 
     # --- options ------------------------------------------------------------------------------------------------------
 
@@ -428,6 +455,7 @@ class BlockingSocket(VirtualSocket):
 
     def shutdown(self, how: int) -> None:
         """End the data from the peer, that to the peer, or both. A thread that waits for data gets none."""
+        io_point(BEFORE_IO, is_direct=True)
         if self.connection is not None:
             super().shutdown(how)
             return
@@ -444,6 +472,8 @@ class BlockingSocket(VirtualSocket):
 
     def close(self) -> None:
         """Close the socket, once the files of `makefile` are closed too."""
+        if self._file is not None:
+            io_point(BEFORE_IO, is_direct=True)
         super().close()
         if not self._io_refs:
             self._release()

@@ -445,7 +445,7 @@ class AioContext(ContextBase, aio.ServicerContext):  # type: ignore[misc]  # grp
 
 
 class AioServer(ServerBase, aio.Server):  # type: ignore[misc]  # grpc has no types
-    """The result of `grpc.aio.server`."""
+    """A server whose handlers are tasks."""
 
     _loop: Any = None
 

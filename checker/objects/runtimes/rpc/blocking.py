@@ -29,6 +29,7 @@ from checker.objects.runtimes.rpc.common import (
 )
 from checker.objects.world.network.calls import CANCELLED, CallEnd, IncomingCall, OutgoingCall
 from checker.objects.world.network.packets import CallStatus
+from checker.objects.world.switches import AFTER_IO, BEFORE_IO, io_point
 
 _NOT_SERIALIZED: Final = CallStatus("INTERNAL", "Exception serializing request!")
 _NOT_PARSED: Final = CallStatus("INTERNAL", "Exception deserializing response!")
@@ -153,6 +154,7 @@ class BlockingCall(_Rendezvous):  # type: ignore[misc]  # grpc has no types
 
     def cancel(self) -> bool:
         """Cancel the call. Return False if it was over."""
+        io_point(BEFORE_IO, is_direct=True)
         return self._end.cancel()
 
     def cancelled(self) -> bool:
@@ -212,15 +214,21 @@ class BlockingCallable:
 
     def __call__(self, *given: Any, **named: Any) -> Any:
         """Return the response, or the iterator of the responses."""
-        call = self.future(*given, **named)
+        call = self._start(*given, **named)
         return call if self._method.streams_responses else call.response()
 
     def with_call(self, *given: Any, **named: Any) -> tuple[Any, BlockingCall]:
         """Return the response and the call."""
-        call = self.future(*given, **named)
+        call = self._start(*given, **named)
         return call.response(), call
 
-    def future(
+    def future(self, *given: Any, **named: Any) -> BlockingCall:
+        """Start a call. It can end before the caller's next line."""
+        call = self._start(*given, **named)
+        io_point(AFTER_IO, is_direct=True)
+        return call
+
+    def _start(
         self,
         request: Any = None,
         timeout: float | None = None,
@@ -231,6 +239,7 @@ class BlockingCallable:
         request_iterator: Any = None,
     ) -> BlockingCall:
         """Start a call. A thread takes the requests from an iterator, as in gRPC."""
+        io_point(BEFORE_IO, is_direct=True)
         channel, method = self._channel, self._method
         if channel.is_closed:
             raise ValueError("Cannot invoke RPC on closed channel!")
@@ -290,6 +299,7 @@ class BlockingChannel(ChannelBase, grpc.Channel):  # type: ignore[misc]  # grpc 
 
     def close(self) -> None:
         """Cancel the open calls."""
+        io_point(BEFORE_IO, is_direct=True)
         self.close_calls()
 
     def __enter__(self) -> BlockingChannel:
@@ -409,7 +419,7 @@ class BlockingContext(ContextBase, grpc.ServicerContext):  # type: ignore[misc] 
 
 
 class BlockingServer(ServerBase, grpc.Server):  # type: ignore[misc]  # grpc has no types
-    """The result of `grpc.server`."""
+    """A server whose handlers run in a pool."""
 
     def __init__(
         self,

@@ -10,10 +10,11 @@ import grpc
 from grpc import aio
 
 from checker.objects.ground.redirects import redirect, redirect_method
-from checker.objects.runtimes.rpc.aio import AioChannel, AioServer
-from checker.objects.runtimes.rpc.blocking import BlockingChannel, BlockingServer
+from checker.objects.runtimes.rpc.aio import AioChannel
+from checker.objects.runtimes.rpc.blocking import BlockingChannel
 from checker.objects.runtimes.rpc.common import NO_TLS
 from checker.objects.runtimes.rpc.private_api import REAL_METHODS
+from checker.objects.runtimes.rpc.server_handles import AioServerHandle, BlockingServerHandle
 from checker.objects.world.refusals import refusal
 
 _REAL: Final = "uses a real channel or server of gRPC, which was opened before the search: open it in make="
@@ -23,9 +24,9 @@ def install() -> None:
     """Redirect grpc. Whatever would reach its C code is refused."""
     for function, replacement in (
         (grpc.insecure_channel, BlockingChannel),
-        (grpc.server, BlockingServer),
+        (grpc.server, BlockingServerHandle),
         (aio.insecure_channel, AioChannel),
-        (aio.server, AioServer),
+        (aio.server, AioServerHandle),
         (grpc.secure_channel, refusal(NO_TLS)),
         (aio.secure_channel, refusal(NO_TLS)),
     ):

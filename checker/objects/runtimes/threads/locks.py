@@ -10,24 +10,32 @@ While a node is read, a lock that is taken says so, and yet lets every caller pa
 from __future__ import annotations
 
 import _thread
-import dis
-import itertools
 import queue
 import sys
 import types
-from functools import lru_cache, partial
-from typing import Any, Final
+from functools import partial
+from typing import Any, Final, TypeVar
 
 from checker.objects.ground import loans
 from checker.objects.ground.loans import C_METHODS
 from checker.objects.ground.redirects import Function
-from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, caller
+from checker.objects.runtimes.threads.call_sites import caller
+from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler
 from checker.objects.runtimes.threads.stacks import passes_on
 from checker.objects.runtimes.threads.thread import never
+from checker.objects.runtimes.threads.usage import releases_its_locks
+from checker.objects.world.guard import refuse
 
 LOCK: Final[Any] = _thread.LockType
 RLOCK: Final[Any] = vars(_thread)["RLock"]
 OWN_MODULES: Final = {__name__, loans.__name__}  # between a lock and its caller; `primitives` adds itself
+REAL_THREAD: Final = "{} a real thread, which was started before the search: start it in make="
+_HANDOVER_GAP: Final = (
+    "no wait for a lock that {} acquires counted as a deadlock, since another function may release it: take it in a "
+    "`with` block"
+)
+
+T = TypeVar("T")
 
 
 def _is_free(scheduler: Scheduler, lock: Any) -> bool:
@@ -54,7 +62,7 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
         if is_service:
             scheduler.point()
         if lock in scheduler.claims:
-            return False
+            return looked(scheduler, False)
     elif (
         lock in scheduler.claims
         or (is_service and step.may_hold and _is_held(scheduler, is_inner))
@@ -72,7 +80,13 @@ def _take(scheduler: Scheduler, lock: Any, blocking: bool, timeout: float, *, is
 
 
 def _is_held(scheduler: Scheduler, is_inner: bool) -> bool:
-    return not _will_wait() and scheduler.is_held_here() if is_inner else scheduler.is_held_before_lock()
+    if not is_inner:
+        return scheduler.is_held_before_lock()
+    condition = _awaited_by_get()
+    if condition is None:
+        return scheduler.is_held_here()
+    has_rival = any(thread.condition is condition for thread in scheduler.threads)  # a latecomer can overtake it
+    return has_rival and scheduler.is_held_at_extra("before a wait", sys._getframe(1))
 
 
 def _is_wanted(scheduler: Scheduler, lock: Any) -> bool:
@@ -90,16 +104,17 @@ def _calling_frame() -> types.FrameType:
     return frame
 
 
-def _will_wait() -> bool:
-    """Check whether the running call is that of `get` on an empty queue. To hold it first would add nothing."""
+def _awaited_by_get() -> object:
+    """Return the condition for which the running call will wait if it is `get` on an empty queue, or else None."""
     frame = _calling_frame()
     if frame.f_code is not queue.Queue.get.__code__:
-        return False
+        return None
     variables = frame.f_locals
     will_wait = variables["block"] and variables["timeout"] is None and not variables["self"]._qsize()
+    condition = variables["self"].not_empty if will_wait else None
     if sys.version_info < (3, 13):
         variables.clear()  # the frame keeps this copy
-    return bool(will_wait)
+    return condition
 
 
 def enter(scheduler: Scheduler, lock: Any, blocking: bool = True, timeout: float = -1) -> bool:
@@ -109,26 +124,29 @@ def enter(scheduler: Scheduler, lock: Any, blocking: bool = True, timeout: float
 
 def acquire(scheduler: Scheduler, lock: Any, blocking: bool = True, timeout: float = -1) -> bool:
     """Take a lock, which may serve as a signal that another thread releases."""
-    if timeout != -1 and (not blocking or timeout < 0):
+    if timeout != -1 and (not blocking or not timeout >= 0):
         raise ValueError("timeout value must be a non-negative number, and needs a blocking call")
-    is_kept = type(lock) is not LOCK or _releases_too(_calling_frame().f_code)
+    if timeout > _thread.TIMEOUT_MAX:
+        raise OverflowError("timeout value is too large")
+    is_kept = type(lock) is not LOCK or _is_kept_by(scheduler, _calling_frame().f_code)
     return _take(scheduler, lock, blocking, timeout, is_kept=is_kept)
 
 
-@lru_cache(maxsize=1024)
-def _releases_too(code: types.CodeType) -> bool:
-    """Check whether a function releases each lock that it acquires, as far as their names tell."""
-    names: dict[str, set[str]] = {"acquire": set(), "release": set()}
-    for before, step in itertools.pairwise(dis.get_instructions(code)):
-        if step.opname in ("LOAD_ATTR", "LOAD_METHOD") and step.argval in names:
-            names[step.argval].add(before.argrepr.rpartition(", ")[2])
-    return code.co_name == "__enter__" or names["acquire"] <= names["release"]
+def _is_kept_by(scheduler: Scheduler, code: types.CodeType) -> bool:
+    """Check whether only the thread that acquires a lock in *code* will release it."""
+    if not releases_its_locks(code):
+        return False
+    may_hand_over = scheduler.step.usage.may_hand_over(code)
+    if may_hand_over and caller()[0]:
+        scheduler.node.gaps.add(_HANDOVER_GAP.format(code.co_qualname))
+    return not may_hand_over
 
 
 def release(scheduler: Scheduler, lock: Any, *_error: object) -> None:
-    """Release a lock. Behind that of a queue, an event or the like is a point, since another thread may wake."""
+    """Release a lock. Behind that is a point, since another thread may wake."""
     if not scheduler.step.is_open:
         return
+    _point_before_release(scheduler)
     claim, thread = scheduler.claims.get(lock), scheduler.current
     if claim is None or (type(lock) is not LOCK and claim.owner != _number_in(scheduler)):
         raise RuntimeError("release unlocked lock" if type(lock) is LOCK else "cannot release un-acquired lock")
@@ -141,12 +159,27 @@ def release(scheduler: Scheduler, lock: Any, *_error: object) -> None:
     if claim.is_inner and thread is not None and claim.owner == thread.number:
         thread.inner_locks -= 1
         point_behind_call(scheduler)
+    elif scheduler.step.may_hold and scheduler.step.shown is None and caller()[0]:
+        scheduler.fine_point("after a release", is_behind_call=True)
+
+
+def _point_before_release(scheduler: Scheduler) -> None:
+    """Let another thread find the lock taken, if the code can notice that."""
+    if scheduler.step.may_hold and scheduler.step.usage.probes_locks and caller()[0]:
+        scheduler.fine_point("before a release")
+
+
+def looked(scheduler: Scheduler, result: T) -> T:
+    """Return the *result* of a look at a lock, an event or the like. It may be stale when the caller acts on it."""
+    scheduler.fine_point("after a check", is_behind_call=True)
+    return result
 
 
 def locked(scheduler: Scheduler, lock: Any) -> bool:
     """Check whether a thread of the node holds *lock*."""
     scheduler.poll()
-    return lock in scheduler.claims
+    scheduler.fine_point("before a check")
+    return looked(scheduler, lock in scheduler.claims)
 
 
 def is_owned(scheduler: Scheduler, lock: Any) -> bool:
@@ -205,6 +238,9 @@ def wait(scheduler: Scheduler, condition: Any, timeout: float | None = None) -> 
     thread, lock = scheduler.current, condition._lock
     if thread is None or not scheduler.step.is_open:
         return (timeout is None or timeout > 0) and scheduler.suspend()  # which refuses
+    if timeout is not None and timeout > _thread.TIMEOUT_MAX:
+        raise OverflowError("timeout value is too large")
+    _point_before_release(scheduler)
     claim = scheduler.claims.pop(lock, None)
     saved = condition._release_save() if claim is None else None  # a lock of the user's own class
     inner_locks, thread.inner_locks = thread.inner_locks, 0
@@ -238,6 +274,8 @@ def notify(scheduler: Scheduler, condition: Any, n: int = 1) -> None:
     """Let the *n* threads that have waited longest go on, as soon as they get the lock."""
     _expect_owner(scheduler, condition, "notify")
     if scheduler.step.is_open:
+        if condition._waiters and caller()[0]:
+            refuse(REAL_THREAD.format("wakes"))
         for thread in [one for one in scheduler.threads if one.condition is condition and one.ticket < n]:
             _dismiss(scheduler, thread)
             if thread.is_ready is never and not thread.is_due:
@@ -259,8 +297,12 @@ def get(scheduler: Scheduler, items: Any, block: bool = True, timeout: float | N
         raise ValueError("'timeout' must be a non-negative number")
     size = partial(C_METHODS[queue.SimpleQueue]["qsize"], items)
     if size() or not block or timeout == 0:
-        look_at_queue("empty", scheduler, items)
+        scheduler.poll()
+        point_of_service(scheduler)
     if block and timeout != 0 and not size() and not scheduler.block(size, scheduler.deadline_in(timeout)):
+        raise queue.Empty
+    if not size():
+        scheduler.fine_point("after a check")
         raise queue.Empty
     item = C_METHODS[queue.SimpleQueue]["get_nowait"](items)
     point_behind_call(scheduler)
@@ -281,7 +323,7 @@ def look_at_queue(name: str, scheduler: Scheduler, items: Any) -> Any:
     """Return the result of the method *name* of a `SimpleQueue`."""
     scheduler.poll()
     point_of_service(scheduler)
-    return C_METHODS[queue.SimpleQueue][name](items)
+    return looked(scheduler, C_METHODS[queue.SimpleQueue][name](items))
 
 
 def point_behind_call(scheduler: Scheduler) -> None:

@@ -3,16 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache, partial
-from typing import Any
+from typing import Any, Final
 
+from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import original
 from checker.objects.runtimes.aio.event_loop import VirtualLoop
 from checker.objects.runtimes.aio.turns import surely_runs_service
 from checker.objects.runtimes.threads.primitives import in_threads
 from checker.objects.runtimes.threads.scheduler import Scheduler
+from checker.objects.runtimes.threads.stacks import frames_from
+from checker.objects.runtimes.threads.thread import place_of
+
+_UNSAFE_GAP: Final = (
+    "{} used an event loop that was asleep in another thread, and as in CPython, the loop slept on: use "
+    "loop.call_soon_threadsafe or asyncio.run_coroutine_threadsafe"
+)
 
 
 class ThreadLoop(VirtualLoop):
@@ -22,7 +31,9 @@ class ThreadLoop(VirtualLoop):
         super().__init__(scheduler.node, scheduler.sockets)
         self._scheduler = scheduler
         self._is_running = self._is_stopped = self._is_closed = False
+        self._is_unaware = False  # another thread has given it work without waking it
         self._executor: Any = None
+        self._jobs: list[Any] = []  # the futures of the default pool that are not done
         scheduler.loops.append(self)
 
     def run_forever(self) -> None:
@@ -48,6 +59,7 @@ class ThreadLoop(VirtualLoop):
                 scheduler.poll()
                 if scheduler.step.may_hold and any(map(surely_runs_service, self._ready)):
                     scheduler.point()
+            self._is_unaware = False
             while self.timers and self.timers[0].when() <= self.node.monotonic_now():
                 self._due.append(self.timers.pop(0))
             self._run_turn()
@@ -60,7 +72,41 @@ class ThreadLoop(VirtualLoop):
 
     def has_work(self) -> bool:
         """Check whether the next turn can begin."""
-        return bool(self._ready or self._due or self._is_stopped)
+        return bool(self._ready or self._due or self._is_stopped) and not self._is_unaware
+
+    def _note_caller(self) -> None:
+        """Wake the loop for the network and for events, but not for an unsafe call of another thread."""
+        thread = self._scheduler.current
+        if thread is None:
+            self._is_unaware = False
+        elif asyncio._get_running_loop() is not self and not self.has_work():
+            is_asleep = any(other.is_ready == self.has_work for other in self._scheduler.threads)
+            if is_asleep and not _calling_module().startswith("checker."):
+                self._is_unaware, frames = True, thread.own_frames(sys._getframe())
+                if self._scheduler.step.is_open:
+                    self.node.gaps.add(_UNSAFE_GAP.format(place_of(frames[0]) if frames else thread.title(frames)))
+
+    def call_soon(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
+        """Call *callback* in the next turn."""
+        self._note_caller()
+        return super().call_soon(callback, *args, context=context)
+
+    def call_at(self, when: float, callback: Any, *args: Any, context: Any = None) -> asyncio.TimerHandle:
+        """Call *callback* in the first turn from *when* on."""
+        self._note_caller()
+        return super().call_at(when, callback, *args, context=context)
+
+    def call_soon_threadsafe(self, callback: Any, *args: Any, context: Any = None) -> asyncio.Handle:
+        """Wake the loop, and call *callback* in its next turn."""
+        is_foreign = asyncio._get_running_loop() is not self and is_service_module(_calling_module())
+        if is_foreign:
+            self._scheduler.io_point("before waking a loop")
+        if self._is_closed:
+            raise RuntimeError("Event loop is closed")
+        self._is_unaware, handle = False, super().call_soon(callback, *args, context=context)
+        if is_foreign:
+            self._scheduler.io_point("after waking a loop")
+        return handle
 
     def run_until_complete(self, future: Any) -> Any:
         """Return the result of *future*."""
@@ -79,10 +125,13 @@ class ThreadLoop(VirtualLoop):
 
     def stop(self) -> None:
         """End `run_forever` after its next turn."""
+        self._note_caller()
         self._is_stopped = True
 
     def close(self) -> None:
         """Refuse to run again."""
+        if self._is_running and self._scheduler.step.is_open:
+            raise RuntimeError("Cannot close a running event loop")
         self._is_closed = True
         if self._executor is not None:
             self._executor.shutdown(wait=False)
@@ -99,13 +148,35 @@ class ThreadLoop(VirtualLoop):
 
     def run_in_executor(self, executor: Any, func: Any, *args: Any) -> Any:
         """Return the future of func(*args), which runs in a thread of a pool."""
-        if executor is None:
-            executor = self._executor = self._executor or ThreadPoolExecutor(32, "asyncio")
-        return asyncio.wrap_future(executor.submit(func, *args), loop=self)
+        if executor is not None:
+            return asyncio.wrap_future(executor.submit(func, *args), loop=self)
+        self._executor = self._executor or ThreadPoolExecutor(32, "asyncio")
+        job = self._executor.submit(func, *args)
+        if job._state in ("PENDING", "RUNNING"):  # the public methods take a lock, and would be preemption points
+            self._jobs.append(job)
+            job._done_callbacks.append(self._forget_job)
+        return asyncio.wrap_future(job, loop=self)
+
+    def _forget_job(self, job: Any) -> None:
+        self._jobs.remove(job)
+
+    async def shutdown_default_executor(self, _timeout: float | None = None) -> None:
+        """Wait for the functions that still run in the default pool, as `asyncio.run` does."""
+        if self._jobs:
+            await asyncio.gather(*map(asyncio.wrap_future, self._jobs[:]), return_exceptions=True)
 
     def set_default_executor(self, executor: Any) -> None:
         """Use *executor* for the calls that name none."""
         self._executor = executor
+
+
+def _calling_module() -> str:
+    """Return the module of the innermost frame that belongs neither to asyncio nor to a method of a loop."""
+    frames = (one for one in frames_from(sys._getframe(1)) if not one.f_code.co_qualname.startswith("ThreadLoop."))
+    modules = (str(frame.f_globals.get("__name__")) for frame in frames)
+    return next(
+        (name for name in modules if not name.startswith(("asyncio", "checker.objects.runtimes.aio."))), "asyncio"
+    )
 
 
 def main_loop(scheduler: Scheduler) -> ThreadLoop:

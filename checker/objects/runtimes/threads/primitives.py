@@ -25,12 +25,15 @@ from checker.objects.ground.redirects import (
     redirect,
     replacement_of,
 )
-from checker.objects.memory.holders import read_queue
-from checker.objects.runtimes.threads import locks
+from checker.objects.memory.holders import BASIC, read_queue
+from checker.objects.memory.paths import identity
+from checker.objects.runtimes.threads import hashes, locks
 from checker.objects.runtimes.threads.scheduler import Scheduler, running_scheduler
 from checker.objects.runtimes.threads.stacks import frames_from, passes_on
 from checker.objects.runtimes.threads.thread import NodeThread, never
 from checker.objects.world.clocks import TIMED_WAITS, checked_duration
+from checker.objects.world.guard import refuse
+from checker.objects.world.refusals import REPLACE, refusal
 
 locks.OWN_MODULES.add(__name__)
 
@@ -40,6 +43,7 @@ _ADDRESS: Final = re.compile(r"\b(0x[0-9a-f]{9,}|\d{14,15})\b")  # in a name, it
 _ABSENT: Final = object()
 _MAKE_THREAD: Final = threading.Thread.__init__
 _MAKE_FUTURE: Final[Function] = Future.__init__
+_MAKE_POOL: Final[Function] = ThreadPoolExecutor.__init__
 _LOCAL: Final = C_METHODS[threading.local]
 
 
@@ -67,7 +71,13 @@ def install() -> Loan:
     in_threads(threading.Thread.join, _join)
     in_threads(threading.Thread.is_alive, _is_alive)
     in_threads(ThreadPoolExecutor.submit, _submit)
+    in_threads(ThreadPoolExecutor.shutdown, _shut_down)
     in_threads(time.sleep, sleep, from_start=False)
+    for name in ("settrace", "setprofile", "settrace_all_threads", "setprofile_all_threads"):
+        if hasattr(threading, name):
+            redirect(getattr(threading, name), refusal(f"calls threading.{name}, which is not modelled: {REPLACE}"))
+    redirect(threading.stack_size, lambda _size=0: 0)  # it would apply to the threads of the real process
+    hashes.install()
     condition = threading.Condition
     return [
         *(borrow(owner, name, partial(_with_scheduler, owner, name, one)) for owner, name, one in _replacements()),
@@ -118,6 +128,7 @@ def _replacements() -> Iterator[tuple[Any, str, Function]]:
             **({"get_native_id": _ident} if hasattr(threading, "get_native_id") else {}),
         },
         Future: {"__init__": _make_future},
+        ThreadPoolExecutor: {"__init__": _make_pool},
         vars(concurrent.futures._base)["_AcquireFutures"]: {"__init__": _keep_order},
     }
     for kind in (locks.LOCK, locks.RLOCK, threading.Condition, threading.Thread, queue.Queue, queue.SimpleQueue):
@@ -146,7 +157,7 @@ def _describe(scheduler: Scheduler, thing: Any) -> str:
 def _is_set(scheduler: Scheduler, event: Any) -> bool:
     scheduler.poll()
     locks.point_of_service(scheduler)
-    return bool(event._flag)
+    return locks.looked(scheduler, bool(event._flag))
 
 
 def sleep(scheduler: Scheduler, seconds: float) -> None:
@@ -179,9 +190,12 @@ def _all_threads(scheduler: Scheduler) -> list[threading.Thread]:
 def _make_thread(_scheduler: Scheduler, thread: Any, *given: Any, **named: Any) -> None:
     _MAKE_THREAD(thread, *given, **named)
     thread._stderr = thread._invoke_excepthook = None  # they belong to the real process
+    if thread._target is vars(concurrent.futures.thread)["_worker"]:
+        vars(thread)[hashes.HASH] = 0  # its pool keeps it in a list
 
 
 def _start(scheduler: Scheduler, thread: Any) -> None:
+    scheduler.fine_point("before a start")
     scheduler.node.need_threads()
     if not thread._initialized:
         raise RuntimeError("thread.__init__() not called")
@@ -190,12 +204,20 @@ def _start(scheduler: Scheduler, thread: Any) -> None:
     if not scheduler.step.is_open:
         return
     started = scheduler.add(thread.run, thread)
+    if scheduler.step.usage.probes_threads:
+        started.before_end = partial(_point_before_end, scheduler)
     if getattr(thread, "_context", None) is not None:  # from Python 3.14 on
         started.stack.gr_context = thread._context
     thread._ident = thread._native_id = FIRST_IDENT + started.number
     thread._name = _NUMBERED_NAME.sub(f"Thread-{started.number}", _ADDRESS.sub(str(started.number), thread._name))
     thread._started._flag = thread._is_stopped = True  # outside of a step, it is a thread that has ended
     locks.point_behind_call(scheduler)
+
+
+def _point_before_end(scheduler: Scheduler) -> None:
+    """Let another thread find this one alive, although it has done all of its work."""
+    if scheduler.is_held_at_extra("before its end", sys._getframe()):
+        scheduler.suspend()
 
 
 def _running(scheduler: Scheduler, thread: Any) -> NodeThread | None:
@@ -205,7 +227,13 @@ def _running(scheduler: Scheduler, thread: Any) -> NodeThread | None:
 def _is_alive(scheduler: Scheduler, thread: Any) -> bool:
     scheduler.poll()
     locks.point_of_service(scheduler)
-    return not _has_ended(scheduler, thread)
+    _refuse_real(thread)
+    return locks.looked(scheduler, not _has_ended(scheduler, thread))
+
+
+def _refuse_real(thread: Any) -> None:
+    if thread is not threading.main_thread() and vars(threading)["_active"].get(thread._ident) is thread:
+        refuse(locks.REAL_THREAD.format("watches"))
 
 
 def _has_ended(scheduler: Scheduler, thread: Any) -> bool:
@@ -217,6 +245,7 @@ def _join(scheduler: Scheduler, thread: Any, timeout: float | None = None) -> No
         raise RuntimeError("cannot join thread before it is started")
     if thread is _current_thread(scheduler):
         raise RuntimeError("cannot join current thread")
+    _refuse_real(thread)
     scheduler.wait(partial(_has_ended, scheduler, thread), scheduler.deadline_in(timeout), _running(scheduler, thread))
 
 
@@ -294,11 +323,36 @@ def _keep_order(_scheduler: Scheduler, lock_of_all: Any, futures: Any) -> None:
     lock_of_all.futures = list(futures)
 
 
+def _make_pool(_scheduler: Scheduler, pool: Any, *given: Any, **named: Any) -> None:
+    _MAKE_POOL(pool, *given, **named)
+    _number_workers(pool)
+
+
+def _number_workers(pool: Any) -> None:
+    pool._threads = _Workers()
+    pool._thread_name_prefix = re.sub(r"^(ThreadPoolExecutor-)\d+$", r"\g<1>0", pool._thread_name_prefix)
+
+
+def _adopt(scheduler: Scheduler, pool: Any) -> None:
+    """Give the node its own workers and queue for a pool that exists before the search. It may have real workers."""
+    if type(pool._threads) is set:
+        if identity(pool) not in scheduler.step.statics:
+            RUNNING.watch(vars(pool), "a global ThreadPoolExecutor", BASIC[dict])
+        pool._work_queue, pool._idle_semaphore = queue.SimpleQueue(), threading.Semaphore(0)
+        _number_workers(pool)
+
+
+def _shut_down(scheduler: Scheduler, pool: Any, *given: Any, **named: Any) -> None:
+    _adopt(scheduler, pool)
+    original(ThreadPoolExecutor.shutdown)(pool, *given, **named)
+
+
 def _submit(scheduler: Scheduler, pool: Any, /, *given: Any, **named: Any) -> Future[Any]:
     scheduler.node.need_threads()
-    if type(pool._threads) is set:
-        pool._threads = _Workers()
-        pool._thread_name_prefix = re.sub(r"^(ThreadPoolExecutor-)\d+$", r"\g<1>0", pool._thread_name_prefix)
+    _adopt(scheduler, pool)
+    is_usable = scheduler.step.is_open and not (pool._shutdown or pool._broken)
+    if is_usable and pool._threads and _has_ended(scheduler, pool._threads[0]):
+        refuse("uses a ThreadPoolExecutor that a library has kept from another run: add that library to control=")
     try:
         future: Future[Any] = original(ThreadPoolExecutor.submit)(pool, *given, **named)
     finally:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import sys
+import threading
 import types
 from collections.abc import Callable, Hashable, Mapping
 from functools import partial
@@ -12,9 +13,12 @@ from typing import Any, Final
 from greenlet import getcurrent
 
 from checker.errors import UsageError
+from checker.model.exclusive import owns_process, without_logs
 from checker.objects.ground.choices import Unfinished
+from checker.objects.ground.clock import LateInstant
+from checker.objects.ground.redirects import RUNNING
+from checker.objects.memory.holders import Holder
 from checker.objects.memory.places import PlaceFinder
-from checker.objects.runtimes.aio.event_loop import without_logs
 from checker.objects.runtimes.aio.stand_ins import STAND_INS
 from checker.objects.runtimes.aio.turns import STEP
 from checker.objects.runtimes.base import LOOP_TURN, TIMER, Action
@@ -26,13 +30,19 @@ from checker.objects.runtimes.threads.polling import Fingerprint
 from checker.objects.runtimes.threads.scheduler import ENDED, Claim, Scheduler, SchedulerSettings
 from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.tracing import Follower
+from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.node import Node
 
 MAX_TIMERS_OF_MAKE: Final = 1_000  # no event can come before the object exists, so only time can end a wait of `make`
 MAX_OVERTAKERS: Final = 2  # events without a budget while threads are held: a queue could grow for ever meanwhile
 _LOCK_GAP: Final = (
-    "threads were switched only where a blocking call returns, before your code takes a lock, and around its calls of "
-    'queues, events and the like: ObjectSystem(..., interleave="lines") also tries each line'
+    "threads were switched only where a blocking call returns, before your code takes a lock and after it releases "
+    "one, and around its calls of files, SQLite, sockets, queues, events and the like: "
+    'ObjectSystem(..., interleave="lines") also tries each line'
+)
+_ADAPTER_GAP: Final = (
+    "threads were switched only where a blocking call returns, before your code takes a lock, around I/O outside of "
+    'locks, and at its calls of queues, events and the like: ObjectSystem(..., interleave="lines") also tries each line'
 )
 _SWITCH_GAPS: Final = {
     "lines": "threads were switched at locks, blocking calls and before each line of your code, but not within a line",
@@ -52,6 +62,9 @@ _SENDER_GAP: Final = (
 _BOUND_GAP: Final = (
     "{} is a method of a lock, a condition or a queue that was looked up before the search, so the node's threads did "
     "not see its calls: look it up where it is called"
+)
+_EXCEPTHOOK: Final = Holder(
+    lambda module: (module.excepthook,), lambda module, items: setattr(module, "excepthook", *items)
 )
 _MAKE_GAP: Final = "while make= ran, only one thread was held, and only until all others waited"
 
@@ -78,7 +91,9 @@ class ThreadRuntime:
     ) -> None:
         self._finder, self._timers_in_order, self._free_kinds = finder, timers_in_order, free_kinds
         follower = Follower(finder.is_tracked if interleave == "lines" else None)
-        self._settings = SchedulerSettings(_SWITCH_GAPS.get(interleave, _LOCK_GAP), fingerprint, follower, shown)
+        gap = _SWITCH_GAPS.get(interleave, _LOCK_GAP if shown is None else _ADAPTER_GAP)
+        usage = ThreadUsage(finder.code.initial)
+        self._settings = SchedulerSettings(gap, fingerprint, follower, shown, usage, finder.statics)
         self.is_threaded = interleave == "lines"
         self.with_loop: set[Hashable] = set()
         self.loan = primitives.install()
@@ -89,8 +104,11 @@ class ThreadRuntime:
         """Return the object that *make* gives. Raise UsageError if that waits for a later event."""
         scheduler = node.memory.runtime = Scheduler(node, self._settings)
         node.on_clock, node.on_sleep, node.can_start_threads = _poll, _sleep, True
+        node.on_send, node.reading = _point_behind_send, LateInstant
         if self.is_threaded:
             scheduler.become_threaded()
+        if "excepthook" in self._settings.usage.names:
+            RUNNING.watch(threading, "threading.excepthook", _EXCEPTHOOK)
         node.gaps.update(_BOUND_GAP.format(way.text) for way in self._finder.bound_waits)
         for place in self._finder.places:
             if type(place.thing) is LOCK and place.first == (True,):  # its module has taken it
@@ -224,7 +242,8 @@ class ThreadRuntime:
         if not isinstance(scheduler, Scheduler) or not (scheduler.threads or scheduler.loops):
             return False
         scheduler.sockets.forget()
-        hook, sys.unraisablehook = sys.unraisablehook, id  # a thread may stand in a `__del__`
+        hook = sys.unraisablehook  # a thread may stand in a `__del__`
+        sys.unraisablehook = lambda error: None if owns_process() else hook(error)
         try:
             with STAND_INS, without_logs():
                 scheduler.end()
@@ -246,6 +265,13 @@ def _poll(node: Node) -> None:
     scheduler = node.memory.runtime
     if type(scheduler) is Scheduler:
         scheduler.poll(reads_clock=True)
+
+
+def _point_behind_send(node: Node) -> None:
+    """Let the response come before the next line of a thread that the service has started."""
+    scheduler = node.memory.runtime
+    if type(scheduler) is Scheduler and scheduler.ident:
+        scheduler.fine_point("after a send", is_behind_call=True)
 
 
 def _sleep(node: Node, seconds: float) -> None:

@@ -11,7 +11,7 @@ import itertools
 import sys
 import threading
 import types
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Container, Hashable
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, NamedTuple
@@ -20,56 +20,25 @@ from greenlet import getcurrent
 
 from checker.model.preemption import HELD
 from checker.objects.ground.clock import NEVER_S
-from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import RUNNING, real_thread
+from checker.objects.runtimes.threads.call_sites import caller, is_logging, is_preemptible, service_frames
 from checker.objects.runtimes.threads.polling import MAX_POLLS, Fingerprint, PollVerdict, PollWatch
-from checker.objects.runtimes.threads.silence import is_silent_since, only_returns
-from checker.objects.runtimes.threads.stacks import frames_from
+from checker.objects.runtimes.threads.silence import are_constant, lookups_since, only_returns
 from checker.objects.runtimes.threads.thread import NodeThread, always, never, place_of
 from checker.objects.runtimes.threads.tracing import Follower
+from checker.objects.runtimes.threads.usage import ThreadUsage
 from checker.objects.world.guard import GUARD, refuse
 from checker.objects.world.node import Node
 
 DOZE_S: Final = 0.01  # so that a loop which polls the clock sees it move
 MAX_ROUNDS: Final = 1_000  # of one step; threads that keep waking each other are left for `loop_turn` then
 ENDED: Final = -1  # in place of the number of a lock's owner
+_FILE_LOCK: Final = "file lock"  # in place of the lock that a thread awaits
+_BUSY_GAP: Final = "no thread was held for as long as the busy timeout of SQLite"
 _SPIN_ADVICE: Final = (
     "; only one thread runs at a time, so a loop that waits for another one needs a call: time.sleep(0), or "
     "threading.Event.wait"
 )
-_GO_BETWEENS: Final = frozenset({"threading", "queue", "concurrent", "socket", "selectors"})
-OWN, GO_BETWEEN, SERVICE, LIBRARY = range(4)
-
-
-class _Sorts(dict[Any, int]):
-    """Says for each name of a module whose code it has."""
-
-    def __missing__(self, name: Any) -> int:
-        package = str(name).partition(".")[0]
-        others = SERVICE if is_service_module(name) else LIBRARY
-        self[name] = OWN if package in ("checker", "contextlib") else GO_BETWEEN if package in _GO_BETWEENS else others
-        return self[name]
-
-
-_SORTS: Final = _Sorts()
-
-
-def caller() -> tuple[bool, bool]:
-    """Return whether the service has made the running call, and whether a queue or the like stands between."""
-    frame: types.FrameType | None = sys._getframe(2)
-    is_indirect = False
-    while frame is not None and (sort := _SORTS[frame.f_globals.get("__name__")]) < SERVICE:
-        is_indirect |= sort == GO_BETWEEN
-        frame = frame.f_back
-    return frame is not None and sort == SERVICE, is_indirect
-
-
-def _is_logging() -> bool:
-    """Check whether `logging` has made the running call."""
-    frame: types.FrameType | None = sys._getframe(2)
-    while frame is not None and _SORTS[frame.f_globals.get("__name__")] == OWN:
-        frame = frame.f_back
-    return frame is not None and frame.f_globals.get("__name__") == "logging"
 
 
 class Claim(NamedTuple):
@@ -88,6 +57,8 @@ class SchedulerSettings(NamedTuple):
     fingerprint: Fingerprint
     follower: Follower
     shown: Callable[[Any], object] | None  # no thread is held while it has half changed shown(object)
+    usage: ThreadUsage
+    statics: Container[int]  # the addresses of the user's objects that exist before the search
 
 
 class _Step:
@@ -97,6 +68,7 @@ class _Step:
 
     def __init__(self, settings: SchedulerSettings) -> None:
         self.fingerprint, self.follower, self.gap = settings.fingerprint, settings.follower, settings.gap
+        self.usage, self.statics = settings.usage, settings.statics
         self.is_open = False  # else the node is read, or its process is over
         self.is_over = self.is_stopped = False
         self.could_race = False  # a thread has come to a point beside another one, as behind a call of `start`
@@ -114,6 +86,8 @@ class Scheduler:
 
     Until the process `is_threaded`, its events sleep and time out as those of a plain object do.
     """
+
+    next_hash = 0  # see `hashes.py`
 
     def __init__(self, node: Node, settings: SchedulerSettings) -> None:
         self.node, self.step, self.sockets = node, _Step(settings), node.memory.sockets
@@ -219,10 +193,13 @@ class Scheduler:
             return False
         return self._holds(thread, None)
 
-    def _holds(self, thread: NodeThread, innermost: types.FrameType | None, word: str = "at") -> bool:
+    def _holds(
+        self, thread: NodeThread, innermost: types.FrameType | None, word: str = "at", *, is_extra: bool = False
+    ) -> bool:
         """Let the search decide whether *thread* is held. Then the step ends, unless `make` has yet to return."""
         is_allowed = always if innermost is None else self._is_whole
-        if not self.node.choices.holds(partial(_text_of_hold, thread, innermost, word), is_allowed):
+        text_of = partial(_text_of_extra_hold if is_extra else _text_of_hold, thread, innermost, word)
+        if not self.node.choices.holds(text_of, is_allowed, is_extra=is_extra):
             return False
         thread.is_held, self.step.may_hold = True, False
         self.step.is_stopped = self.step.maker is None or self.step.maker.stack.dead
@@ -246,8 +223,8 @@ class Scheduler:
 
         A change that lies wholly within a lock is complete when the thread has let go of all its locks.
         """
-        step, thread = self.step, self.current
-        if thread is not None and step.may_hold and all(one.owner != thread.number for one in self.claims.values()):
+        step = self.step
+        if self.current is not None and step.may_hold and not self.holds_lock():
             if is_taken:
                 step.was_whole = self._is_whole()
             elif step.was_whole:
@@ -301,7 +278,14 @@ class Scheduler:
     def timers(self) -> list[NodeThread]:
         """Return the threads that wait with a deadline, the next one first."""
         waiting = [thread for thread in self.threads if thread.deadline is not None and not thread.is_held]
+        if _FILE_LOCK in [thread.awaited for thread in waiting] and any(thread.is_held for thread in self.threads):
+            self.node.gaps.add(_BUSY_GAP)  # or any two threads that write would get "database is locked"
+            waiting = [thread for thread in waiting if thread.awaited is not _FILE_LOCK]
         return sorted(waiting, key=_deadline_of)
+
+    def next_deadline(self) -> float:
+        """Return the monotonic time of the next timer, or infinity."""
+        return min(map(_deadline_of, self.timers()), default=float("inf"))
 
     def fire(self, thread: NodeThread) -> None:
         """Advance the clock to the deadline of *thread*, and end its wait."""
@@ -372,9 +356,11 @@ class Scheduler:
         thread = self.current
         if thread is not None and thread.is_marked:
             mark, thread.is_marked, thread.mark = thread.mark, False, None
-            frames = _only_service(sys._getframe(1), mark and mark[0])
-            if frames and is_silent_since(frames, mark):
-                return False
+            frames = service_frames(sys._getframe(1), mark and mark[0])
+            lookups = lookups_since(frames, mark) if frames else None
+            if lookups is not None:
+                is_as_good = are_constant(lookups, self.step.usage)
+                return not is_as_good and self.is_held_at_extra("before a lock", sys._getframe(1))
         return self.is_held_here()
 
     def point_behind_call(self) -> None:
@@ -382,7 +368,7 @@ class Scheduler:
         thread = self.current
         if thread is None or not self.step.may_hold:
             return
-        frames = _only_service(sys._getframe(1), None) if thread.thread is None and not self.step.maker else []
+        frames = service_frames(sys._getframe(1), None) if thread.thread is None and not self.step.maker else []
         if not (frames and only_returns(frames)) and self.is_held_here("after"):
             self.suspend()
         self.mark()
@@ -391,13 +377,49 @@ class Scheduler:
         """Note that the running thread could have been held just now, where its call returns to the service."""
         thread = self.current
         if thread is not None and self.step.may_hold and not thread.inner_locks:
-            frame = _only_service(sys._getframe(1), None, most=1)
+            frame = service_frames(sys._getframe(1), None, most=1)
             thread.is_marked, thread.mark = bool(frame), (frame[0], frame[0].f_lasti) if frame else None
 
     def point(self) -> None:
         """Let other threads and events come here, in another outcome of the step."""
         if self.step.may_hold and self.is_held_here():
             self.suspend()
+
+    def is_held_at_extra(self, words: str, site: types.FrameType, *, is_direct: bool = False) -> bool:
+        """Do what `is_held_here` does at an extra point, which leaves the names and marks of the others alone."""
+        thread, step = self.current, self.step
+        if thread is None or thread.inner_locks or not (step.may_hold and step.is_open and self.is_threaded):
+            return False
+        if thread is step.maker and len(self.threads) == 1:  # nothing else could run
+            return False
+        return is_preemptible(site, is_direct=is_direct) and self._holds(thread, site, words, is_extra=True)
+
+    def io_point(self, words: str, *, is_direct: bool = False) -> None:
+        """Let the running thread be held beside a system call. An adapted Raft's I/O under a lock is atomic."""
+        is_wanted = self.step.may_hold and (self.step.shown is None or not self.holds_lock())
+        if is_wanted and self.is_held_at_extra(words, sys._getframe(1), is_direct=is_direct):
+            self.suspend()
+
+    def fine_point(self, words: str, *, is_behind_call: bool = False) -> None:
+        """Let the running thread be held beside a call that the service has made, unless that is an adapted Raft."""
+        if not self.step.may_hold or self.step.shown is not None:
+            return
+        frames = service_frames(sys._getframe(1), None) if is_behind_call and not self.step.maker else []
+        if not (frames and only_returns(frames)) and self.is_held_at_extra(words, sys._getframe(1), is_direct=True):
+            self.suspend()
+
+    def holds_lock(self) -> bool:
+        """Check whether the running thread holds a lock."""
+        return self.current is not None and self.current.number in [claim.owner for claim in self.claims.values()]
+
+    @property
+    def ident(self) -> int:
+        """Return the number of the running thread. All event handlers count as the main thread, 0."""
+        return 0 if self.current is None or self.current.thread is None else self.current.number
+
+    def wait_for_file_lock(self, is_free: Callable[[], Any], deadline: float | None) -> bool:
+        """Wait until is_free(). Return False if *deadline* has come first, which it does not while a thread is held."""
+        return self.block(is_free, deadline, None if deadline is None else _FILE_LOCK)
 
     def give_way(self) -> None:
         """Let the other threads that are ready run first."""
@@ -411,7 +433,7 @@ class Scheduler:
         The locks and times of `logging` depend on its caches and levels. They would move the place of the doze.
         """
         thread = self.current
-        if thread is not None and not _is_logging():
+        if thread is not None and not is_logging():
             self.step.clock_reads += reads_clock
             thread.polls += 1
             if thread.polls > MAX_POLLS and self.is_threaded and self.step.is_open:
@@ -420,7 +442,7 @@ class Scheduler:
     def _watch(self, thread: NodeThread) -> None:
         step = self.step
         watch = thread.poll_watch = thread.poll_watch or PollWatch(step.fingerprint)
-        holds_lock = any(claim.owner == thread.number for claim in self.claims.values())
+        holds_lock = self.holds_lock()
         while (verdict := self._judge(watch, holds_lock)) is not PollVerdict.GOES_ON:
             if verdict is PollVerdict.ENDLESS:
                 thread.is_held, thread.poll_watch = True, None
@@ -470,19 +492,6 @@ def running_scheduler() -> Scheduler | None:
     return runtime if type(runtime) is Scheduler else None
 
 
-def _only_service(first: types.FrameType, last: types.FrameType | None, most: int | None = None) -> list[Any]:
-    """Return the frames of the service up to *last*, or none if a library stands between: it may have effects."""
-    found: list[types.FrameType] = []
-    for frame in frames_from(first):
-        sort = _SORTS[frame.f_globals.get("__name__")]
-        if sort == LIBRARY or (sort == GO_BETWEEN and frame.f_globals["__name__"] not in ("threading", "queue")):
-            return []
-        found += [frame] if sort == SERVICE else []
-        if frame is last or len(found) == most:
-            break
-    return found
-
-
 def _deadline_of(thread: NodeThread) -> float:
     assert thread.deadline is not None, "it is one of `timers`"
     return thread.deadline
@@ -492,3 +501,8 @@ def _text_of_hold(thread: NodeThread, innermost: types.FrameType | None, word: s
     frames = thread.own_frames(innermost)
     place = f"{word} {place_of(frames[0])}" if frames else "in a library" if thread.stack else "at its start"
     return f"{thread.title(frames)}{HELD}{place}"
+
+
+def _text_of_extra_hold(thread: NodeThread, innermost: types.FrameType | None, words: str) -> str:
+    frames = thread.own_frames(innermost)
+    return f"{thread.title(frames)}{HELD}{words}{f' at {place_of(frames[0])}' if frames else ''}"

@@ -15,7 +15,8 @@ from checker.objects.ground.libraries import is_service_module
 from checker.objects.ground.redirects import real_thread
 from checker.objects.memory.awaitables import read_only_attributes
 from checker.objects.runtimes.aio.turns import name_of
-from checker.objects.runtimes.threads.stacks import frames_from, read_stack
+from checker.objects.runtimes.threads.call_sites import all_service_frames
+from checker.objects.runtimes.threads.stacks import read_stack
 
 _DEFAULT_NAME: Final = re.compile(r"(Thread|ThreadPoolExecutor)-\d|asyncio_\d")
 
@@ -58,6 +59,7 @@ class NodeThread:
         self.locals: list[tuple[Any, dict[str, Any]]] = []  # its values in each `threading.local`
         self.running_loop: Any = None
         # The rest decides nothing after the step.
+        self.before_end: Callable[[], None] | None = None
         self.polls = 0
         self.is_marked = True  # it could be held at `mark` or at its start, and has met no point since
         self.mark: tuple[types.FrameType, int] | None = None
@@ -69,6 +71,8 @@ class NodeThread:
     def _run(self) -> None:
         try:
             self.result = self.function()
+            if self.before_end is not None:
+                self.before_end()
         except GreenletExit:
             pass
         except BaseException as error:
@@ -89,16 +93,19 @@ class NodeThread:
 
     def own_frames(self, innermost: types.FrameType | None = None) -> list[types.FrameType]:
         """Return the frames of the service, the innermost first. A running thread needs its *innermost* frame."""
-        frames = frames_from(innermost or self.stack.gr_frame)
-        return [frame for frame in frames if is_service_module(frame.f_globals.get("__name__"))]
+        return all_service_frames(innermost or self.stack.gr_frame)
 
     def title(self, frames: list[types.FrameType]) -> str:
         """Return `thread 2 in Server.serve`, or the name that the user has given it. *frames* are its own ones."""
         if self.thread is not None and not _DEFAULT_NAME.match(self.thread.name):
             return f"thread {self.thread.name}"
-        names = [frame.f_code.co_qualname for frame in frames if frame.f_code.co_name != "<lambda>"]
-        target = getattr(self.thread, "function", None) or getattr(self.thread, "_target", None) or self.function
-        return f"thread {self.number} in {(names[-1] if names else name_of(target)).rpartition('<locals>.')[2]}"
+        return f"thread {self.number} in {self._entry_name(frames).rpartition('<locals>.')[2]}"
+
+    def _entry_name(self, frames: list[types.FrameType]) -> str:
+        for frame in reversed(frames):
+            if (code := frame.f_code).co_name != "<lambda>":
+                return code.co_qualname
+        return name_of(getattr(self.thread, "function", None) or getattr(self.thread, "_target", None) or self.function)
 
     @property
     def timer_name(self) -> str:

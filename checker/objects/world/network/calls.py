@@ -63,12 +63,12 @@ def deadline_in(node: Node, timeout_s: float | None) -> Deadline | None:
 
 
 class SocketWait:
-    """The wait of a socket with a timeout for the node that it has connected to."""
+    """The wait of a socket for the node that it connects to. Without a deadline, only `fail_call` can end it early."""
 
     is_client = True
     has_failed = False
 
-    def __init__(self, name: str, deadline: Deadline, is_ready: Callable[[], Any]) -> None:
+    def __init__(self, name: str, deadline: Deadline | None, is_ready: Callable[[], Any]) -> None:
         self.name, self.deadline, self._is_ready = name, deadline, is_ready
 
     def is_over(self) -> bool:
@@ -77,7 +77,8 @@ class SocketWait:
 
     def fail(self) -> None:
         """Let the timeout pass."""
-        self.deadline.reach()
+        if self.deadline is not None:
+            self.deadline.reach()
         self.has_failed = True
 
 
