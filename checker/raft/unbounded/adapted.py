@@ -55,6 +55,8 @@ class AdapterGuide(RaftGuide):
         """True if `expire` is possible at a follower of a first leader. Often it only ends a transfer."""
         if not self._has_expire:
             return self._sticks
+        if self._forgetting == EXPIRE_LEADER:  # it means nothing else, and the test below costs as much as a run
+            return True
         stepper = self._raft.stepper
         first, last = stepper.names[0], stepper.reader.founders[-1]
         if first == last:  # a lone founder has no follower to try it on

@@ -26,7 +26,7 @@ PHASES: Final = (1, 2, 4)
 TERM_LENGTHS: Final = (0, 0, 1)
 BLIND_RATE: Final = 0.15
 SPREAD_RATE: Final = 0.5  # the messages of the offending step arrive first, as a wrong acknowledgement must
-OLDEST_LOG_RATE: Final = 0.7  # the next leader has the oldest log that can win
+OLDEST_LOG_RATE: Final = 0.5  # the next leader has the oldest log that can win
 RESTART_RATE: Final = 0.25  # the offending server then restarts, and forgets what it has not stored
 
 
