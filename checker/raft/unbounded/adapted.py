@@ -148,7 +148,9 @@ class AdapterGuide(RaftGuide):
 
     def knows_voters(self, run: SampledRun) -> bool:
         """Check whether nobody has asked for a change. A view does not show the members that a log has yet to bring."""
-        return "membership" not in self._features or (run.rules.start is None and not run.used.get("changes"))
+        return "membership" not in self._features or (
+            (run.rules.start is None or run.rules.prefix is not None) and not run.used.get("changes")
+        )
 
     def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
         """Let *leader* give up a transfer, once in each standstill. `expire` may also make it miss its quorum."""

@@ -180,6 +180,9 @@ class Sampler:
     def end(self) -> None:
         """Take no further run. Every failure is then due to be shrunk."""
         self._has_ended = True
+        if self._lanes is not None:
+            self._lanes.close()  # unfinished runs hand over the violations that they have gone past
+        self._lanes = None
 
     def sort_failures(self) -> None:
         """Count the runs that have failed since the last call."""

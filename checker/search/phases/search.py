@@ -268,9 +268,9 @@ class _UnboundedSearch:
         self._sampler.sort_failures()
         tally = self._tally()
         self._announce(tally)
-        if len(tally.findings) > self._collected and not self._problem.stop_at_first:
+        if len(tally.findings) > self._collected and self._wants_more():
             self._collected = len(tally.findings)
-            self._confirmed(self._violations_in(tally))
+            self._warnings(tally, self._confirmed(self._violations_in(tally)))
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
         self._set_alarm()
 

@@ -71,9 +71,17 @@ def scenario_of_run(
     if name == RECOVERS:
         return str(recovery_scenario(setup, failure, given=given, **where))
     events = replayable_events_of(setup, failure.schedule, given=given)
+    # A second round of shrinking would repeat the first, after the time limit. The built-in Raft has finer lines.
+    is_shrunk = failure.seed is not None and not given and not isinstance(setup, BuiltInRaft)
     return str(
         counterexample_of(
-            setup, events, name, properties=properties, watch=watch, is_minimal=_obeys_rules(failure), **where
+            setup,
+            events,
+            name,
+            properties=properties,
+            watch=watch,
+            is_minimal=is_shrunk or _obeys_rules(failure),
+            **where,
         )
     )
 
