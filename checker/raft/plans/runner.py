@@ -45,7 +45,7 @@ class PlanRunner(RaftStyle):
         self._entries: dict[str, tuple[int, int]] = {}
         self._numbers: dict[str, int] = {}  # of the named commands
         self._conditions = PlanConditions(self.actors, self.view, self._network, self._entries)
-        self.slow = self._network.stalled
+        self.slow, self.write_faults = self._network.stalled, self._network.write_faults
         if not is_randomized or self.chance(PLAIN_OUTCOMES_RATE):
             run.choice_rate = 0.0
 
@@ -342,6 +342,10 @@ class PlanRunner(RaftStyle):
         for server in (*step.servers, *self.leaders()[-1:]):
             if self.begin_at(server, self.refine(self.random.choice(self.guide.budgets[step.argument]))):
                 return
+
+    def aim_anywhere(self, _step: PlanStep) -> None:
+        """Aim a crash or a failure at one of the next writes of a random server. A restart follows a crash."""
+        self.write_faults.aim_anywhere()
 
     def hop(self, step: PlanStep) -> None:
         """Deliver the waiting messages and their responses, as many hops far as the argument says. Delay the rest."""

@@ -179,6 +179,10 @@ class _Perturbation:
         """Restart servers after each exchange."""
         return self._after_delivery(step, PlanStep("restart_followers", self._group))
 
+    def break_writes(self, step: PlanStep) -> list[PlanStep]:
+        """Aim a fault at the writes that a vote or a command causes."""
+        return [PlanStep("aim_anywhere"), step] if self._is_due(step, ("command", *_ELECTIONS)) else [step]
+
     def repeat_event(self, step: PlanStep) -> list[PlanStep]:
         """Add events of any one budget. This covers the events that only some Rafts have."""
         event = PlanStep("random_event", [self._random.choice(self._group)], argument=self._budget)
@@ -196,5 +200,6 @@ _REWRITES: Final[Sequence[tuple[Rewrite, Sequence[str]]]] = (  # each needs one 
     (_Perturbation.burst, ()),
     (_Perturbation.compact, ["snapshots"]),
     (_Perturbation.restart, ["restarts"]),
+    (_Perturbation.break_writes, ["restarts"]),
     *[(_Perturbation.operate, OPERATOR_BUDGETS), (_Perturbation.repeat_event, ())] * 2,  # each covers many events
 )

@@ -42,6 +42,8 @@ class PlainStyle(RaftStyle):
     def take_phases(self, count: int) -> None:
         """Take *count* events, each with its messages."""
         for _ in range(count):
+            if self.aim_rate and self.chance(self.aim_rate):
+                self.write_faults.aim_anywhere()
             self._take_event()
             self.spread()
 

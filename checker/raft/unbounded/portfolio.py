@@ -28,6 +28,7 @@ USUAL_EVENTS: Final = {SCENARIOS: 100, TERMS: 400, PLAIN: 400, PLANS: 150, PURSU
 USUAL_VOTERS: Final = 3  # with fewer, a majority leaves no server behind
 SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
 FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
+SWEEP_SAMPLES: Final = 4  # runs of a scenario with a `sweep` in one pass; each samples one crash point
 PERTURB_RATE: Final = 0.75  # of the scenarios after their first pass; the others only get sampled settings
 
 
@@ -41,7 +42,7 @@ class RaftPortfolio(RunPortfolio):
         self._pursuits = Pursuits()
         self._size = len(guide.reader.names) - guide.spares
         is_fresh = question.space.start is None  # a scenario assumes a new cluster
-        self.plans = _rotated([*filter(self._can_run, conformance_plans())], seed) if is_fresh else []
+        self.plans = _one_pass([*filter(self._can_run, conformance_plans())], seed) if is_fresh else []
         self._plans_begun = 0
         self._spent = {name: 0.0 for name in USUAL_EVENTS if name != SCENARIOS or self.plans}
 
@@ -92,7 +93,7 @@ class RaftPortfolio(RunPortfolio):
         size, settings = variation.servers or self._size, dict(variation.settings)
         if OUTSIDERS in settings and random.random() >= FEW_VOTERS_RATE:
             settings[OUTSIDERS] = max(0, min(settings[OUTSIDERS], size - USUAL_VOTERS))
-        return self._variation(size, settings)
+        return self.recent_or(self._variation(size, settings), random)
 
     def _variation(self, size: int, settings: dict[str, Any]) -> Variation:
         """Return the variation with *size* and *settings*, as far as the user has left them open."""
@@ -115,20 +116,29 @@ class RaftPortfolio(RunPortfolio):
         passes, position = divmod(self._plans_begun, len(self.plans))
         self._plans_begun += 1
         plan = self.plans[position]
-        settings = dict(self.choices.draw(random).settings) if passes else {}
-        settings |= {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
+        needed = {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
+        variation = self._variation(self._size_for(plan), needed)
+        if passes:
+            variation = self._with_sampled_settings(variation, needed, random)
         is_perturbed = passes > 0 and random.random() < PERTURB_RATE
         style = _perturbed_plan if is_perturbed else partial(PlanRunner, is_randomized=passes > 0)
-        variation = self._variation(self._size_for(plan), settings)
         return Recipe(SCENARIOS, variation, partial(style, plan=plan), f"portable/{plan.name}")
 
+    def _with_sampled_settings(self, plain: Variation, needed: dict[str, Any], random: Random) -> Variation:
+        def fits(variation: Variation) -> bool:
+            return tuple(setting for setting in variation.settings if setting[0] in needed) == plain.settings
 
-def _rotated(plans: list[Plan], seed: int) -> list[Plan]:
-    """Return *plans* with their topics mixed, from a start that depends on *seed*.
+        settings = dict(self.choices.draw(random).settings) | needed
+        return self.recent_or(self._variation(plain.servers or self._size, settings), random, fits)
+
+
+def _one_pass(plans: list[Plan], seed: int) -> list[Plan]:
+    """Return one pass over *plans*, with their topics mixed, from a start that depends on *seed*.
 
     Seeds 0, 1, 2, 3 start at 0, 1/2, 1/4, 3/4 of the list. So workers with consecutive seeds divide it among them,
     and one worker with the same seed still repeats their runs.
     """
+    plans = plans + [plan for plan in plans if any(step.verb == "aim" for step in plan.steps)] * (SWEEP_SAMPLES - 1)
     Random(0).shuffle(plans)
     start = len(plans) * int(f"{seed % 256:08b}"[::-1], 2) // 256
     return plans[start:] + plans[:start]

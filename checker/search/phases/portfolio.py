@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from pkgutil import resolve_name
 from random import Random
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Guide
 from checker.search.phases.phase import Style
 from checker.search.phases.variants import Question, Variation
+
+REUSE_RATE: Final = 0.8
+"""A run samples one of the recent variants, which are still open. Making a new one takes as long as a short run."""
+RECENT_VARIANTS: Final = 8
+FIRST_VARIANTS: Final = 64  # none of them is reused, so that a short search sees many
 
 
 def _own_style(guide: Guide, run: SampledRun) -> Style:
@@ -43,11 +49,26 @@ class RunPortfolio:
 
     def __init__(self, question: Question, guide: Guide, seed: int) -> None:
         self.choices, self.guide, self.seed = question.choices(), guide, seed
+        self._recent: deque[Variation] = deque(maxlen=RECENT_VARIANTS)
+        self._variants_made = 0
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
         """Return the recipe of run *number*. The first run and the audited ones have the system as it was given."""
-        is_varied = number > 0 and not is_audited
-        return Recipe("", self.choices.draw(Random(f"{self.seed} {number}")) if is_varied else Variation())
+        if number == 0 or is_audited:
+            return Recipe("", Variation())
+        random = Random(f"{self.seed} {number}")
+        return Recipe("", self.recent_or(self.choices.draw(random), random))
+
+    def recent_or(
+        self, new: Variation, random: Random, fits: Callable[[Variation], bool] = lambda _: True
+    ) -> Variation:
+        """Return the variation *new*, or a recent one of the same size that *fits*."""
+        recent = [variation for variation in self._recent if variation.servers == new.servers and fits(variation)]
+        if recent and self._variants_made >= FIRST_VARIANTS and random.random() < REUSE_RATE:
+            return random.choice(recent)
+        self._variants_made += 1
+        self._recent.append(new)
+        return new
 
     def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun) -> None:
         """Note that the last move of *run* breaks one of the guide's `warnings`."""
