@@ -40,7 +40,8 @@ from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
-from checker.raft.adapter.events import FAIL_WRITE, events_left_out, find_events
+from checker.raft.adapter.events import events_left_out, find_events
+from checker.raft.adapter.faults import fault_features
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
@@ -265,7 +266,14 @@ class RaftAdapter:
             settled.add("clock")
         if not self.stepper.has_replies:  # the adapter itself answers the clients
             settled.add("answers")
+        settled |= {name for name in ("crash_points", "disk_faults", "slow_apply") if self._faults.get(name, True)}
+        if "unguarded_commands" in self.habits:
+            settled.add("any_role")
         return tuple(name for name in OPT_INS if name not in settled)
+
+    @cached_property
+    def _faults(self) -> Mapping[str, bool]:
+        return fault_features(self.system, self.stepper.events, self._declared)
 
     def _has_event(self, name: str) -> bool:
         return any(kind.name == name for kind in self.system.local_kinds)
@@ -279,7 +287,7 @@ class RaftAdapter:
     def features(self) -> frozenset[str]:
         """The declared features, and those that follow from the network, the events and the settings."""
         implied = {"persistence": "restart" in self.stepper.events, "reordering": self.network not in ("fifo", "tcp")}
-        implied |= {"disk_faults": self._has_event(FAIL_WRITE), "failing_calls": self._has_event(FAIL_CALL)}
+        implied |= {**self._faults, "failing_calls": self._has_event(FAIL_CALL)}
         implied[OUTSIDERS] = OUTSIDERS in self.settings
         if implied[OUTSIDERS]:
             check_outsiders(self._variant(self._servers, {}).settings[OUTSIDERS], self._declared)
