@@ -18,6 +18,7 @@ from checker.model.system import ActorId, Event, State, Step
 from checker.search.confirm import CounterexampleReplay
 from checker.search.counterexample import distinct
 from checker.search.phases.guide import guide_of
+from checker.search.phases.variants import every_property
 from checker.search.problem import Predicates, SearchProblem
 from checker.search.report import Report
 from checker.traces.replay import Properties
@@ -72,7 +73,8 @@ def with_every_rule(report: Report, problem: SearchProblem, explore: Callable[[S
         return report
     excused = {found.property: frozenset({found.signature().rule or NO_RULE}) for found in report.violations}
     replay = CounterexampleReplay(problem.space, problem.properties)
-    while report.complete and (violated := list(filter(None, map(problem.properties.named, excused)))):
+    properties = every_property(problem.properties)
+    while report.complete and (violated := [checked for checked in properties if checked.name in excused]):
         rest = [
             _ExcusedProperty(checked, rules, excused[checked.name]).as_property(problem.space) for checked in violated
         ]

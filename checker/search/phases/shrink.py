@@ -255,7 +255,9 @@ class Shrinker:
         before, ending = self._best, self._ending
         self._ending, self._most_moves = self._variant.guide.plainest(ending), failure.stuck.loop[1]
         whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != DROP)
-        if fails := self._attempt(whole, may_grow=True) is not None:
+        # A request of the recovery test may change the unmet demand once it is among the faults, so try without.
+        ends = [len(whole), *(at for at in reversed(range(len(before) + 1, len(whole))) if whole[at].verb == LOCAL)]
+        if fails := any(not self._is_over() and self._attempt(whole[:end], may_grow=True) for end in ends):
             self._move_shrinker().remove_moves()
         if not fails or len(self._best) > max(SHORT, len(before)):
             self._best, self._ending = before, ending

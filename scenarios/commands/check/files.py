@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 import click
 from attrs import evolve, frozen
@@ -73,7 +73,8 @@ def write_files(options: CheckOptions, subject: Subject, result: BaselineResult)
         failure = evolve(found, trace=evolve(found.trace, about={**found.trace.about, **info}))
         own = evolve(options, seed=options.seed if found.seed is None else found.seed)
         if written:
-            own = evolve(own, **{key: _beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING})
+            paths: dict[str, Any] = {key: _beside(options, getattr(options, key), name) for key in _FILES_OF_A_FINDING}
+            own = evolve(own, **paths)
         written.append(_write_failure(own, subject, failure))
     named = dict(written[0]) if written else {}
     if (index := _beside(options, options.html_file, "index")) and (findings or result.accepted):

@@ -35,7 +35,7 @@ def run(tmp_path):
 
 @pytest.mark.parametrize("header", ["", "system: examples.small_raft:raft"])
 def test_it_ends_every_fault_and_leaves_the_state_unchanged(run, header):
-    result = run("elect s1\ncrash s2\nisolate s1\npause s3\nrecovers\nexpect s2 is down", header)
+    result = run("elect s1\ncrash s2\nisolate s1\npause s3\nrecovers\nexpect s2 is crashed", header)
 
     assert (result.verdict, result.warnings) == ("pass", ())
 
