@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
@@ -17,9 +18,16 @@ class Ability(_ProtocolType):
     """
 
     def __instancecheck__(cls, instance: object) -> bool:
+        if not all(hasattr(instance, name) for name in _methods_of(cls)):  # much faster than the test of `typing`
+            return False
         if super().__instancecheck__(instance):
             return True
         names = vars(cls).get("__protocol_attrs__")  # before Python 3.12, the answer above is final
         if not names or not hasattr(type(instance), "__getattr__"):
             return False
         return all(getattr(instance, name, None) is not None for name in names)
+
+
+@cache
+def _methods_of(ability: type) -> list[str]:
+    return [name for name, value in vars(ability).items() if callable(value) and not name.startswith("_")]

@@ -331,6 +331,10 @@ class ObjectSystem:
         """Return the events of waiting code that are impossible in *state*, such as `timer` if it has none."""
         return record_of(state).histories[0].idle_kinds
 
+    def pending_timers(self, state: Any) -> tuple[str, ...]:
+        """Return the names of the timers in *state*, the next one first, or none if they may fire in any order."""
+        return record_of(state).histories[0].timers
+
     def describe_message(self, message: Message) -> str:
         """Return a message as one line, its type first."""
         return describe_packet(message) or describe_as_message(unpack(message))

@@ -10,6 +10,7 @@ from typing import Any, Final
 from weakref import WeakValueDictionary
 
 from checker.errors import NondeterminismError, UsageError
+from checker.model.forward import FORWARD
 from checker.model.system import ActorId
 from checker.pipes.histories import EventHistory
 from checker.pipes.program import Program, ProgramError, shorten
@@ -17,6 +18,8 @@ from checker.pipes.protocol import FormatError, decode, encode, read_announcemen
 from checker.programs import note_start
 
 REQUESTS_PER_TIMEOUT: Final = 100  # a line with more requests may take longer than `timeout_s`
+FIRST_TESTS: Final = 200  # of determinism; a scenario skips none of these
+TESTS_APART: Final = 64  # from then on
 MAX_RESTING_NODES: Final = 128  # several clusters with their look-aheads; each node takes memory in the program
 
 
@@ -32,7 +35,7 @@ class PipeConnection:
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
         self.warnings: set[str] = set()  # a program prints each only once
         self.taken_warnings: set[str] = set()
-        self.repeated_steps = 0  # that were due for a test of determinism
+        self._tests_due = 0
         self._program: Program | None = None
         self._resting: dict[bytes, int] = {}  # the ids of nodes by the digests of their histories, the oldest first
         self._dropped: list[int] = []  # the next line tells the program
@@ -56,6 +59,16 @@ class PipeConnection:
         if self._program is not None:
             self._program.close()
         self._program, self._resting, self._dropped = None, {}, []
+
+    @property
+    def is_trusted(self) -> bool:
+        """True in a scenario, once the program has had its first tests of determinism."""
+        return FORWARD.is_on and self._tests_due > FIRST_TESTS
+
+    def skips_test(self) -> bool:
+        """Count a step that could be repeated as such a test, and check whether it is outside the sample."""
+        self._tests_due += 1
+        return self.is_trusted and self._tests_due % TESTS_APART != 0
 
     def _exchange(self, line: str, kind: type, timeouts: int = 1, *, is_strict: bool = True) -> Any:
         try:
@@ -105,7 +118,7 @@ class PipeConnection:
     def repeat(self, node: int, events: Sequence[str], request: str) -> Any:
         """Let *node* take *events*, which it has taken before in the same order, and return the answer to *request*."""
         requests = [*[f'{{"id":{node},"event":{event},"quiet":true}}' for event in events], request]
-        *earlier, last = self.ask(",".join(requests), len(requests), is_strict=True)
+        *earlier, last = self.ask(",".join(requests), len(requests), is_strict=not self.is_trusted)
         for event, answer in zip(events, earlier, strict=True):
             try:
                 if answer != {} and read_answer(answer, {}, 2) is None:

@@ -288,7 +288,7 @@ def event_fields(event: Event) -> dict[str, Any]:
 
 def event_text(event: Event) -> str:
     """Return *event* as JSON. Its name is first, since a program without a parser may rely on that."""
-    return f"{{{','.join([f'{encode(name)}:{encode(value)}' for name, value in event_fields(event).items()])}}}"
+    return f"{{{','.join([f'{encode(name)}:{encode_quickly(value)}' for name, value in event_fields(event).items()])}}}"
 
 
 # --- answers ----------------------------------------------------------------------------------------------------------

@@ -32,7 +32,6 @@ from attrs import evolve
 from checker.errors import NondeterminismError, StaleCheckpointError, UsageError, did_you_mean
 from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.description import describe_as_message
-from checker.model.forward import FORWARD
 from checker.model.live import LiveNodes
 from checker.model.system import ActorId, Event, EventKind, Local, Message, Send, Step
 from checker.model.system_info import default_crash_effects
@@ -41,12 +40,21 @@ from checker.pipes.connection import connection_for
 from checker.pipes.histories import EventHistory, history_of, split_events
 from checker.pipes.live import PipeNodes, after_start
 from checker.pipes.program import ProgramError, shorten
-from checker.pipes.protocol import START, WHOLE, FormatError, encode, event_text, read_answer, read_nodes, start_fields
+from checker.pipes.protocol import (
+    START,
+    WHOLE,
+    FormatError,
+    encode,
+    encode_quickly,
+    event_text,
+    read_answer,
+    read_nodes,
+    start_fields,
+)
 from checker.pipes.shown import ShownProgram
 
 MAX_HISTORY: Final = 2_000  # characters
-FIRST_TESTS: Final = 200  # of determinism; a scenario skips none of these
-TESTS_APART: Final = 64  # from then on
+EQUAL_STARTS: Final = 4  # after these, a node is not started again to test its determinism
 
 
 class PipeState:
@@ -144,7 +152,7 @@ class PipeSystem:
         self._states: dict[tuple[ActorId, str, str] | tuple[ActorId, bytes], PipeState] = {}
         self._newest: tuple[PipeState, Event] | None = None  # the last step, if it was a new one
         self._unsent: dict[ActorId, PipeState] = {}  # initial states with messages
-        self._starts: dict[ActorId, Step] = {}
+        self._starts: dict[ActorId, tuple[PipeState, int]] = {}  # with the number of equal starts in a row
         vars(self).pop("local_kinds", None)
         self._texts: dict[Message, str] = {}
 
@@ -216,14 +224,20 @@ class PipeSystem:
 
     def initial(self, actor: ActorId) -> PipeState:
         """Return the state of *actor* after the event `start`."""
+        known, count = self._starts.get(actor, (None, 0))
+        if known is not None and count >= EQUAL_STARTS:
+            return known
+        state = self._start(actor)
+        self._starts[actor] = state, count + 1 if state is known else 1
+        return state
+
+    def _start(self, actor: ActorId) -> PipeState:
         is_plain = self._announced.version == 1
         event = encode({"name": START} if is_plain else start_fields(actor, self.actors, self._values))
         nothing = PipeState(self, actor, "null", None, "")
-        is_known = actor in self._starts and self._skips_test()
-        step = self._starts[actor] if is_known else self._new_step(nothing, None, event)
+        step = self._new_step(nothing, None, event)
         if step is None:
             raise ProgramError(f"{actor} must begin with a state, but its start is impossible")
-        self._starts[actor] = step
         for kind in self._announced.conditions:  # a misspelt field is refused before any search
             self._announced.rules_out(Local(kind), step.state)
         if not step.sends and (is_plain or not step.outputs):
@@ -243,7 +257,7 @@ class PipeSystem:
         if state.unsent is not None:
             step = Step(state.unsent.state) if event == Local(START) else self.step(actor, state.unsent.state, event)
             return step and after_start(state.unsent, step)
-        if event == Local(START) and EventKind(START) in self.local_kinds and self._unsent:
+        if type(event) is Local and event == Local(START) and EventKind(START) in self.local_kinds and self._unsent:
             return None
         if self._announced.conditions and self._announced.rules_out(event, state):
             return None
@@ -274,7 +288,7 @@ class PipeSystem:
             raise NondeterminismError(state.conflicts[event])
         is_new, is_repeated = event not in state.steps, self._newest == (state, event)
         self._newest = (state, event) if is_new else None
-        if not is_new and self._skips_test():
+        if not is_new and self._connection.skips_test():
             return state.steps[event]
         try:  # a replay goes by the first history: the last one may show a conflict now that it did not show before
             step = self._react(state, event, state.last if is_repeated else self._history_for_step(state))
@@ -285,17 +299,10 @@ class PipeSystem:
             raise
         return step
 
-    @property
-    def _is_trusted(self) -> bool:
-        return FORWARD.is_on and self._connection.repeated_steps > FIRST_TESTS
-
-    def _skips_test(self) -> bool:
-        """Count a step that could be repeated, and check whether it is outside the sample."""
-        self._connection.repeated_steps += 1
-        return self._is_trusted and self._connection.repeated_steps % TESTS_APART != 0
-
     def _history_for_step(self, state: PipeState) -> EventHistory | None:
-        is_running = self._is_trusted and state.latest is not None and self._connection.rests_after(state.latest)
+        is_running = (
+            self._connection.is_trusted and state.latest is not None and self._connection.rests_after(state.latest)
+        )
         return state.latest if is_running else state.first
 
     def read(self, state: Any, question: Callable[[Any], Any]) -> Any:
@@ -338,7 +345,7 @@ class PipeSystem:
         for send, printed in zip(sends, answer.get("sends") or (), strict=True):
             if self._announced.version > 1 and printed.get("text"):
                 self._texts[send.message] = printed["text"]
-        after = self._state_of(state.actor, encode(step.state), reached, _details(answer))
+        after = self._state_of(state.actor, encode_quickly(step.state), reached, _details(answer))
         after.latest = reached if history is state.first else EventHistory(history, event)
         return Step(after, sends, step.marks, tuple(map(_frozen, step.outputs)), disconnects=step.disconnects)
 
@@ -351,7 +358,7 @@ class PipeSystem:
             return False
         if step is None or known is None:
             return step is known
-        is_same_state = (encode(step.state), _details(answer)) == (_state(known).text, _state(known).details)
+        is_same_state = (encode_quickly(step.state), _details(answer)) == (_state(known).text, _state(known).details)
         return is_same_state and evolve(step, state=known.state) == known
 
     def _repeat_a_step(self, reached: PipeState) -> None:
@@ -359,7 +366,7 @@ class PipeSystem:
 
         The last history of *reached* may be new. Besides, the program may have kept something since.
         """
-        if reached.steps and not self._skips_test():
+        if reached.steps and not self._connection.skips_test():
             event = next(iter(reached.steps))
             reached.steps[event] = reached.steps.pop(event)
             self._react(reached, event, reached.last)
@@ -515,7 +522,7 @@ def _state(step: Step) -> PipeState:
 
 
 def _details(answer: Mapping[str, Any]) -> str:
-    return "" if answer.get("details") is None else encode(answer["details"])
+    return "" if answer.get("details") is None else encode_quickly(answer["details"])
 
 
 @lru_cache(maxsize=256)  # many states differ only in their details

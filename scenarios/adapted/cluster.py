@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable
+from contextlib import nullcontext
 from functools import cached_property, partial
 from typing import Any, ClassVar, Final, TypeAlias
 from weakref import WeakKeyDictionary
@@ -23,17 +24,20 @@ from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
 from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
+from checker.pipes.system import PipeSystem
 from checker.raft import fair
 from checker.raft.adapter import RaftAdapter
 from checker.raft.adapter.events import RETRY_DISTANCES
 from checker.raft.adapter.faults import APPLY, FIRST_MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.adapter.properties import server_of
+from checker.raft.adapter.trial import needs_greetings
 from checker.raft.adapter.views import Confirmation
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE_TYPES, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
 from raftframe.effects import Timer
+from scenarios.adapted.recorder import AdaptedRecorder
 from scenarios.raft.clients import Operation
 from scenarios.raft.cluster import TIMER_VERBS, RaftCluster
 from scenarios.raft.elections import likely_winners
@@ -67,6 +71,7 @@ class AdaptedCluster(RaftCluster):
     """
 
     system: RaftAdapter
+    recorder_class = AdaptedRecorder
     late_properties: ClassVar[tuple[str, ...]] = ()  # the adapter has a monitor `linearizable`
 
     def __init__(self, setup: RaftSetup, *, title: str = "", properties: Iterable[Property] | None = None) -> None:
@@ -84,6 +89,7 @@ class AdaptedCluster(RaftCluster):
         self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
         self.restarted_leaders: set[str] = set()  # these lead on after a restart
         self._led: set[str] = set()  # these have heard a leader since they last stood or started
+        self._stood: set[str] = set()  # these have campaigned since they started
         self._asked: set[tuple[str, int, object]] = set()  # a candidate, its term, and a voter
         self._ended_waits: Counter[tuple[str, int]] = Counter()  # by a candidate and its term
 
@@ -92,6 +98,9 @@ class AdaptedCluster(RaftCluster):
     def view(self, name: str) -> ServerView:
         """Return the fields of *name*."""
         return server_of(self.servers[name]).view
+
+    def leads(self, name: str) -> bool:
+        return name not in self.down and server_of(self.servers[name]).role == LEADER
 
     @property
     def outsiders(self) -> tuple[str, ...]:
@@ -106,14 +115,20 @@ class AdaptedCluster(RaftCluster):
     def _is_slow(self) -> bool:
         return isinstance(self.system, SupportsStepCost)
 
+    @cached_property
+    def _runner(self) -> StepRunner:
+        return StepRunner(self.system, StepObservers())
+
     def outcomes(self, name: str, event: Event) -> Outcomes:
         if not self._is_slow:
             return super().outcomes(name, event)
         known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
-        if key not in known:
-            with OUTPUT.discarded(), PREEMPTION.only_if(False), FORWARD:
-                known[key] = StepRunner(self.system, StepObservers()).run_in_place(name, (self.servers[name], event))
-        return known[key]
+        outcomes = known.get(key)
+        if outcomes is None:
+            is_program = isinstance(self.system.system, PipeSystem)  # it prints to its own log
+            with nullcontext() if is_program else OUTPUT.discarded(), PREEMPTION.only_if(False), FORWARD:
+                outcomes = known[key] = self._runner.run_in_place(name, (self.servers[name], event))
+        return outcomes
 
     def _accepts(self, envelope: Envelope) -> bool:
         """An adapted server takes every message. To try one would cost a server whose code waits a replay."""
@@ -264,6 +279,16 @@ class AdaptedCluster(RaftCluster):
         if not fair.settle(deliver, work, MOST_STEPS, until):
             raise NotReached(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")
 
+    def exchange_greetings(self) -> None:
+        """Deliver the messages with which servers start, if this Raft elects nobody without them."""
+        greetings, read = self.system.trial.greetings - {*VOTE_TYPES}, self.system.read_message
+
+        def is_greeting(envelope: Envelope) -> bool:
+            return not isinstance(envelope.message, Disconnected) and read(envelope.message).type in greetings
+
+        if greetings and self.system.shows(needs_greetings):
+            self.settle(self.names, is_greeting, lambda: False)
+
     def beat(self, group: Collection[str]) -> None:
         """Let every leader in *group* send a heartbeat."""
         self.idle_rounds += 1
@@ -299,7 +324,8 @@ class AdaptedCluster(RaftCluster):
         """
         kind = self.system.stepper.expiry(EXPIRE_LEADER)
         for name in servers:
-            sticks = name in self._led and self.system.behaviour.sticks and self.can(name, "timeout")
+            is_new = name not in self._stood and self.system.trial.sticks_after_start
+            sticks = (is_new or (name in self._led and self.system.behaviour.sticks)) and self.can(name, "timeout")
             if sticks and (may_stand or self.keeps_term(name, "timeout")):
                 known = {envelope.number for envelope in self.messages.live}
                 self.fire(name, Timer.ELECTION)
@@ -439,6 +465,10 @@ class AdaptedCluster(RaftCluster):
             self.restarted_leaders.discard(name)
         elif is_new:
             self.restarted_leaders.add(name)
+        if is_new:
+            self._stood.discard(name)
+        elif role != FOLLOWER:
+            self._stood.add(name)
         if role != FOLLOWER or is_new:
             self._led.discard(name)
         elif any(kind not in VOTE_TYPES for kind in said):  # it answers a leader

@@ -61,6 +61,7 @@ def _stand(
         return any(is_wanted(other) for other in behind if (other.source, other.target) == ends)
 
     cluster.settle((), lambda envelope: isinstance(envelope.message, Disconnected) and fits(envelope), lambda: False)
+    cluster.exchange_greetings()
     cluster.forget_leader([voter for voter in voters if not cluster.leads(voter)], may_stand=VOTE in types)
     for _ in cluster.names:
         cluster.fire(name, Timer.ELECTION)

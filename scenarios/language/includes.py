@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
 from pathlib import Path
 
 from attrs import evolve, frozen
@@ -25,6 +26,8 @@ from scenarios.language.vocabulary import Vocabulary
 
 ReadText = Callable[[Path], str]
 """Returns the text of a file, or raises OSError or UnicodeDecodeError."""
+
+_shared_layout = lru_cache(maxsize=32)(read_layout)  # the files of a suite use the same few files
 
 
 @frozen
@@ -136,7 +139,7 @@ class Includer:
         self._included(_IncludePosition(path.as_posix(), (via, *place.chain), (*place.stack, target)), text)
 
     def _included(self, place: _IncludePosition, text: str) -> None:
-        layout = read_layout(place.path, text)
+        layout = _shared_layout(place.path, text)
         for found in layout.diagnostics:
             self._found.add(evolve(found, chain=place.chain))
         context = LineContext(self._vocabulary, self._found, place.chain)

@@ -14,6 +14,7 @@ from typing import Final
 
 from attrs import evolve
 
+from checker.engine.garbage import relaxed_gc
 from checker.model.exclusive import exclusive
 from checker.model.system_info import SupportsWarnings, record_for_pytest
 from checker.programs import programs_of
@@ -66,7 +67,12 @@ def execute_instance(
     if reason is not None:
         return InstanceResult(id=instance.id, verdict=Verdict.SKIP, reason=reason), None
     # User code may import more modules during the run.
-    with exclusive(), importing_from(code_folders(instance, overrides.state_map)), programs_of(instance.path):
+    with (
+        exclusive(),
+        importing_from(code_folders(instance, overrides.state_map)),
+        programs_of(instance.path),
+        relaxed_gc(),
+    ):
         result, run = _execute_sweeps(instance, sources, handlers, overrides, to_line)
         is_clean = result.verdict is Verdict.PASS or result.unmet_premise is not None
         if run is None or not is_clean or not instance.header.tries_each_setting:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import gc
 import inspect
 import os
@@ -26,7 +27,7 @@ from checker.objects.memory.paths import identity
 from checker.objects.memory.snapshots import CannotSnapshot, Snapshotter
 from checker.objects.runtimes.aio.runtime import AsyncioRuntime
 from checker.objects.runtimes.aio.stand_ins import redirect_loops
-from checker.objects.runtimes.base import Action, Runtime
+from checker.objects.runtimes.base import TIMER, Action, Runtime
 from checker.objects.runtimes.plain import PlainRuntime
 from checker.objects.steps.control import Control
 from checker.objects.steps.methods import handler_for
@@ -230,6 +231,27 @@ class NodeDriver:
         node.need_threads = partial(self._need_threads, node, is_first_make=False)
         return node
 
+    def copy_for_crash(self, node: Node) -> Node | None:
+        """Return a machine with all that outlasts a crash of *node*, or None if that is more than plain files.
+
+        Its next event must be the crash.
+        """
+        memory = node.memory
+        has_calls = memory.sockets is not None and "calls" in vars(memory.sockets)
+        has_handles = memory.maps or memory.databases is not None or vars(memory).get("open")
+        if has_calls or has_handles or memory.variables or memory.ignored.changes:
+            return None
+        twin, stored = self.new_node(node.name), vars(memory)
+        twin.now = node.now
+        files = {file: copy.copy(file) for name in ("files", "synced") for file in stored.get(name, {}).values()}
+        vars(twin.memory).update(stored, object=None, runtime=None)
+        for name in {"files", "synced"} & stored.keys():
+            setattr(twin.memory, name, {path: files[file] for path, file in stored[name].items()})
+        if memory.sockets is not None:
+            twin.memory.sockets = copy.copy(memory.sockets)
+            twin.memory.sockets.node = twin
+        return twin
+
     def is_crash(self, event: NodeEvent) -> bool:
         """Check whether *event* ends the process of its node, and starts a new one."""
         bare = without_options(event)
@@ -240,7 +262,14 @@ class NodeDriver:
         if not self.runtime.kinds:
             return ()
         pending = self._pending_events(node)
-        return tuple([kind for kind in self.kinds if kind not in pending and kind not in self.program.events])
+        kinds = self.kinds if node.memory.unsent or node.memory.is_new else (*self.kinds, START)
+        return tuple([kind for kind in kinds if kind not in pending and kind not in self.program.events])
+
+    def pending_timers(self, node: Node) -> tuple[str, ...]:
+        """Return the names of the timers of *node* in the order in which they will fire, or none if that is open."""
+        runtime = node.memory.runtime
+        is_known = runtime is not None and self.program.timers_in_order and TIMER not in self.program.events
+        return runtime.timer_names() if is_known else ()
 
     def sends_of(self, node: Node) -> tuple[Send, ...]:
         """Return what *node* has sent in its step. Only the order of messages to the same target matters."""

@@ -84,6 +84,10 @@ class LiveObjects(LiveNodes):
         """Return kinds of events that are impossible for *actor* now, such as `timer` if it has none."""
         return self._runs[run][actor].idle_kinds
 
+    def pending_timers(self, run: int, actor: ActorId) -> tuple[str, ...]:
+        """Return what `ObjectSystem.pending_timers` does."""
+        return self._driver.pending_timers(self._runs[run][actor].node)
+
     def close(self) -> None:
         """End all runs."""
         for run in list(self._runs):

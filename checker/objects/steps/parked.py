@@ -42,6 +42,10 @@ class ParkedNodes:
         if len(self._nodes) > MAX_PARKED:
             self._driver.end(self.take(next(iter(self._nodes))))
 
+    def take_for_crash(self, history: Hashable) -> Node:
+        """Do what `take` does, but return a copy of the node's disk if that is possible. The node then stays."""
+        return self._driver.copy_for_crash(self._nodes[history]) or self.take(history)
+
     def take(self, history: Hashable) -> Node:
         """Return the node of *history*. The caller has to add it again, or end it."""
         node = self._nodes.pop(history)

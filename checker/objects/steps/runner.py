@@ -50,6 +50,7 @@ class History:
     event: NodeEvent | None = None
     picture: Any = None  # the data of the object, if it takes long to read them later
     idle_kinds: tuple[str, ...] = ()  # events of the runtime that are impossible, which saves a replay to find out
+    timers: tuple[str, ...] = ()  # that are pending, the next one first
     answer: tuple[Any, Any] | None = None  # the runner's `question`, and its result
     depends_on_clock: bool = False  # time has passed, and the node has a time that its key does not compare with now
 
@@ -130,7 +131,12 @@ class ObjectRunner:
             self._begin(node)
             if self._driver.has_threads:  # their scheduler has the waiters, and the other attributes never change
                 self._snapshotter.read_by(threading.Condition, lambda one: Contents((one._lock,), False, False))
-            return History(node, self._snapshot(node, None, None), idle_kinds=self._driver.idle_kinds(node))
+            return History(
+                node,
+                self._snapshot(node, None, None),
+                idle_kinds=self._driver.idle_kinds(node),
+                timers=self._driver.pending_timers(node),
+            )
 
         history: History = self._controlled(node, act)
         return history
@@ -163,7 +169,9 @@ class ObjectRunner:
             picture = self.pictures.after_step(node.memory.object, snapshot)
             idle_kinds = self._driver.idle_kinds(node)
             owner = node if snapshot.can_put_back else self._nodes[node.name]
-            self._reached = History(owner, snapshot, before, event, picture, idle_kinds)
+            self._reached = History(
+                owner, snapshot, before, event, picture, idle_kinds, self._driver.pending_timers(node)
+            )
             if self.question is not None and not snapshot.can_put_back:
                 self._reached.answer = self._answer(node, self.question)
             if node.has_read_clock or self._driver.has_read_clock:
@@ -174,10 +182,10 @@ class ObjectRunner:
         if before.idle_kinds and type(event) is Local and event.kind in before.idle_kinds:
             return None
         try:
-            result: tuple[History, Reaction] | None = self._continue(before, act, turned, is_step=True)
+            result: tuple[History, Reaction] | None = self._continue(before, act, turned, event=event)
         except _ObjectOutlived:
             self.always_replays = True
-            result = self._continue(before, act, turned, is_step=True)
+            result = self._continue(before, act, turned, event=event)
         return result
 
     def _answer(self, node: Node, question: Callable[[Any], Any]) -> tuple[Any, Any] | None:
@@ -255,9 +263,14 @@ class ObjectRunner:
     # --- coming back to a state ---------------------------------------------------------------------------------------
 
     def _continue(
-        self, history: History, act: Callable[[Node], Any], turned: Iterable[set[Any]] = (), *, is_step: bool = False
+        self,
+        history: History,
+        act: Callable[[Node], Any],
+        turned: Iterable[set[Any]] = (),
+        *,
+        event: NodeEvent | None = None,
     ) -> Any:
-        """Return act(node), with the node as *history* left it.
+        """Return act(node), with the node as *history* left it. *act* handles *event*, or only reads.
 
         If the last snapshot cannot be put back, the events since an earlier one or since a parked node are repeated.
         """
@@ -267,8 +280,11 @@ class ObjectRunner:
             start = start.before
         node, begins, may_park = start.node, self._needs_replay(start.snapshot), False
         if start in self._parked:
-            node, begins, may_park = self._parked.take(start), False, True
-        elif is_step and (begins or events) and self._is_worth_parking(start, len(events)):
+            # The rule `persistence` restarts a node to see what it has stored, and the run goes on without that.
+            crashes = FORWARD.is_on and not events and event is not None and self._driver.is_crash(event)
+            node = self._parked.take_for_crash(start) if crashes else self._parked.take(start)
+            begins, may_park = False, True
+        elif event is not None and (begins or events) and self._is_worth_parking(start, len(events)):
             # Objects that were put back are shared with other states, so a node that is to stay makes its own.
             node, begins, may_park = self._driver.new_node(history.actor), True, True
             events += reversed(start.events)
@@ -285,8 +301,8 @@ class ObjectRunner:
                 self._begin(node)
             node.choices.is_repeating = True
             try:
-                for event in reversed(events):
-                    self._driver.handle(node, event, self._unpack)
+                for earlier in reversed(events):
+                    self._driver.handle(node, earlier, self._unpack)
             finally:
                 node.choices.is_repeating = False
             if events:

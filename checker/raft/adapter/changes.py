@@ -9,6 +9,7 @@ import marshal
 from typing import Any, Final
 
 from checker.objects.memory.messages import pack
+from checker.raft.adapter.commands import equal_after_json
 from checker.raft.adapter.views import Reader
 from checker.raft.view import ServerView
 from raftframe import Entry, Log
@@ -77,7 +78,10 @@ class ChangeReader:
                 raise ValueError
         if requests is not None and now("open_requests") != then("open_requests"):
             requests = tuple(sorted(map(str, list.copy(fields["open_requests"]))))
-        data = executed if data is None else view.data if data is then("data") or data == then("data") else pack(data)
+        if data is None:
+            data = executed
+        else:
+            data = view.data if data is then("data") or data == then("data") else equal_after_json(pack(data))
         role, vote = reader.roles[fields["role"]], reader.votes[now("vote")]
         commit, applied = commit + shift, None if applied is None else applied + shift
         is_same = log is view.log and data is view.data and executed is view.executed and requests is view.open_requests
@@ -117,4 +121,4 @@ def _entry(pair: Any) -> Entry:
     term, command = pair
     if type(pair) not in (list, tuple) or type(term) is not int or term < 0:
         raise ValueError
-    return Entry(term, command if type(command) in _PLAIN_COMMANDS else pack(command))
+    return Entry(term, command if type(command) in _PLAIN_COMMANDS else equal_after_json(pack(command)))

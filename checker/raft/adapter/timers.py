@@ -10,10 +10,13 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Final
 
+from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import ActorId, Local, State, Step, System, as_steps
 from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.objects.runtimes.base import TIMER
+from checker.objects.system import ObjectSystem
 from checker.pipes.system import PipeState
 
 MOST_TICKS: Final = 1_000  # until an election
@@ -83,3 +86,21 @@ def _sequences(
         seen.update(fresh)
         waiting = [*reversed(fresh.values())][:MAX_OUTCOMES]
     return []
+
+
+def callback_behind(system: ObjectSystem, actor: ActorId, state: State, happens: Test) -> str | None:
+    """Fire timers until a step passes *happens*, and return the callback of the last one.
+
+    Return None if that timer has fired before without this effect, or if it ends a wait in the middle of a function.
+    """
+    fired: list[str] = []
+
+    def note(before: State, step: Step) -> bool:
+        fired.extend(system.pending_timers(before)[:1])
+        return happens(before, step)
+
+    with FORWARD:
+        if not any(sequences(system, actor, state, TIMER, note, MOST_TICKS)) or not fired:
+            return None
+    is_wait = fired[-1].partition(" in ")[0] in ("sleep", "timeout", "poll")
+    return None if is_wait or fired.count(fired[-1]) > 1 else fired[-1]

@@ -38,7 +38,19 @@ from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.views import AdapterError, Confirmation, ImpossibleValueError
 from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
-from checker.raft.view import APPEND, APPENDED, LEADER, PRE_VOTE, REQUEST_VOTE, VOTE, MessageView, ServerView
+from checker.raft.view import (
+    APPEND,
+    APPENDED,
+    LEADER,
+    OTHER,
+    PRE_VOTE,
+    REQUEST_VOTE,
+    VOTE,
+    VOTE_TYPES,
+    MessageView,
+    ServerView,
+)
+from checker.runs.run import Packet
 
 MOST_UNSEEN_WORK: Final = 16  # background events in a row that show no effect; live nodes cannot tell if they have one
 MOST_ROUNDS: Final = 8
@@ -51,6 +63,8 @@ class TrialResult:
     worked: the events without a budget that did something.
     shown: the fields that had a value, such as `vote` and `message.term`.
     types: the types of the messages.
+    greetings: the types of those that were sent before any timer.
+    sticks_after_start: a new server ignores candidates until it campaigns itself.
     sticks: a follower ignores candidates until it stands itself.
     forgets: an event lets a follower forget its leader, and keep its term.
     has_lease: the leader has answered a read without asking anybody.
@@ -61,6 +75,8 @@ class TrialResult:
     worked: frozenset[str]
     shown: frozenset[str]
     types: frozenset[str]
+    greetings: frozenset[str]
+    sticks_after_start: bool
     sticks: bool
     forgets: bool
     has_lease: bool
@@ -125,7 +141,8 @@ class _Trial(FaultFreeRun):
         self.worked: set[str] = set()
         self.shown: set[str] = set()
         self.doubts: dict[str, str] = {}
-        self.has_elected = self.was_joint = self.sticks = False
+        self.has_elected = self.was_joint = self.sticks = self.sticks_after_start = False
+        self.greetings: frozenset[str] = frozenset()
         self.has_lease = self.forgets = False
         self.has_read_all = False  # from then on, only the Raft can be wrong
 
@@ -145,7 +162,7 @@ class _Trial(FaultFreeRun):
         finally:
             _show_progress("")
         types = frozenset(view.type for view, _, _ in self.sent)
-        behaviour = self.sticks, self.forgets, self.has_lease, self.doubts
+        behaviour = self.greetings, self.sticks_after_start, self.sticks, self.forgets, self.has_lease, self.doubts
         return TrialResult(frozenset(self.worked), frozenset(self.shown), types, *behaviour, is_whole, error)
 
     def checks(self) -> Iterator[tuple[str, Callable[[], None]]]:
@@ -269,6 +286,7 @@ class _Trial(FaultFreeRun):
 
     def check_start(self) -> None:
         self.settle()
+        self.greetings = frozenset(view.type for view, _, _ in self.sent)
         for name in self.names if len(self.names) > 1 else ():
             role = self.view(name).role
             self.expect(role != LEADER, f"{name} begins as a {role}; check `role` in server=")
@@ -281,7 +299,7 @@ class _Trial(FaultFreeRun):
             f"election timer fire; `role` and `term` in server= must then show a candidate in a later term"
             + self.clock_advice(),
         )
-        self.settle()
+        self.finish_election()
         self.expect(
             self.sent or len(self.names) == 1,
             "s1 sends nothing when its election begins; the system must hand its messages to the checker",
@@ -307,6 +325,18 @@ class _Trial(FaultFreeRun):
         )
         votes = {self.view(name).vote for name in self.names}
         self.expect(votes <= {"s1", None}, f"s1 is the only candidate, but `vote` in server= shows {_listed(votes)}")
+
+    def finish_election(self) -> None:
+        """Let s1 win its first election. A voter may refuse for one timeout after its start (dissertation §4.2.3)."""
+        self.settle()
+        if self.view("s1").role == LEADER or any(view.type == VOTE and view.grant for view, _, _ in self.sent):
+            return
+        lost, known = self.checkpoint(), len(self.sent)
+        if not self.elects("s1", self.names[1:], voters_stand=False):
+            self.sticks_after_start = self.elects("s1", self.names[1:], voters_stand=True)
+        if self.view("s1").role != LEADER:  # the error shows the first attempt
+            self.restore(lost)
+            del self.sent[known:]
 
     def clock_advice(self) -> str:
         """Return the way out for a timer event that only reads the clock, or "" if the servers never read it."""
@@ -522,23 +552,23 @@ class _Trial(FaultFreeRun):
     def try_failover(self) -> None:
         self.has_read_all = True
         if len(self.names) > 2:
-            self.sticks = not self.elects_again(voters_stand=False) and self.elects_again(voters_stand=True)
+            self.isolated, elects = "s1", partial(self.elects, "s2", self.names[2:])
+            self.sticks = not elects(voters_stand=False) and elects(voters_stand=True)
 
-    def elects_again(self, *, voters_stand: bool) -> bool:
-        """Check whether s2 is elected when s1 is gone. The others wait, or stand once themselves and are not heard."""
-        self.isolated, voters = "s1", self.names[2:]
+    def elects(self, candidate: str, voters: Collection[str], *, voters_stand: bool) -> bool:
+        """Check whether *candidate* is elected. The *voters* wait, or campaign once themselves and are not heard."""
         for name in voters if voters_stand else ():
             self.take(name, "timeout")
             self.run.sent.clear()
         for _ in range(MOST_ROUNDS):
             for name in voters:
                 self.expire_silently(name)
-            self.take("s2", "timeout")
+            self.take(candidate, "timeout")
             self.settle()
-            if self.stepper.fails_calls and self.view("s2").role != LEADER:
-                self.take("s2", FAIL_CALL)
+            if self.stepper.fails_calls and self.view(candidate).role != LEADER:
+                self.take(candidate, FAIL_CALL)
                 self.settle()
-            if self.view("s2").role == LEADER:
+            if self.view(candidate).role == LEADER:
                 return True
         return False
 
@@ -587,6 +617,21 @@ class _DiskProbe(_Trial):
         return has_worked
 
 
+class _ElectionProbe(_Trial):
+    """Delivers what the verb `elect s1` does."""
+
+    def deliver(self, packet: Packet) -> bool:
+        is_wanted = self.stepper.reader.message(packet.message).type in (*VOTE_TYPES, OTHER)
+        return is_wanted and 0 in (packet.source, packet.target) and super().deliver(packet)
+
+
+def needs_greetings(stepper: Stepper) -> bool:
+    """Check whether nobody is elected until all servers have exchanged the messages of their start."""
+    with suppress(Exception):  # a file will show it
+        return not _ElectionProbe(stepper).elects("s1", stepper.names[1:], voters_stand=False)
+    return False
+
+
 def writes_in_background(stepper: Stepper) -> bool:
     """Check whether background work changes the term, the vote or the log that a restart finds."""
     if "restart" not in stepper.events or {*stepper.free_kinds} <= {"timer"}:
@@ -594,7 +639,7 @@ def writes_in_background(stepper: Stepper) -> bool:
     probe = _DiskProbe(stepper)
     with suppress(Exception):  # a file will show it
         probe.take("s1", "timeout")
-        probe.settle()
+        probe.finish_election()
         probe.commit()
     return probe.has_written
 
@@ -604,7 +649,7 @@ def sends_snapshots(stepper: Stepper) -> bool:
     probe, late = _Trial(stepper), stepper.names[-1]
     with suppress(Exception):  # a file will show it
         probe.take("s1", "timeout")
-        probe.settle()
+        probe.finish_election()
         probe.isolated, base = late, probe.view(late).log.base_index
         probe.commit()
         probe.commit()
@@ -621,6 +666,7 @@ def awaits_responses(stepper: Stepper) -> bool:
     probe = _Trial(stepper)
     with suppress(Exception):  # a file will show it
         probe.take("s1", "timeout")
+        probe.finish_election()
         probe.commit()
         probe.take("s1", "heartbeat")
         has_streams = any(type(packet.message) is Segment for packet in probe.run.sent)
@@ -633,6 +679,7 @@ def overlaps_commands(stepper: Stepper) -> bool:
     probe = _Trial(stepper)
     with suppress(Exception):  # a file will show it
         probe.take("s1", "timeout")
+        probe.finish_election()
         probe.commit()
         return not probe.take("s1", "command") or probe.take("s1", "command")
     return True

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import marshal
 import re
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
@@ -9,7 +10,7 @@ from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
 from operator import attrgetter
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from attrs import field, frozen
 
@@ -21,6 +22,8 @@ from checker.objects.ground.values import FrozenDict, FrozenList
 from checker.objects.memory.messages import pack, unpack
 from checker.objects.memory.paths import identity
 from checker.objects.world.network.packets import PACKETS, content_of
+from checker.pipes.system import PipeState
+from checker.raft.adapter.commands import equal_after_json
 from checker.raft.view import (
     APPEND,
     APPENDED,
@@ -283,8 +286,14 @@ class Reader:
         if view is None:
             if len(self._servers) == _MOST_CACHED:
                 self._servers.clear()
-            view = self._servers[state] = self.read_server(state)
+            is_printed = type(state) is PipeState and self.translate_server is None
+            view = self._printed_view(cast(PipeState, state).text) if is_printed else self.read_server(state)
+            self._servers[state] = view
         return view
+
+    def _printed_view(self, text: str) -> ServerView:
+        """Return the view of a state that a program has printed. Many states differ only in their `details`."""
+        return self._views.result(text, lambda: self.read_server(json.loads(text)))
 
     def message(self, message: Message) -> MessageView:
         """Return the view of *message*."""
@@ -382,7 +391,7 @@ class Reader:
             raise fields.wrong(f"role = {role!r}", "give 'follower', 'candidate', 'leader' or 'precandidate'")
         applied, snapshot = fields.get("applied"), fields.get("snapshot")
         try:
-            data = pack(fields.get("data"))
+            data = equal_after_json(pack(fields.get("data")))
         except TypeError as error:
             raise fields.wrong("`data` that cannot be copied", "give plain lists, dicts and numbers") from error
         if fields.get("outgoing_voters") and not fields.get("members"):
@@ -501,7 +510,7 @@ def _entry(fields: _Fields, entry: Any) -> Entry:
     else:
         command = getattr(entry, "command", entry) if hasattr(entry, "term") else entry[1]
     try:
-        return Entry(term, pack(command))
+        return Entry(term, equal_after_json(pack(command)))
     except TypeError as error:
         raise fields.wrong(f"the command {show(command)}, which cannot be copied", "give its text") from error
 

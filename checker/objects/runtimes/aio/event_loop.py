@@ -238,6 +238,10 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
             if after is not None:
                 STEP.waiting.append(task)
 
+    def timer_names(self) -> tuple[str, ...]:
+        """Return what each pending timer is for, the next one first."""
+        return tuple(map(_name_of, self.timers))
+
     def next_deadline(self) -> float:
         """Return the monotonic time of the next timer, or infinity."""
         return self.timers[0].when() if self.timers else float("inf")

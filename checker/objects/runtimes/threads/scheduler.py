@@ -261,7 +261,7 @@ class Scheduler:
                 thread.is_due = True
 
     def _enter(self, thread: NodeThread, switch: Callable[[], Any]) -> None:
-        node, outer = self.node, asyncio._get_running_loop()
+        node, outer, thread.stack_contents = self.node, asyncio._get_running_loop(), None
         thread.stack.parent, self.current, node.is_in_thread = getcurrent(), thread, thread.number
         if outer is not thread.running_loop:
             asyncio._set_running_loop(thread.running_loop)
@@ -272,6 +272,7 @@ class Scheduler:
                 self.step.follower.follow(thread.stack, switch)
         finally:
             thread.running_loop, self.current, node.is_in_thread = asyncio._get_running_loop(), None, 0
+            thread.stack_contents = None  # a thread that polls takes snapshots while it runs
             if outer is not thread.running_loop:
                 asyncio._set_running_loop(outer)
 
@@ -282,6 +283,10 @@ class Scheduler:
             self.node.gaps.add(_BUSY_GAP)  # or any two threads that write would get "database is locked"
             waiting = [thread for thread in waiting if thread.awaited is not _FILE_LOCK]
         return sorted(waiting, key=_deadline_of)
+
+    def timer_names(self) -> tuple[str, ...]:
+        """Return what each pending timer is for, the next one first."""
+        return tuple([thread.timer_name for thread in self.timers()])
 
     def next_deadline(self) -> float:
         """Return the monotonic time of the next timer, or infinity."""

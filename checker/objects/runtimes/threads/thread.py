@@ -60,6 +60,7 @@ class NodeThread:
         self.running_loop: Any = None
         # The rest decides nothing after the step.
         self.before_end: Callable[[], None] | None = None
+        self.stack_contents: tuple[list[Any], bool] | None = None  # valid until the thread runs again
         self.polls = 0
         self.is_marked = True  # it could be held at `mark` or at its start, and has met no point since
         self.mark: tuple[types.FrameType, int] | None = None
@@ -82,7 +83,7 @@ class NodeThread:
     @property
     def contents(self) -> tuple[Any, ...]:
         """Return all that decides what this thread does next, for a snapshot."""
-        parts, is_complete = read_stack(self.stack.gr_frame)
+        parts, is_complete = self.stack_contents = self.stack_contents or read_stack(self.stack.gr_frame)
         waits = self.is_ready, self.deadline, self.condition, self.ticket, self.is_due, self.is_held, self.is_dozing
         own = self.handled, self.stack.gr_context or None, *self.locals
         return self.function, self.number, self.thread, self.sender, waits, own, (*parts,), is_complete or self.stack
