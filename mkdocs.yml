@@ -32,6 +32,7 @@ nav:
       - Go: docs/go.md
       - Rust: docs/rust.md
       - Java: docs/java.md
+      - The simulated world: docs/world.md
       - MIT's lab: docs/lab.md
       - Your application: docs/application.md
       - Real servers: docs/servers.md

@@ -10,6 +10,7 @@ from typing import Final, NamedTuple, Protocol, runtime_checkable
 from checker.model.abilities import Ability
 from checker.model.network import DISCONNECTS, DROPS, DUPLICATES, rules_of
 from checker.model.system import System
+from checker.model.write_faults import FAIL_WRITE
 
 KEEPS_UNSYNCED: Final = "keeps unsynced writes"
 LOSES_UNSYNCED: Final = "loses unsynced writes"
@@ -135,4 +136,8 @@ def describe_network(network: str, excluded: Collection[str] = ()) -> str:
 
 def describe_fault_model(system: System, network: str, excluded: Collection[str] = ()) -> str:
     """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
-    return f"{describe_crashes(system, excluded)}; {describe_network(network, excluded)}"
+    effects, parts = crash_effects_of(system), [describe_crashes(system, excluded), describe_network(network, excluded)]
+    has_files = effects.get("power_failure") == LOSES_UNSYNCED  # adapters and SDKs name their own opt-in
+    if has_files and effects.keys() - excluded and all(kind.name != FAIL_WRITE for kind in system.local_kinds):
+        parts.append("no write fails or is interrupted (disk_faults=True)")
+    return "; ".join(parts)

@@ -151,7 +151,7 @@ def _java_script(classes: Path, *arguments: str) -> str:
     if not (classes / "raftframe" / "Agent.class").exists():
         return f'#!/bin/sh\nexec {shlex.join([*command, *arguments])} "$@"\n'
     with zipfile.ZipFile(classes / "agent.jar", "w") as jar:
-        jar.writestr("META-INF/MANIFEST.MF", "Premain-Class: raftframe.Agent\n")
+        jar.writestr("META-INF/MANIFEST.MF", "Premain-Class: raftframe.Agent\nCan-Retransform-Classes: true\n")
     command += [f"-javaagent:{classes / 'agent.jar'}", "-Draftframe.answers=/dev/fd/3"]
     return f'#!/bin/sh\nexec {shlex.join([*command, *arguments])} "$@" 3>&1 1>&2\n'
 

@@ -18,6 +18,8 @@ from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
+from checker.model.system import SupportsGaps
+from checker.model.system_info import SupportsWarnings
 from checker.runs.checks import Sightings
 from checker.runs.moves import DELIVER
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
@@ -78,6 +80,7 @@ class Tally:
     strategy_runs: Counter[str] = Factory(Counter)
     strategy_moves: Counter[str] = Factory(Counter)
     findings: list[Finding] = Factory(list)
+    not_explored: list[str] = Factory(list)  # the warnings of each worker's own program
     notices: list[tuple[Signature, str]] = Factory(list)
 
     def __add__(self, other: Tally) -> Tally:
@@ -155,6 +158,10 @@ class Sampler:
         counts = self._counts
         own = Tally(moves=counts.moves, marks=counts.marks, events=counts.events, matches=self._sightings.matches)
         own.findings, own.notices = self.findings, list(self._triage.notices.items())
+        system = self._task.question.space.system
+        system = getattr(system, "system", system)  # the user's, if an adapter wraps it
+        if isinstance(system, SupportsWarnings) and isinstance(system, SupportsGaps):
+            own.not_explored = (system.not_explored() or "").splitlines()
         return self._own + evolve(own, suspects=self._triage.waiting)
 
     def close(self) -> None:

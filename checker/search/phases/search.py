@@ -307,6 +307,10 @@ class _UnboundedSearch:
 
     # The report
 
+    def _not_explored(self, tally: Tally) -> str | None:
+        own = self._system.not_explored() if isinstance(self._system, SupportsGaps) else None
+        return "\n".join(dict.fromkeys([*(own or "").splitlines(), *tally.not_explored])) or None
+
     def _report(self, tally: Tally) -> SampledReport:
         problem, rounds, goal, limit = self._problem, self._rounds, self._problem.predicates.goal, self._limit_hit()
         every = sorted((*tally.findings, *self._differing), key=lambda one: len(one.actions))
@@ -328,7 +332,7 @@ class _UnboundedSearch:
             "complete": rounds.is_whole,
             "limits_hit": () if limit is None or violations or rounds.is_whole else (limit,),
             "tested_every_step": self._question.tests_every_step and all(one.tested_every_step for one in searched),
-            "not_explored": self._system.not_explored() if isinstance(self._system, SupportsGaps) else None,
+            "not_explored": self._not_explored(tally),
             "violations": violations[:1] if problem.stop_at_first else violations,
             "departures": self._warnings(tally, violations),
             "reached": reached,

@@ -29,6 +29,7 @@ def is_small(nodes):
     return nodes["a"].count < 2
 """
 NAME, RESTARTS = "mine.py:counters", "a restart keeps unsynced writes"
+OFF = "no write fails or is interrupted (disk_faults=True)"
 CHECK = "check", "--bound", "restarts=1", "--bound"
 
 
@@ -106,12 +107,12 @@ def test_check_warns_if_a_flag_replaces_the_system_of_the_project(call, project)
     ("budgets", "options", "fault_model"),
     [
         ({"poke": 1}, {"network": "fifo"}, "no crashes; network fifo (no faults)"),
-        ({"restarts": 1, "drops": 1}, {}, f"{RESTARTS}; network unordered (reorder, drop)"),
+        ({"restarts": 1, "drops": 1}, {}, f"{RESTARTS}; network unordered (reorder, drop); {OFF}"),
         ({"poke": 1}, {"network": "ever-sent"}, "no crashes; network ever-sent (reorder, drop, duplicate)"),
         (
             {"restarts": 0, "drops": 0},
             {"strategy": Unbounded(runs=1, workers=1)},
-            "a power failure loses unsynced writes; network unordered (reorder, duplicate)",
+            f"a power failure loses unsynced writes; network unordered (reorder, duplicate); {OFF}",
         ),
     ],
 )

@@ -2,6 +2,7 @@ package raftframe;
 
 import java.lang.instrument.ClassFileTransformer;
 import java.lang.instrument.Instrumentation;
+import java.lang.instrument.UnmodifiableClassException;
 import java.lang.reflect.Method;
 import java.security.ProtectionDomain;
 import java.util.HashMap;
@@ -65,6 +66,7 @@ public final class Agent implements ClassFileTransformer {
     private static final Pattern UNCHANGED = Pattern.compile("raftframe/|com/fasterxml/jackson/|org/objectweb/asm/"
             + "|org/slf4j/|ch/qos/logback/|org/apache/(logging/)?log4j/|jdk/|sun/|com/sun/");
 
+    private static final int LOCKING_FLAGS = Opcodes.ACC_SYNCHRONIZED | Opcodes.ACC_STATIC | Opcodes.ACC_NATIVE;
     private static final String STAND_INS = Type.getInternalName(StandIns.class);
 
     /** Maps OWNER.NAME(DESCRIPTOR of the JDK to the descriptor of its stand-in. */
@@ -84,7 +86,8 @@ public final class Agent implements ClassFileTransformer {
     }
 
     /** Is called by the JVM before {@code main}. */
-    public static void premain(String options, Instrumentation instrumentation) {
+    public static void premain(String options, Instrumentation instrumentation) throws UnmodifiableClassException {
+        IterationOrder.install(instrumentation);
         instrumentation.addTransformer(new Agent());
     }
 
@@ -105,12 +108,16 @@ public final class Agent implements ClassFileTransformer {
     private byte[] rewrite(byte[] code) {
         var reader = new ClassReader(code);
         var writer = new ClassWriter(reader, 0);
+        boolean hasFrames = reader.readUnsignedShort(6) >= Opcodes.V1_6; // That is the version of the class file.
         reader.accept(
                 new ClassVisitor(Opcodes.ASM9, writer) {
                     @Override
                     public MethodVisitor visitMethod(
                             int access, String name, String descriptor, String signature, String[] exceptions) {
-                        return new Rewriter(super.visitMethod(access, name, descriptor, signature, exceptions));
+                        boolean unwraps = hasFrames && (access & LOCKING_FLAGS) == Opcodes.ACC_SYNCHRONIZED;
+                        int flags = unwraps ? access & ~Opcodes.ACC_SYNCHRONIZED : access;
+                        var next = new Rewriter(super.visitMethod(flags, name, descriptor, signature, exceptions));
+                        return new SwitchPoints(next, reader.getClassName(), unwraps);
                     }
                 },
                 0);

@@ -119,6 +119,8 @@ final class Calls {
             network.accept(to, response);
         } else if (Failures.unwrap(failure) instanceof CallException refusal) {
             network.accept(to, response.put("error", String.valueOf(refusal.getMessage())));
+        } else if (Writes.hasCaused(failure)) {
+            network.accept(to, response.put("error", "a write has failed"));
         } else {
             scheduler.fail(failure);
         }

@@ -33,6 +33,7 @@ public final class Guard implements ForkJoinPool.ForkJoinWorkerThreadFactory {
 
     static void begin(Host host) {
         refuseChildThreads();
+        IterationOrder.select(host.salt);
         Host.current = host;
         enter(Thread.currentThread());
     }

@@ -5,8 +5,6 @@ import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.time.Clock;
 import java.time.Duration;
 import java.time.ZoneOffset;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
@@ -25,25 +23,33 @@ public final class Host {
     /** The host whose step is under way. Only one thread runs at a time. */
     static volatile Host current;
 
-    private record Write(Runnable change, CompletableFuture<Void> done) {}
-
     final Scheduler scheduler;
+    final long salt; // For the order of iterations.
     private final Machine machine;
+    private final SplittableRandom seeds;
+    private final long bootNanos;
+    private final boolean mayPause;
     private final Random random;
     private final Calls calls;
-    private final List<Write> writes = new ArrayList<>(); // The oldest is first.
+    private final Writes writes;
     private final boolean hasSlowDisk;
     private Service service;
     private Step step;
     private int sends;
     private boolean losesMessages;
+    private boolean hasStopped;
 
     Host(Machine machine, int life, long nowNanos) {
         this.machine = machine;
-        var seeds = new SplittableRandom((start().seed() << 20) + life);
+        seeds = new SplittableRandom((start().seed() << 20) + life);
         random = new Random(seeds.nextLong());
-        boolean isDrawn = start().settings().path("order").asText().equals("drawn");
-        scheduler = new Scheduler(nowNanos, isDrawn ? seeds.split() : null, machine.hasThreads(), this::finishWrite);
+        String order = start().settings().path("order").asText();
+        mayPause = order.equals("paused");
+        SplittableRandom draws = mayPause || order.equals("drawn") ? seeds.split() : null;
+        scheduler = new Scheduler(nowNanos, draws, mayPause, machine.hasThreads(), this::finishWrite);
+        salt = seeds.nextLong();
+        bootNanos = nowNanos;
+        writes = new Writes(scheduler);
         calls = new Calls(scheduler, life, this::transmit);
         hasSlowDisk = start().settings().path("slow_disk").asBoolean();
     }
@@ -145,13 +151,25 @@ public final class Host {
 
     /**
      * Runs a change of the {@link #disk}, and completes the future when that is done. With {@link Program#slowWrites},
-     * other events may come before, pending writes end in any order, and a crash loses them.
+     * other events may come before, pending writes end in any order, and a crash can lose them.
      */
     public CompletableFuture<Void> write(Runnable change) {
+        return write(change, false);
+    }
+
+    /**
+     * Is a {@link #write} that can fail while it is pending, with {@link Program#diskFaults}. The change is then not run,
+     * and the future fails with an {@code IOException}.
+     */
+    public CompletableFuture<Void> tryWrite(Runnable change) {
+        return write(change, true);
+    }
+
+    private CompletableFuture<Void> write(Runnable change, boolean canFail) {
         scheduler.checkThread();
         CompletableFuture<Void> done = newFuture();
         if (hasSlowDisk) {
-            writes.add(new Write(change, done));
+            writes.add(change, done, canFail);
         } else {
             change.run();
             done.complete(null);
@@ -159,9 +177,37 @@ public final class Host {
         return done;
     }
 
-    /** Reports an exception that the service has caught. The step ends with it. */
+    /**
+     * Reports an exception that the service has caught. The step ends with it. If a failed write has caused it, that is
+     * no violation: the node restarts, and the step has the mark {@code crashed_in_write}.
+     */
     public void fail(Throwable failure) {
         scheduler.fail(failure);
+        if (Writes.hasCaused(failure)) {
+            hasStopped = true;
+            losesMessages = true;
+            scheduler.stop();
+        }
+    }
+
+    boolean hasStopped() {
+        return hasStopped;
+    }
+
+    /** Returns {@code System.nanoTime}, whose readings mean nothing in another JVM. */
+    long uptimeNanos() {
+        return scheduler.nowNanos() - bootNanos;
+    }
+
+    /** Lets the setting {@code unsynced_writes} decide which pending writes reach the disk. */
+    void crash() {
+        String mode = start().settings().path(Program.UNSYNCED_WRITES).asText();
+        Guard.begin(this);
+        try {
+            writes.crash(() -> mode.equals("kept") || (mode.equals("drawn") && seeds.nextBoolean()));
+        } finally {
+            Guard.end();
+        }
     }
 
     /** Takes an event and all the tasks that follow. The first event of a life starts the service. */
@@ -170,7 +216,8 @@ public final class Host {
         sends = 0;
         losesMessages = false;
         long before = scheduler.activity();
-        boolean isPossible = Boolean.TRUE.equals(scheduler.step(this, () -> react(event, factory)));
+        boolean isPossible = Boolean.TRUE.equals(scheduler.step(this, () -> reactOrPause(event, factory)));
+        isPossible |= hasStopped;
         if (!isPossible && scheduler.activity() != before && !scheduler.needsThreads()) {
             throw new IllegalStateException("handle returns false for " + event.name()
                     + ", but has submitted a task or let time pass; return true, or do nothing");
@@ -181,13 +228,31 @@ public final class Host {
     ObjectNode state() {
         long before = scheduler.activity();
         ObjectNode state = scheduler.step(this, () -> Pipe.fieldsOf(service.state()));
+        if (state == null) {
+            throw new IllegalStateException("state() throws the exception of a failed write; call Host.fail earlier");
+        }
         if (scheduler.activity() != before) { // A step that is only repeated would lack that.
             throw new IllegalStateException("state() has submitted a task or let time pass; let it only read fields");
+        }
+        if (mayPause) {
+            state.put("paused_tasks", scheduler.pausedTasks());
         }
         if (machine.hasCalls()) {
             state.put("open_calls", calls.count());
         }
-        return start().settings().has("slow_disk") ? state.put("pending_writes", writes.size()) : state;
+        return start().settings().has("slow_disk") ? state.put("pending_writes", writes.count()) : state;
+    }
+
+    private boolean reactOrPause(Event event, Service.Factory factory) throws Exception {
+        boolean isStart = service == null;
+        boolean wasPaused = scheduler.pausedTasks() > 0;
+        boolean resumes = mayPause && event.name().equals("resume");
+        boolean isPossible = resumes ? wasPaused : react(event, factory);
+        isPossible |= wasPaused && scheduler.pausedTasks() == 0; // The handler has let the paused tasks run.
+        if (isPossible) {
+            scheduler.drawPause(!isStart && !resumes && !losesMessages);
+        }
+        return isPossible;
     }
 
     private boolean react(Event event, Service.Factory factory) throws Exception {
@@ -195,6 +260,9 @@ public final class Host {
             case "start", "restart" -> service = factory.start(this);
             case "finish_write" -> {
                 return finishWrite();
+            }
+            case "fail write" -> {
+                return start().settings().has(Program.UNSYNCED_WRITES) ? writes.failOne() : service.handle(event);
             }
             case "fail_call" -> {
                 return calls.failOne();
@@ -218,13 +286,7 @@ public final class Host {
     }
 
     private boolean finishWrite() {
-        if (writes.isEmpty()) {
-            return false;
-        }
-        Write write = writes.remove(scheduler.choose(writes.size()));
-        write.change().run();
-        scheduler.background().execute(() -> write.done().complete(null));
-        return true;
+        return writes.finishOne();
     }
 
     private void transmit(String to, JsonNode message) {

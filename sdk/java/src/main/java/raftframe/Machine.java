@@ -83,10 +83,16 @@ final class Machine implements Node {
         if (event.name().equals("start")) {
             lives.add(new Host(this, 0, 0));
         } else if (event.name().equals("restart")) {
+            life().crash();
             lives.add(new Host(this, lives.size(), life().scheduler.nowNanos()));
             step.disconnect();
         }
-        return life().take(event, step, factory);
+        boolean isPossible = life().take(event, step, factory);
+        if (life().hasStopped() && !event.name().equals("restart")) {
+            step.mark("crashed_in_write");
+            take(new Event("restart", 0, null, event.message(), null, null), step);
+        }
+        return isPossible;
     }
 
     private Host life() {

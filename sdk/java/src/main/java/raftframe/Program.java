@@ -1,5 +1,6 @@
 package raftframe;
 
+import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
@@ -7,6 +8,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
+import java.util.List;
 import java.util.function.Function;
 import java.util.logging.Handler;
 import java.util.logging.Level;
@@ -16,6 +18,7 @@ import java.util.stream.Stream;
 
 /** Describes a system of nodes, and serves it to raftframe. */
 public final class Program {
+    static final String UNSYNCED_WRITES = "unsynced_writes";
     private static final int SEEDS_OF_SERVICES = 1 << 16;
 
     private final ObjectNode announcement = Json.object("version", 2);
@@ -28,7 +31,7 @@ public final class Program {
 
     /** Adds a kind of event. */
     public Program event(EventKind kind) {
-        announcement.withArrayProperty("events").add(kind.announcement());
+        announcement.withArrayProperty("events").add(kind.announcement().deepCopy());
         return this;
     }
 
@@ -85,8 +88,22 @@ public final class Program {
      * ends a write.
      */
     public Program slowWrites() {
+        if (hasEvent("finish_write")) {
+            return this;
+        }
         setting("slow_disk", false, true);
         return event(EventKind.of("finish_write").budget(null).optional().onlyIf("pending_writes"));
+    }
+
+    /**
+     * Adds to {@link #slowWrites} that writes can fail, and that pending writes can survive a crash. The event {@code fail
+     * write} fails a {@link Host#tryWrite}. With the setting {@code unsynced_writes}, pending writes are {@code lost} or
+     * {@code kept}, or that is {@code drawn} for each.
+     */
+    public Program diskFaults() {
+        defaultSetting(UNSYNCED_WRITES, "lost", "kept", "drawn");
+        EventKind failure = EventKind.of("fail write").budget("failed_writes");
+        return slowWrites().event(failure.optional().onlyIf("pending_writes"));
     }
 
     /**
@@ -109,7 +126,7 @@ public final class Program {
                         && thrown != null
                         && logged.getLevel() == Level.SEVERE
                         && Stream.of(harmless).noneMatch(String.valueOf(thrown.getMessage())::contains)) {
-                    host.fail(thrown);
+                    host.scheduler.fail(thrown);
                 }
             }
 
@@ -139,6 +156,7 @@ public final class Program {
     /**
      * Serves services like {@link #run}. The factory is called at first and after each crash, which is the event {@code
      * restart} if the program has it. With the setting {@code order} at {@code drawn}, the seed selects the next task.
+     * At {@code paused}, tasks also switch before locks, and those of an event may wait for those of the next one.
      */
     public void runServices(Service.Factory factory) {
         Guard.watch();
@@ -146,10 +164,50 @@ public final class Program {
     }
 
     Function<Start, Node> machines(Service.Factory factory) {
-        partial().setting("order", "fixed", "drawn"); // No state shows where the tasks wait.
+        partial(); // No state shows where the tasks wait.
+        if (hasEvent("resume")) { // The program's own event keeps its meaning.
+            defaultSetting("order", "fixed", "drawn");
+        } else {
+            defaultSetting("order", "fixed", "drawn", "paused");
+            event(EventKind.of("resume").budget(null).optional().onlyIf("paused_tasks?"));
+        }
+        describeCrash();
         seeds(announcement.path("seeds").asInt(SEEDS_OF_SERVICES));
-        boolean hasCalls = announcement.path("events").findValuesAsText("name").contains("fail_call");
+        boolean hasCalls = hasEvent("fail_call");
         return start -> new Machine(start, factory, hasCalls);
+    }
+
+    private boolean hasEvent(String name) {
+        return announcement.path("events").findValuesAsText("name").contains(name);
+    }
+
+    /** Adds a setting of the library, unless the program has chosen some of its values. */
+    private void defaultSetting(String name, Object... values) {
+        JsonNode chosen = announcement.path("settings").path(name);
+        if (chosen.isMissingNode()) {
+            setting(name, values);
+        }
+        for (JsonNode value : chosen) {
+            if (!List.of(values).contains(value.asText())) {
+                throw new IllegalArgumentException(
+                        "the setting " + name + " has the value " + value + "; give some of " + List.of(values));
+            }
+        }
+    }
+
+    private void describeCrash() {
+        String effect = "keeps all writes (to lose or fail them: Program.diskFaults)";
+        if (announcement.path("settings").has(UNSYNCED_WRITES)) {
+            defaultSetting(UNSYNCED_WRITES, "lost", "kept", "drawn");
+            effect = "loses or keeps unsynced writes (setting unsynced_writes)";
+        } else if (hasEvent("finish_write")) {
+            effect = "loses unsynced writes (to let them survive or fail: Program.diskFaults)";
+        }
+        for (JsonNode event : announcement.path("events")) {
+            if (event.path("name").asText().equals("restart")) {
+                ((ObjectNode) event).put("effect", effect);
+            }
+        }
     }
 
     void serve(Function<Start, Node> factory, InputStream requests, OutputStream answers) throws IOException {

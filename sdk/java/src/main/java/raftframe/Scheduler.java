@@ -25,6 +25,7 @@ final class Scheduler {
         private boolean isWaiting;
         private boolean beginsInterrupted;
         private int unwindings;
+        private int heldLocks; // Without monitors.
 
         Job(Runnable body) {
             this.body = body;
@@ -43,6 +44,7 @@ final class Scheduler {
     }
 
     private final SplittableRandom order;
+    private final boolean mayPause;
     private final boolean hasThreads;
     private final BooleanSupplier finishWrite;
     private final Executor background = new SimulatedExecutor(this, Integer.MAX_VALUE);
@@ -55,15 +57,17 @@ final class Scheduler {
     private long activity;
     private Job running;
     private boolean isOver;
+    private boolean isPaused;
     private boolean needsThreads;
     private volatile Throwable failure;
 
     /** Without an {@code order}, the oldest of several things comes first. */
-    Scheduler(long nowNanos, SplittableRandom order, boolean hasThreads, BooleanSupplier finishWrite) {
+    Scheduler(long nowNanos, SplittableRandom order, boolean mayPause, boolean hasThreads, BooleanSupplier finish) {
         this.nowNanos = nowNanos;
         this.order = order;
+        this.mayPause = mayPause;
         this.hasThreads = hasThreads;
-        this.finishWrite = finishWrite;
+        this.finishWrite = finish;
     }
 
     long nowNanos() {
@@ -94,16 +98,59 @@ final class Scheduler {
         return order == null || count == 1 ? 0 : order.nextInt(count);
     }
 
+    boolean isOrderDrawn() {
+        return order != null;
+    }
+
+    /** Decides whether the tasks of this event wait, and run together with those of the next one. */
+    void drawPause(boolean isAllowed) {
+        isPaused = mayPause && isAllowed && !ready.isEmpty() && choose(3) == 0;
+    }
+
+    int pausedTasks() {
+        return isPaused ? ready.size() : 0;
+    }
+
+    /** May let other tasks run first. They would really wait for a lock, so a task that holds one goes on. */
+    void maySwitch() {
+        Job job = running;
+        if (!mayPause || job == null || job.heldLocks > 0 || ready.isEmpty() || !isAlive()) {
+            return;
+        }
+        if (!SwitchPoints.isInitializingClass() && choose(2) == 0 && !SwitchPoints.holdsMonitor()) {
+            requireThread(job);
+            ready.add(job);
+            suspend(job);
+            unwindIfOver(job);
+        }
+    }
+
+    void countLocks(int change) {
+        if (running != null) {
+            running.heldLocks = Math.max(0, running.heldLocks + change);
+        }
+    }
+
+    /** Ends this life, and the task that calls. */
+    void stop() {
+        isOver = true;
+        if (running != null) {
+            throw new Unwinding();
+        }
+    }
+
     /** Runs the action and all tasks that follow. Throws the first failure, wrapped in a CompletionException. */
     <T> T step(Host host, Callable<T> action) {
         T result = null;
         Guard.begin(host);
         try {
             result = action.call();
-            runReady();
-            unread.removeIf(SimulatedFuture::reportIfDone);
+            if (!isPaused) {
+                runReady();
+                unread.removeIf(SimulatedFuture::reportIfDone);
+            }
         } catch (Throwable thrown) {
-            fail(thrown);
+            host.fail(thrown);
         } finally {
             Guard.end();
         }
@@ -121,8 +168,9 @@ final class Scheduler {
         Guard.end();
     }
 
+    /** Fails the step. The exception of a failed write only ends its task, as it would in a real JVM. */
     void fail(Throwable thrown) {
-        if (failure == null) {
+        if (failure == null && !isOver && !Writes.hasCaused(thrown)) {
             failure = thrown;
         }
     }
@@ -208,12 +256,9 @@ final class Scheduler {
         } else if (running == null) {
             awaitOutsideOfTasks(future);
             return true;
-        } else if (!hasThreads && isAlive()) {
-            needsThreads = true;
-            isOver = true;
         }
         Job job = running;
-        unwindIfOver(job);
+        requireThread(job);
         long end = later(nowNanos, timeoutNanos);
         Timer timer = after(timeoutNanos, () -> wake(job));
         future.handle((value, thrown) -> wake(job));
@@ -252,6 +297,14 @@ final class Scheduler {
         }
     }
 
+    private void requireThread(Job job) {
+        if (!hasThreads && isAlive()) {
+            needsThreads = true;
+            isOver = true;
+        }
+        unwindIfOver(job);
+    }
+
     private void checkOutsideOfTasks() {
         checkThread();
         if (running != null) {
@@ -264,6 +317,7 @@ final class Scheduler {
     }
 
     private void runReady() {
+        isPaused = false;
         for (int count = 0; isAlive() && !ready.isEmpty(); count++) {
             if (count == MOST_TASKS_AT_ONCE) {
                 throw refuse("tasks that submit each other for ever", "let them wait, or schedule them with a delay");

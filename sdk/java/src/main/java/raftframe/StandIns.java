@@ -9,13 +9,18 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.time.ZoneOffset;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
 import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -60,7 +65,7 @@ public final class StandIns {
     @For(System.class)
     public static long nanoTime() {
         Host host = host();
-        return host == null ? System.nanoTime() : host.scheduler.nowNanos();
+        return host == null ? System.nanoTime() : host.uptimeNanos();
     }
 
     @For(Instant.class)
@@ -171,6 +176,45 @@ public final class StandIns {
                 executor);
     }
 
+    @For({Set.class, HashSet.class})
+    public static boolean add(Set<Object> set, Object key) {
+        boolean isNew = set.add(key);
+        if (isNew && set.getClass() == HashSet.class) {
+            IterationOrder.afterInsert(set, key, moved -> {
+                set.remove(moved);
+                set.add(moved);
+            });
+        }
+        return isNew;
+    }
+
+    @For({Map.class, HashMap.class})
+    public static Object put(Map<Object, Object> map, Object key, Object value) {
+        return insert(map, key, () -> map.put(key, value));
+    }
+
+    @For({Map.class, HashMap.class})
+    public static Object putIfAbsent(Map<Object, Object> map, Object key, Object value) {
+        return insert(map, key, () -> map.putIfAbsent(key, value));
+    }
+
+    @For({Map.class, HashMap.class})
+    public static Object computeIfAbsent(Map<Object, Object> map, Object key, Function<Object, ?> compute) {
+        return insert(map, key, () -> map.computeIfAbsent(key, compute));
+    }
+
+    private static Object insert(Map<Object, Object> map, Object key, Supplier<Object> change) {
+        if (map.getClass() != HashMap.class) {
+            return change.get();
+        }
+        int before = map.size();
+        Object result = change.get();
+        if (map.size() > before) {
+            IterationOrder.afterInsert(map.keySet(), key, moved -> map.put(moved, map.remove(moved)));
+        }
+        return result;
+    }
+
     /** Returns a future with the same result, whose exception is reported if nobody looks at it. */
     private static CompletableFuture<?> adopt(CompletableFuture<?> future) {
         Host host = host();
@@ -187,7 +231,7 @@ public final class StandIns {
         return host == null ? Instant.now() : host.clock().instant();
     }
 
-    private static Host host() {
+    static Host host() {
         return Thread.currentThread() == Guard.running ? Host.current : null;
     }
 }

@@ -1,0 +1,212 @@
+"""The simulated world is alike in Python, Go, Rust and Java. The table in docs/world.md has the expected results.
+
+Each language has one ticket office in `world/`. A row plants a bug in it, which sells a ticket twice.
+"""
+
+import re
+import socket
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, PipeSystem, Unbounded, build_program, check
+from checker.errors import UsageError
+from checker.model.second_process import SWITCH
+from checker.model.system import Deliver, Local
+from checker.model.system_info import describe_crashes
+from checker.model.write_faults import CRASH, CRASHED_IN_WRITE, arming_kind
+from checker.objects.ground.values import freeze
+from tests.rafts.world import shop
+from tests.tidy.repository import ROOT
+
+WORLD = Path(__file__).with_name("world")
+SOURCES = {"go": "main.go", "rust": "src/main.rs", "java": "src/main/java/world/Main.java"}
+CRASHES = ("restarts", "power_failures")
+FAULTS = {  # the budgets that each row needs; all others are 0, so that no other fault explains a finding
+    "check_then_act": (),
+    "lost_write": CRASHES,
+    "surviving_write": ("restarts", arming_kind(CRASH, 1).budget),
+    "failing_write": (*CRASHES, "failed_writes"),
+    "clock_over_sleep": ("tick",),
+    "clock_over_restart": (*CRASHES, "tick"),
+    "iteration_order": CRASHES,
+    "late_response": ("tick",),
+    "refused_connection": ("failed_calls", "open"),
+    "real_file": (),
+    "real_socket": (),
+}
+VARIANTS = {"explicit_lock": (), "identity_hashes": CRASHES, "fail_stop": (*CRASHES, "failed_writes")}
+REAL_CALLS = {  # a part of the line that a warning or a refusal must name
+    "real_file": "WORLD_FILE",
+    "real_socket": "127.0.0.1",
+    "real_http": "WORLD_URL",
+    "real_sleep": "thread::sleep",
+    "real_thread": "thread::spawn",
+    "blocking_task": "spawn_blocking",
+}
+SELL = Deliver("ann", freeze({"call": "0.1", "method": "sell", "args": 0}, lambda part: part))
+
+
+def documented_cells():
+    table = re.search(r"(?m)(^\|.*\n)+", (ROOT / "docs" / "world.md").read_text(encoding="utf-8"))[0]
+    header, _, *rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()]
+    return [
+        (name.lower(), re.sub(r"\W", "_", row[0].partition(":")[0]), row[column])
+        for column, name in enumerate(header[1:], 1)
+        for row in rows
+    ]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def real_file(tmp_path_factory):
+    with pytest.MonkeyPatch.context() as patch, socket.create_server(("127.0.0.1", 0)) as server:
+        path = tmp_path_factory.mktemp("world") / "real"
+        patch.setenv("WORLD_FILE", str(path))
+        patch.setenv("WORLD_URL", f"http://127.0.0.1:{server.getsockname()[1]}")
+        yield path
+    shared_program.cache_clear()
+
+
+def new_program(name, mode="faults"):
+    return PipeSystem([build_program(WORLD / name), mode, *(FAULTS | VARIANTS | REAL_CALLS)])
+
+
+shared_program = cache(new_program)
+
+
+def system_of(name, row, *, is_fixed=False):
+    if name != "python":
+        program = new_program(name) if row in REAL_CALLS else shared_program(name)
+        return program.with_settings({"row": row, "fixed": is_fixed})
+    if row == "iteration_order":
+        return shop.sorted_seats if is_fixed else shop.unsorted_seats
+    return shop.system_of(row, is_fixed)
+
+
+def tickets_of(nodes):
+    return nodes["ann"].tickets if hasattr(nodes["ann"], "tickets") else nodes["ann"]["tickets"]
+
+
+def unique_tickets(nodes):
+    return len(tickets_of(nodes)) == len(set(tickets_of(nodes)))
+
+
+def rising_tickets(nodes):
+    return list(tickets_of(nodes)) == sorted(set(tickets_of(nodes)))
+
+
+def sells_twice(nodes):
+    return len(tickets_of(nodes)) > 1
+
+
+def search(system, row, runs, **question):
+    budgets = sorted({"disconnects", *(kind.budget for kind in system.local_kinds if kind.budget)})
+    allowed = ("buy", *(FAULTS | VARIANTS).get(row, ()))
+    is_program, few = isinstance(system, PipeSystem), {"buy": 3 if row == "surviving_write" else 2}
+    bounds = {budget: (8 if is_program else few.get(budget, 1)) * (budget in allowed) for budget in budgets}
+    if is_program or row in shop.WITH_SOCKETS:  # otherwise an exhaustive search is cheaper
+        question["strategy"] = Unbounded(seed=0, runs=runs, workers=1)
+    # Python's monotonic clock goes back at a reboot, but never to the same reading.
+    invariant = rising_tickets if row == "clock_over_restart" and not is_program else unique_tickets
+    return check(system, properties=[invariant], network="tcp", bounds=Bounds(bounds), **question)
+
+
+def result_of_bug(name, row):
+    report = search(system_of(name, row), row, 2_000)
+    if report.verdict != "fail":
+        return "missed"
+    (violation,), twin = report.violations, system_of(name, row, is_fixed=True)
+    is_hash_order = (name, row) == ("python", "iteration_order")
+    assert violation.property.endswith("deterministic_step" if is_hash_order else "_tickets"), report
+    if name != "python":  # the twin meets the settings that expose the bug
+        found_with = violation.space.system.settings
+        twin = twin.with_settings({key: found_with[key][0] for key in ("order", "slow_disk", "unsynced_writes")})
+    passed = search(twin, row, 40, sometimes=[sells_twice])
+    assert passed.verdict == "pass" and not passed.unmet_sometimes, passed
+    return "found"
+
+
+def result_of_real_call(name, row, real_file):
+    real_file.unlink(missing_ok=True)
+    try:
+        report = search(system_of(name, row), row, 100, goal=lambda nodes: len(tickets_of(nodes)) > 0)
+    except UsageError as error:
+        assert line_of(name, row) in str(error) and not real_file.exists()
+        return "refused"
+    assert report.reached and not report.violations
+    if name == "python":
+        return "missed" if real_file.exists() else "simulated"
+    return "warning" if any(line_of(name, row) in warning for warning in report.warnings) else "missed"
+
+
+def line_of(name, row):
+    source = WORLD / name / SOURCES[name]
+    (number,) = [number for number, line in enumerate(source.read_text().splitlines(), 1) if REAL_CALLS[row] in line]
+    return f"({source.name}:{number} in "
+
+
+def test_the_table_has_every_row_in_every_language():
+    assert [cell[:2] for cell in documented_cells()] == [(name, row) for name in ("python", *SOURCES) for row in FAULTS]
+
+
+@pytest.mark.filterwarnings("ignore::checker.errors.EmptyPassWarning")
+@pytest.mark.parametrize(
+    ("name", "row", "expected"),
+    [
+        *documented_cells(),
+        ("java", "explicit_lock", "found"),
+        ("java", "identity_hashes", "found"),
+        ("go", "real_http", "refused"),
+        ("rust", "real_sleep", "warning"),
+        ("rust", "real_thread", "warning"),
+        ("rust", "blocking_task", "refused"),
+    ],
+)
+def test_a_cell_has_its_documented_result(name, row, expected, real_file, monkeypatch):
+    if row in ("iteration_order", "identity_hashes"):
+        monkeypatch.delenv(SWITCH)  # another process must take the same steps
+
+    assert (result_of_real_call(name, row, real_file) if row in REAL_CALLS else result_of_bug(name, row)) == expected
+
+
+# --- the disks of the SDKs --------------------------------------------------------------------------------------------
+
+
+def during_a_write(program, event, **settings):
+    system = program.with_settings({"row": "failing_write", "fixed": True, "slow_disk": True} | settings)
+    return system.step("office", system.step("office", system.initial("office"), SELL).state, Local(event))
+
+
+@pytest.mark.parametrize("name", SOURCES)
+@pytest.mark.parametrize(("mode", "stored"), [("lost", {0}), ("kept", {1}), ("drawn", {0, 1})])
+def test_the_setting_decides_whether_a_pending_write_survives(name, mode, stored):
+    steps = [during_a_write(shared_program(name), "restart", unsynced_writes=mode, seed=seed) for seed in range(16)]
+
+    assert {step.state["stored"] for step in steps} == stored
+    assert not any(step.sends for step in steps)
+
+
+@pytest.mark.parametrize("name", SOURCES)
+def test_a_failed_write_reaches_its_writer_as_an_error(name):
+    step = during_a_write(shared_program(name), "fail write")
+
+    assert step.sends[0].message["error"] and not step.disconnects and step.state["pending_writes"] == 0
+
+
+@pytest.mark.parametrize("name", SOURCES)
+def test_a_service_that_stops_at_a_failed_write_restarts(name):
+    step = during_a_write(shared_program(name), "fail write", row="fail_stop")
+
+    assert CRASHED_IN_WRITE in step.marks and step.disconnects
+    assert (step.sends, step.state["stored"]) == ((), 0)
+
+
+@pytest.mark.parametrize("name", SOURCES)
+def test_disk_faults_are_off_until_a_program_opts_in_and_reports_say_so(name):
+    program = new_program(name, "plain")
+
+    assert {during_a_write(program, "restart", seed=seed).state["stored"] for seed in range(16)} == {0}
+    assert "fail write" not in [kind.name for kind in program.local_kinds]
+    assert "to let them survive or fail" in describe_crashes(program)
+    assert "loses or keeps" in describe_crashes(shared_program(name))

@@ -1,0 +1,7 @@
+module world
+
+go 1.26
+
+require raftframe v0.0.0
+
+replace raftframe => ../../../../sdk/go

@@ -1,0 +1,165 @@
+// Command world is the ticket office of test_world.py. The setting "row" selects a bug, and "fixed" its fix.
+package main
+
+import (
+	"encoding/json"
+	"maps"
+	"net"
+	"net/http"
+	"os"
+	"raftframe"
+	"raftframe/goroutines"
+	"slices"
+	"sync"
+	"time"
+)
+
+type shop struct {
+	Row   string
+	Fixed bool
+
+	node     *goroutines.Node
+	started  time.Time
+	mutex    sync.Mutex
+	sold     int
+	tickets  []int
+	isBuying bool
+	replies  chan int
+}
+
+func main() {
+	if os.Args[1] == "faults" {
+		raftframe.EnableDiskFaults()
+	}
+	settings := map[string][]any{"fixed": {false, true}}
+	for _, row := range os.Args[2:] {
+		settings["row"] = append(settings["row"], row)
+	}
+	events := []raftframe.EventKind{{Name: "buy", Numbered: true}, {Name: "tick"}, {Name: "restart", Budget: "restarts"}}
+	program := raftframe.Program{Nodes: []string{"office", "ann"}, Events: events, Settings: settings}
+	goroutines.Main(program, func(node *goroutines.Node) goroutines.Service {
+		s := &shop{node: node, started: time.Now(), tickets: []int{}, replies: make(chan int, 99)}
+		s.sold = len(node.ReadFile("sold"))
+		node.DecodeSettings(s)
+		return s
+	})
+}
+
+func (s *shop) Handle(event raftframe.Event) bool {
+	switch {
+	case event.Name == "tick":
+		s.node.Pass(time.Second, nil)
+	case s.node.Node != "ann" || s.isBuying:
+		return false
+	case s.Row == "late_response":
+		s.isBuying = true
+		go s.buyWithTimeout(event.Number)
+	default:
+		go s.buy()
+	}
+	return true
+}
+
+func (s *shop) buy() {
+	var ticket int
+	if err := s.node.Call("office", "sell", 0, &ticket); err == nil || s.Row == "refused_connection" && !s.Fixed {
+		s.tickets = append(s.tickets, ticket)
+	}
+}
+
+// buyWithTimeout lets the office confirm a ticket, and keeps it unconfirmed after a second.
+func (s *shop) buyWithTimeout(ticket int) {
+	replies := s.replies
+	if s.Fixed {
+		replies = make(chan int, 1)
+	}
+	go func(confirmed int) {
+		if s.node.Call("office", "confirm", confirmed, &confirmed) == nil {
+			replies <- confirmed
+		}
+	}(ticket)
+	select {
+	case ticket = <-replies:
+	case <-time.After(time.Second):
+	}
+	s.tickets, s.isBuying = append(s.tickets, ticket), false
+}
+
+func (s *shop) Serve(_, method string, args json.RawMessage) (any, error) {
+	if method == "confirm" {
+		return args, nil
+	}
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	ticket := s.sold + 1
+	if s.Row == "check_then_act" && !s.Fixed {
+		s.mutex.Unlock()
+		s.mutex.Lock()
+	}
+	s.sold = ticket
+	return s.issue(ticket)
+}
+
+func (s *shop) issue(ticket int) (any, error) {
+	switch s.Row {
+	case "check_then_act", "refused_connection":
+		return ticket, nil
+	case "clock_over_sleep", "clock_over_restart":
+		return s.timestamp(), nil
+	case "iteration_order":
+		seats := slices.Collect(maps.Keys(map[int]bool{0: true, 1: true, 2: true, 3: true}))
+		if s.Fixed {
+			slices.Sort(seats)
+		}
+		return ticket/4*4 + seats[ticket%4], s.save(ticket)
+	case "real_file":
+		return ticket, os.WriteFile(os.Getenv("WORLD_FILE"), nil, 0o644)
+	case "real_socket":
+		defer func() { recover() }()
+		return net.Listen("tcp", "127.0.0.1:0")
+	case "real_http":
+		return new(http.Transport).RoundTrip(must(http.NewRequest("GET", os.Getenv("WORLD_URL"), nil)))
+	case "fail_stop":
+		return must(ticket, s.save(ticket)), nil
+	}
+	return ticket, s.save(ticket)
+}
+
+func (s *shop) save(ticket int) error {
+	if s.Row == "surviving_write" && !s.Fixed {
+		s.node.WriteFile("sold", nil)
+	}
+	s.node.WriteFile("sold", make([]byte, ticket))
+	if s.Row == "lost_write" && !s.Fixed {
+		return nil
+	} else if err := s.node.TrySync("sold"); s.Row != "failing_write" || s.Fixed {
+		return err
+	}
+	return nil
+}
+
+func (s *shop) timestamp() int64 {
+	if s.Row == "clock_over_sleep" && !s.Fixed {
+		time.Sleep(400 * time.Millisecond)
+	} else {
+		time.Sleep(time.Second)
+	}
+	if s.Row == "clock_over_restart" && !s.Fixed {
+		return int64(time.Since(s.started).Seconds())
+	}
+	return time.Now().Unix()
+}
+
+func (s *shop) Show(state *raftframe.State) {
+	state.Set("tickets", s.tickets)
+	state.Set("stored", len(s.node.ReadFile("sold")))
+}
+
+func (s *shop) Stop() {}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
