@@ -202,7 +202,7 @@ class Variables:
         pairs: list[Any] = []
         for name in sorted({*changed, *(first.keys() - space.keys())}, key=str):
             value = space.get(name, ABSENT)
-            is_pythons = is_special(name) or (isinstance(value, types.ModuleType) and name not in first)
+            is_pythons = is_special(name) or (issubclass(type(value), types.ModuleType) and name not in first)
             if is_pythons or self.finder.belongs_to_other_thread(place, name):
                 first.pop(name) if value is ABSENT else first.update({name: value})
             elif not is_same((value,), (first.get(name, ABSENT),)):
