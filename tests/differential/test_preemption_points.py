@@ -16,7 +16,9 @@ from checker import Local, ObjectSystem
 from checker.model.system import as_steps
 from checker.objects.ground import choices
 from checker.objects.runtimes.threads import locks, loop, scheduler
+from checker.objects.runtimes.threads.thread import NodeThread
 from checker.objects.runtimes.threads.usage import ThreadUsage
+from tests.unit.objects import test_blocking_sockets as sockets
 
 MODULE = """
 import os, queue, socket, sqlite3, threading, time
@@ -67,6 +69,7 @@ GROUPS = (
     ("with self.lock: self.count += 1; see(self.count)",),
 )
 UNSYNCHRONISED = "self.count += 1; see(self.count)"
+ALWAYS_ZERO = property(lambda _self: 0, lambda _self, _value: None)
 RULES = {
     "silence before a lock": (scheduler, "lookups_since", lambda *_: None),
     "only a return follows": (scheduler, "only_returns", lambda _: False),
@@ -75,6 +78,8 @@ RULES = {
     "nobody probes threads": (ThreadUsage, "probes_threads", True),
     "libraries and atomic calls": (scheduler, "is_preemptible", lambda *_, **__: True),
     "turns without the service": (loop, "surely_runs_service", lambda _: True),
+    "inside queues and events": (NodeThread, "inner_locks", ALWAYS_ZERO, False),
+    "a library that a packet wakes": (scheduler._Step, "skips_library", ALWAYS_ZERO, False),
     "limit of points": (choices, "MAX_POINTS", 100),
 }
 # Each race has its two threads, and an outcome that needs the preemption point which its name says.
@@ -232,3 +237,12 @@ def test_a_search_without_the_rules_finds_no_further_outcome_of_a_generated_prog
     turn_off(monkeypatch, *RULES)
 
     assert searched_outcomes(module) == reduced
+
+
+@pytest.mark.slow
+def test_holding_a_library_that_a_packet_wakes_gives_no_further_outcome(monkeypatch):
+    reduced = sockets.endings(sockets.system_of(sockets.ask), restarts=1)
+
+    turn_off(monkeypatch, "a library that a packet wakes")
+
+    assert sockets.endings(sockets.system_of(sockets.ask), restarts=1) == reduced

@@ -249,9 +249,9 @@ def _assign(place: StatePlace, name: str, value: Any) -> None:
 
 def _has_new_code(place: StatePlace) -> bool:
     """Check whether a function or a CONSTANT of a module or class was replaced, or a class has got a method."""
-    for name, value in place.thing.items():
+    for name, value in place.thing.copy().items():  # another thread may add a variable
         old = place.first.get(name, ABSENT)
-        is_code = any(callable(one) or isinstance(one, classmethod | property) for one in (old, value))
+        is_code = any(callable(one) or issubclass(type(one), classmethod | property) for one in (old, value))
         is_known = old is not ABSENT or isinstance(place.owner, type)
         if old is not value and is_known and (is_code or (str(name).isupper() and type(value) in ATOMS)):
             return isinstance(place.owner, _CODE)

@@ -59,13 +59,13 @@ class StepInterrupted(BaseException):
         GUARD.note(self)
 
 
-class StepFailed(StepInterrupted):
+class StepAborted(StepInterrupted):
     """Ends a step that hangs, or that ends its process. Unlike a refusal, that is a violation."""
 
     ERROR = BlockingCallError
 
 
-class _Overdue(StepFailed):
+class _Overdue(StepAborted):
     """The interruption that the watchdog raises in another thread. Python makes it there, without arguments."""
 
     def __init__(self) -> None:
@@ -239,8 +239,8 @@ class StepGuard:
                 original(signal.setitimer)(signal.ITIMER_VIRTUAL, 0)  # the world of a node outlasts its watch
         elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= self.limit_s):
             if _place_of(frame) or self.interruption is not None:
-                raise StepFailed(self._text_of(frame))
-            StepFailed(self._text_of(None))  # the event loop runs: the user's next line raises it
+                raise StepAborted(self._text_of(frame))
+            StepAborted(self._text_of(None))  # the event loop runs: the user's next line raises it
 
     def _text_of(self, frame: types.FrameType | None) -> str:
         return f"{_OVERDUE} {self.limit_s:g} seconds{_place_of(frame)}"
@@ -306,4 +306,4 @@ GUARD: Final = StepGuard()
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=GUARD.stop_timer)  # a child has neither the timer nor the thread
 
-__all__ = ["GUARD", "BlockingCallError", "RefusedCallError", "StepFailed", "StepInterrupted", "refuse"]
+__all__ = ["GUARD", "BlockingCallError", "RefusedCallError", "StepAborted", "StepInterrupted", "refuse"]

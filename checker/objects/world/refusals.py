@@ -21,7 +21,7 @@ from typing import Any, Final, NoReturn
 from checker.objects.ground import raw_memory
 from checker.objects.ground.installation import is_installed
 from checker.objects.ground.redirects import RUNNING, Function, original, redirect, redirect_method
-from checker.objects.world.guard import StepFailed, refuse
+from checker.objects.world.guard import StepAborted, refuse
 
 REPLACE: Final = "replace the call while the class is checked"
 _SEND: Final = (
@@ -123,7 +123,7 @@ def close_module(module: types.ModuleType, harmless: Collection[str] = ()) -> No
 
 
 def _end_process(call: str, *_given: Any, **_named: Any) -> NoReturn:
-    raise StepFailed(f"ends the process ({call}): raise an exception instead")
+    raise StepAborted(f"ends the process ({call}): raise an exception instead")
 
 
 def refusal(text: str) -> Function:
