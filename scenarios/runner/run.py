@@ -21,7 +21,7 @@ from scenarios.language.terms import Condition, InvariantHolds, Selector, Span, 
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.values import Plain
-from scenarios.runner.cluster.write_faults import WriteFault
+from scenarios.runner.cluster.write_faults import WriteFault, follow_step
 from scenarios.runner.cluster_state import ClusterState, capture_state
 from scenarios.runner.conditions import ConditionContext, Conditions, FailedCondition
 from scenarios.runner.dialect import Dialect, Handlers
@@ -117,6 +117,7 @@ class Run(Generic[ClusterT]):
     def __attrs_post_init__(self) -> None:
         self.baseline = capture_state(self.cluster)
         self.cluster.observers.append(self._watch)
+        self.cluster.follow_step = follow_step
 
     # Statements
 

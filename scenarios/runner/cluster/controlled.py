@@ -60,7 +60,6 @@ from scenarios.runner.cluster.pauses import Moment, Pauses, ScenarioPausePoint
 from scenarios.runner.cluster.setup import Setup
 from scenarios.runner.cluster.trace_recorder import COMMAND, TraceRecorder, choice_in_line, name_of
 from scenarios.runner.cluster.values import Plain
-from scenarios.runner.cluster.write_faults import WriteFault, follow_step
 from scenarios.runner.errors import ActionError, NothingToActOn
 
 MOST_TURNS: Final = 200_000  # of the scheduler, for one line
@@ -141,7 +140,8 @@ class Cluster:
         self.violating_steps: dict[str, Reaction] = {}  # by property
         self.recorder = self.recorder_class(setup, title, self.servers)
         self.moves: list[RecordedMove] = []  # a search repeats them on live nodes
-        self.write_fault: WriteFault | None = None  # within the block of a `sweep`
+        self.write_fault: Any = None  # a `WriteFault`, within the block of a `sweep`
+        self.follow_step: Callable[[Cluster, str, StepCause, Sequence[str]], None] | None = None  # it may take steps
         self.observers: list[Callable[[], None]] = []
         self._outcomes: dict[str, tuple[State, dict[ExactMessage, Outcomes]]] = {}
         self._turn = (0, 0)  # the time and the number of the next local event that the scheduler tries
@@ -545,7 +545,8 @@ class Cluster:
         if name in self.down and "crash" in self.setup.kinds and not self.setup.is_down(name, step.state):
             del self.down[name]  # it has recovered by an event of its own
         self._after_step(name, before, step, fresh if cause.send_at_once else [])
-        follow_step(self, name, cause, step.marks)
+        if self.follow_step is not None:
+            self.follow_step(self, name, cause, step.marks)
         return step.marks
 
     def _after_step(self, name: str, before: State, step: Step, fresh: Collection[Envelope]) -> None:

@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from checker.model.write_faults import CRASH, FAIL_WRITE, FAULT_MARKS, arming_kind
+from scenarios.runner.cluster.controlled import Cluster, StepCause
 from scenarios.runner.errors import ActionError
-
-if TYPE_CHECKING:
-    from scenarios.runner.cluster.controlled import Cluster, StepCause
 
 MOST_WRITES: Final = 1_000  # in a row, of a server that never stops writing
 
