@@ -77,6 +77,8 @@ func (s *Server) Details() any {
 	}
 	if status.RaftState == raft.StateFollower || s.hasLease {
 		inner += fmt.Sprint(" ", min(*s.elapsed(), electionTicks))
+	} else if *s.elapsed() >= elapseTicks {
+		inner += fmt.Sprint(" ", *s.elapsed()/elapseTicks)
 	}
 	if s.SlowDisk {
 		inner += fmt.Sprint(" ", s.disk.state, s.disk.snapshot.Metadata, private(s.node, "raft", "raftLog", "unstable", "offset"))

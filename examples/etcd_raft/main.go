@@ -84,6 +84,7 @@ func main() {
 	}
 	program.Events = append(program.Events,
 		raftframe.EventKind{Name: "tick", Budget: "ticks", Optional: true},
+		raftframe.EventKind{Name: "elapse", Budget: "clock_ticks", Optional: true},
 		raftframe.EventKind{Name: "write", Free: true, If: "writes"},
 		raftframe.EventKind{Name: "apply", Free: true, If: "batches"},
 		raftframe.EventKind{Name: "change_voters", Budget: "changes", Numbered: true},

@@ -91,13 +91,14 @@ func (s *Server) tell(event raftframe.Event, status raft.BasicStatus) bool {
 			return false
 		}
 		s.wait(electionTicks / 4)
+	case "elapse":
+		s.failSnapshots()
+		s.wait(elapseTicks - *s.elapsed()%elapseTicks)
 	case "heartbeat":
 		if !isLeader {
 			return false
 		}
-		for _, peer := range s.awaitedSnapshots() {
-			s.node.ReportSnapshot(peer, raft.SnapshotFailure)
-		}
+		s.failSnapshots()
 		s.beat()
 	case "command":
 		if s.node.Propose(number) != nil {
@@ -144,6 +145,13 @@ func (s *Server) receive(message raftpb.Message, term uint64) {
 	s.node.Step(message)
 	if message.Term < term && !s.PreVote && !s.CheckQuorum && !s.isUnaided {
 		s.tellTerm(message, term)
+	}
+}
+
+// failSnapshots lets the transport give up the snapshots that are on their way.
+func (s *Server) failSnapshots() {
+	for _, peer := range s.awaitedSnapshots() {
+		s.node.ReportSnapshot(peer, raft.SnapshotFailure)
 	}
 }
 

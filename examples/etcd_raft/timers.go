@@ -5,6 +5,9 @@ import "go.etcd.io/raft/v3"
 // electionTicks is the election timeout. It is so long that no run has enough heartbeats to make one.
 const electionTicks = 1000
 
+// elapseTicks is the length of the event elapse.
+const elapseTicks = electionTicks / 4
+
 // wait lets time pass, and then fires the timers that are due. The library's random timeout is set to its least value.
 func (s *Server) wait(ticks int) {
 	timeout := privateAs[int](s.node, "raft", "randomizedElectionTimeout")

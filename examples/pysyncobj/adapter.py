@@ -6,6 +6,7 @@ from checker import RaftAdapter
 from examples.pysyncobj.store import EVENTS, Store, cluster, compact, text_of
 
 ROLES = ("follower", "candidate", "leader")
+MORE_EVENTS = {"compact": compact, "elapse": lambda s: s.wait(2)}
 SETTINGS = {"journalFile": "journal", "fullDumpFile": "dump", "appendEntriesBatchSizeBytes": 30}
 
 
@@ -31,7 +32,7 @@ def message(m: dict[str, Any]) -> dict[str, Any]:
 
 
 raft = RaftAdapter(
-    lambda names: cluster(names, {**EVENTS, "compact": compact}, ignore=(), **SETTINGS),
+    lambda names: cluster(names, EVENTS | MORE_EVENTS, ignore=(), **SETTINGS),
     server=server,
     message=message,
     features=["snapshots", "guarded_commands"],

@@ -97,8 +97,8 @@ class Store(SyncObj):  # type: ignore[misc]  # PySyncObj has no types
     def heartbeat(self) -> bool:
         return self._isLeader() and self.wait()
 
-    def wait(self) -> bool:
-        self.link.node.sleep(20)
+    def wait(self, seconds: float = 20) -> bool:
+        self.link.node.sleep(seconds)
         self.doTick()
         return True
 

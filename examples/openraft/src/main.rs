@@ -18,6 +18,7 @@ const TICK: Duration = Duration::from_millis(75); // the crate looks at its time
 pub struct Link(Host, String);
 type Called<T> = Result<T, RPCError<u64, EmptyNode, RaftError<u64>>>;
 type Streamed = Result<SnapshotResponse<u64>, StreamingError<Types, Fatal<u64>>>;
+type Request = (String, tokio::task::JoinHandle<Option<()>>);
 type Appended = Called<AppendEntriesResponse<u64>>;
 
 impl RaftNetworkFactory<Types> for Host {
@@ -45,6 +46,7 @@ struct Server {
     host: Host,
     store: Store,
     raft: Raft<Types>,
+    requests: Arc<Mutex<Vec<Request>>>,
 }
 
 impl Service for Server {
@@ -63,23 +65,27 @@ impl Service for Server {
         let store = Store(disk.clone(), Arc::new(Mutex::new(disk.read().snapshot.clone().unwrap_or_default())));
         let raft = Raft::new(id, config.into(), host.clone(), store.clone(), store.clone()).await.unwrap();
         tokio::spawn(leave_joint(raft.clone()));
-        Server { host, store, raft }
+        Server { host, store, raft, requests: Arc::default() }
     }
 
     async fn handle(&self, event: &Event<'_>) -> bool {
-        let (Server { host, store, raft }, metrics) = (self, self.raft.metrics().borrow().clone());
+        let (Server { host, store, raft, requests }, metrics) = (self, self.raft.metrics().borrow().clone());
         let (is_voter, vote) = (metrics.membership_config.voter_ids().any(|id| id == metrics.id), store.0.read().vote);
         match (event.name, metrics.state.is_leader()) {
             ("timeout" | "heartbeat", _) if store.0.pending_writes() > 0 => return false, // only `tick` comes between
             ("timeout", false) if is_voter => host.pass_until(20 * TICK, || store.0.read().vote != vote).await,
             ("heartbeat" | "tick", _) => host.pass(TICK).await,
+            ("elapse", _) => host.pass(TICK / 2).await, // shorter than the timeout of an RPC
             ("expire_leader", false) | ("expire_quorum", true) if vote.committed => {
                 raft.runtime_config().tick(false); // only the lease runs out, as with a longer election timeout
                 host.pass(Duration::from_millis(raft.config().election_timeout_max + 1)).await;
                 raft.runtime_config().tick(true);
             }
             ("timeout" | "expire_leader" | "expire_quorum" | "disconnected", _) => return false,
-            (name, _) => drop(tokio::spawn(self.clone().request(name.into(), event.number))),
+            (name, _) => {
+                let task = tokio::spawn(self.clone().request(name.into(), event.number));
+                requests.lock().unwrap().push((format!("{name} {}", event.number), task));
+            }
         }
         true
     }
@@ -109,7 +115,10 @@ impl Service for Server {
             members.get_joint_config().iter().rev().map(|ids| Vec::from_iter(ids.iter().copied().map(name)));
         let index = |id: Option<LogId<u64>>| id.next_index() as i64 - 1;
         let pair = |entry: &Entry<Types>| (entry.log_id.leader_id.term, serde_json::to_string(&entry.payload).ok());
+        let mut requests = self.requests.lock().unwrap();
+        requests.retain(|(_, task)| !task.is_finished());
         json!({
+            "open_requests": requests.iter().map(|(name, _)| name).collect::<Vec<_>>(),
             "role": if !stands { "follower" } else if vote.committed { "leader" } else { "candidate" },
             "term": vote.leader_id.term, "vote": vote.leader_id.voted_for().filter(|id| *id > 0).map(name),
             "commit": index(stored.committed.max(meta.last_log_id)), "applied": index(meta.last_log_id), "data": data,
@@ -124,7 +133,7 @@ impl Service for Server {
 impl Server {
     /// Handles the request of a client or an operator. The crate may refuse it.
     async fn request(self, kind: String, number: u64) -> Option<()> {
-        let (Server { host, store, raft }, peer) = (self, number + 1);
+        let (Server { host, store, raft, .. }, peer) = (self, number + 1);
         let members = raft.metrics().borrow().membership_config.membership().clone();
         let change = match &*kind {
             "command" => return raft.client_write(number).await.ok().map(|_| host.output(json!({"command": number}))),
@@ -169,6 +178,7 @@ fn main() -> std::io::Result<()> {
         Vec::from(["timeout", "heartbeat", "expire_leader", "expire_quorum", "compact"].map(EventKind::new));
     events.extend(["command", "read", "add", "remove", "demote", "change_voters"].map(EventKind::numbered));
     events.push(EventKind { budget: Some("ticks"), is_expected: false, ..EventKind::new("tick") });
+    events.push(EventKind { budget: Some("clock_ticks"), is_expected: false, ..EventKind::new("elapse") });
     let settings =
         json!({"max_payload_entries": [300, 1], "max_in_snapshot_log_to_keep": [0, 2], "outsiders": [0, 1, 2]});
     Program { nodes: (1..=3).map(name).collect(), events, settings, ..Program::default() }.run_tasks::<Server>()

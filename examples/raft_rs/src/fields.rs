@@ -34,7 +34,8 @@ pub fn details(server: &Server) -> Value {
     let changes = (raft.lead_transferee, raft.pending_conf_index, disk.base().get_conf_state(), &disk.newer);
     let writes: Vec<_> = server.writes.iter().map(|write| (&write.before, &write.messages, &write.committed)).collect();
     let sizes = (raft.raft_log.persisted, (server.config.max_uncommitted_size < 4096).then(|| raft.uncommitted_size()));
-    let inner = (&server.waiting, &server.reads, votes, open_reads, changes, writes, sizes);
+    let elapsed = raft.election_elapsed / crate::server::ELAPSE_TICKS;
+    let inner = (&server.waiting, &server.reads, votes, open_reads, changes, writes, sizes, elapsed);
     json!({"progress": progress, "inner": format!("{inner:?}")})
 }
 

@@ -11,6 +11,7 @@ fn main() -> std::io::Result<()> {
     let mut events = Vec::from(["timeout", "heartbeat", "expire_transfer", "restart", "compact"].map(EventKind::new));
     events.extend(["command", "read", "transfer", "unreachable", "snapshot_failed"].map(EventKind::numbered));
     events.extend(["add", "remove", "demote", "change_voters"].map(EventKind::numbered));
+    events.push(EventKind { budget: Some("clock_ticks"), is_expected: false, ..EventKind::new("elapse") });
     let finish_write = EventKind { budget: None, is_expected: false, ..EventKind::new("finish_write") };
     events.push(EventKind { condition: Some("pending_writes"), ..finish_write });
     let pre_votes = std::env::args().any(|argument| argument == "prevote");

@@ -62,6 +62,9 @@ impl Node for Server {
     }
 }
 
+/// The length of the event elapse. No run has so many heartbeats, which take one tick each.
+pub const ELAPSE_TICKS: usize = 1 << 28;
+
 impl Server {
     /// Returns a server with an empty disk.
     pub fn new(start: &Start) -> Server {
@@ -69,7 +72,7 @@ impl Server {
         let config = Config {
             id: start.node[1..].parse().unwrap(),
             pre_vote: start.settings["prevote"] == true,
-            election_tick: 1 << 30, // only the event timeout starts an election
+            election_tick: 4 * ELAPSE_TICKS,
             heartbeat_tick: 1,
             max_size_per_msg: limit("max_size_per_msg").min(limit("max_uncommitted_size")), // the crate demands that
             max_uncommitted_size: limit("max_uncommitted_size"),
@@ -108,7 +111,11 @@ impl Server {
                 self.finish_writes(step);
             }
             "timeout" if !is_leader && self.may_stand() => self.node.campaign().unwrap(),
-            "heartbeat" if is_leader => {
+            "heartbeat" | "elapse" if is_leader || (event.name == "elapse" && self.may_stand()) => {
+                if event.name == "elapse" {
+                    self.node.raft.set_randomized_election_timeout(self.config.election_tick);
+                    self.node.raft.election_elapsed += ELAPSE_TICKS;
+                }
                 for peer in self.awaited_snapshots() {
                     self.node.report_snapshot(peer, SnapshotStatus::Failure); // the transport gives up
                 }

@@ -20,6 +20,7 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
     private final Host host;
     private final ScheduledExecutorService executor;
     private final RaftNodeImpl node;
+    private final List<String> requests = new ArrayList<>();
     private List<Object> commands = new ArrayList<>();
 
     public static void main(String[] arguments) {
@@ -27,6 +28,7 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
         program.failOnLoggedExceptions("on termination", "already TERMINATED"); // A removed server has ended by then.
         program.events("timeout", "heartbeat", "expire", "expire_transfer", "restart", "compact");
         program.event(EventKind.of("tick").budget("ticks").optional()).setting("outsiders", 0, 1, 2);
+        program.event(EventKind.of("elapse").budget("clock_ticks").optional());
         program.numberedEvents("command", "read", "transfer", "add", "remove").runServices(Server::new);
     }
 
@@ -55,20 +57,29 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
             }
             case "timeout" -> host.pass(Duration.ofSeconds(12), host::hasSent);
             case "heartbeat", "tick" -> host.pass(Duration.ofSeconds(2));
+            case "elapse" -> host.pass(Duration.ofSeconds(1));
             case "expire" -> {
                 host.pause(Duration.ofSeconds(10)); // The timers of a follower stay late, so that it does not stand.
                 host.pass(Duration.ZERO, () -> state.role() != RaftRole.LEADER);
             }
             case "expire_transfer" -> host.pass(Duration.ofSeconds(10), () -> state.leadershipTransferState() == null);
             case "compact" -> node.takeSnapshot();
-            case "command" -> node.replicate(number).thenRun(() -> host.output(Json.object("command", number)));
-            case "read" -> node.query("read", QueryPolicy.LINEARIZABLE, Optional.empty(), Optional.empty())
+            case "command" -> track(event, node.replicate(number))
+                    .thenRun(() -> host.output(Json.object("command", number)));
+            case "read" -> track(event, node.query("read", QueryPolicy.LINEARIZABLE, Optional.empty(), Optional.empty()))
                     .thenAccept(found -> host.output(Json.object("read", number, "value", found.getResult())));
-            case "transfer" -> node.transferLeadership(peer);
-            case "add" -> node.changeMembership(peer, MembershipChangeMode.ADD_OR_PROMOTE_TO_FOLLOWER, members);
-            case "remove" -> node.changeMembership(peer, MembershipChangeMode.REMOVE_MEMBER, members);
+            case "transfer" -> track(event, node.transferLeadership(peer));
+            case "add" -> track(event, node.changeMembership(peer, MembershipChangeMode.ADD_OR_PROMOTE_TO_FOLLOWER, members));
+            case "remove" -> track(event, node.changeMembership(peer, MembershipChangeMode.REMOVE_MEMBER, members));
         }
         return true;
+    }
+
+    /** Lists the request as open until it succeeds or fails. */
+    private <T> CompletableFuture<T> track(Event event, CompletableFuture<T> answer) {
+        String name = event.name() + " " + event.number();
+        requests.add(name);
+        return answer.whenComplete((result, error) -> requests.remove(name));
     }
 
     public Object state() {
@@ -78,7 +89,7 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
                 .mapToObj(log::getLogEntry).map(entry -> List.of(entry.getTerm(), entry.getOperation().toString()));
         return Json.object("role", state.role().name().replace("LEARNER", "FOLLOWER"), "term", state.term(),
                 "vote", state.votedEndpoint() == null ? null : state.votedEndpoint().getId(),
-                "commit", state.commitIndex(), "applied", state.lastApplied(), "data", commands,
+                "commit", state.commitIndex(), "applied", state.lastApplied(), "data", commands, "open_requests", requests,
                 "snapshot", List.of(log.snapshotIndex(), log.snapshotEntry().getTerm()), "log", entries.toList(),
                 "members", state.votingMembers().stream().map(RaftEndpoint::getId).toList());
     }
