@@ -98,6 +98,10 @@ class SupportsLiveNodes(Protocol, metaclass=Ability):
         """Return new live nodes, or None if this system has none."""
 
 
+DEADLINE_SUFFIX = "_deadline"
+"""A deadline travels as a pinned setting with this suffix, so counterexamples, replays and workers all keep it."""
+
+
 @runtime_checkable
 class SupportsSettings(Protocol, metaclass=Ability):
     """Optional: for a system that can be configured in several ways. Each sampled run draws one."""

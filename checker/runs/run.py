@@ -85,6 +85,7 @@ class MoveCounts:
         self.moves = 0
         self.events: Counter[str] = Counter()
         self.marks: Counter[str] = Counter()
+        self.times: Counter[tuple[str, float]] = Counter()  # that recovery checks have measured, with their names
         self.clock, self.end_s = clock, math.inf  # a move after this time raises TimeIsUp
 
 

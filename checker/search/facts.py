@@ -102,6 +102,24 @@ class Shortfall(StrEnum):
     NO_SUCCESS = "no success"  # no command of a Raft was ever confirmed
 
 
+@frozen
+class MeasuredTime:
+    """The `count` measurements of one time, in election timeouts. A time is None if the measurement gave up."""
+
+    name: str
+    count: int
+    median: float | None
+    longest: float | None
+    deadline: float | None
+
+    @classmethod
+    def of(cls, name: str, counts: Mapping[tuple[str, float], int], deadline: float | None) -> MeasuredTime:
+        """Summarise the times with *name* among *counts*."""
+        times = sorted(time for (key, time), count in counts.items() if key == name for _ in range(count))
+        finite = [None if time == float("inf") else time for time in times] or [None]
+        return cls(name, len(times), finite[len(finite) // 2], finite[-1], deadline)
+
+
 @frozen(kw_only=True)
 class Sampling:
     """The coverage of a search without bounds.
@@ -110,6 +128,7 @@ class Sampling:
     complete_within: the largest bounds within which every run was searched, or None if no such search has ended.
     runs, events, longest: the runs that were only sampled, their events in all, and the events of the longest.
     recoveries, inconclusive: the runs after which the faults ended, with and without a result.
+    times, unchecked: what recovery checks have measured, and their parts that were off, each with the reason.
     never_marked: the marks of rules that no step has made, if the system knows its marks.
     sizes, settings: the numbers of actors that the runs had, and the names of the settings that they drew.
     default_size: the number of servers that the system was given with, if runs also sample other numbers.
@@ -141,6 +160,8 @@ class Sampling:
     slowest: tuple[str, float] | None = None
     lost_workers: str | None = None
     default_size: int | None = None
+    times: tuple[MeasuredTime, ...] = ()
+    unchecked: Mapping[str, str] | None = None
     no_live_nodes: str | None = None
 
 

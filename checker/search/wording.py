@@ -11,7 +11,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from checker.search.counterexample import Counterexample
-from checker.search.facts import LEAST_RUNS, VACUOUS, Gap, GapKind, Missed, ReportFacts, Sampling, Shortfall, Why
+from checker.search.facts import (
+    LEAST_RUNS,
+    VACUOUS,
+    Gap,
+    GapKind,
+    MeasuredTime,
+    Missed,
+    ReportFacts,
+    Sampling,
+    Shortfall,
+    Why,
+)
 from checker.search.phases import RECOVERS
 from checker.traces.lines import one_line
 
@@ -224,6 +235,8 @@ def _sampled_coverage(report: ReportFacts, sampling: Sampling) -> dict[str, list
         "drawn for each run": [*[f"{_listed(sampling.sizes)} servers"] * (len(sampling.sizes) > 1), *sampling.settings],
         "no live nodes": [sampling.no_live_nodes] if sampling.no_live_nodes else [],
         "recovered": recovered,
+        "longest times, in election timeouts": [*map(_measured, sampling.times)],
+        "not checked in recovery": [f"{name} ({reason})" for name, reason in (sampling.unchecked or {}).items()],
         "events that never occurred": [one.name for one in events if _was_tried(one)] or ["none"],
         "rules that never occurred": [*sampling.never_marked],
     }
@@ -235,6 +248,14 @@ def _strategies(sampling: Sampling) -> list[str]:
         f"{name} {_counted(counts['runs'], 'run')} ({counts['events'] / events:.0%} of events)"
         for name, counts in sampling.strategies.items()
     ]
+
+
+def _measured(time: MeasuredTime) -> str:
+    if not time.count:
+        return f"{time.name} never measured (its deadline was not checked)"
+    longest, median = ("unfinished" if value is None else f"{value:g}" for value in (time.longest, time.median))
+    deadline = "" if time.deadline is None else f"; deadline {time.deadline:g}"
+    return f"{time.name} {longest} (median {median} of {time.count:,}{deadline})"
 
 
 def _application_coverage(report: ReportFacts) -> list[str]:

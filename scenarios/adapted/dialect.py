@@ -20,6 +20,7 @@ from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.adapter.trial import awaits_responses, overlaps_commands, sends_snapshots, writes_in_background
 from checker.raft.features import EVENTS, SIZES
 from checker.raft.habits import HABITS
+from checker.raft.lockstep import why_untimed
 from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
@@ -124,9 +125,11 @@ class AdaptedRaft(RaftDialect):
         own = super().vocabulary_of(system)
         known = [kind for kind, event in system.reader.events.items() if not event.distance]  # these have verbs
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
+        shadowed = () if "clock" in system.features else {"elapse", "measure"} & {*events}  # by the user's own events
         can_check_quorum = any(value is True for value in system.settings.get("check_quorum", ()))
         return evolve(
             ADAPTED_RAFT,
+            verbs={name: verb for name, verb in ADAPTED_RAFT.verbs.items() if name not in shadowed},
             default_servers=len(own.actors),
             events=(*events,),
             budgets=own.budgets,
@@ -183,6 +186,8 @@ class AdaptedRaft(RaftDialect):
             return "requires failing_calls, and this leader waits for no response to what it writes"
         if "forgetting" in needs and not self.system.behaviour.forgets:
             return "requires forgetting, and no event lets a follower forget its leader within its term"
+        if "clock" in needs and (reason := why_untimed(self.system)):
+            return f"requires clock, and {reason}"
         if "ticks" in needs and self.system.ticker is None:
             return "requires ticks, and no event of this system lets a part of an election timeout pass"
         return None
@@ -259,6 +264,8 @@ class AdaptedRaft(RaftDialect):
             return view.commit
         if field == "executed" and (view.executed is not None or not hasattr(state, field)):
             return view.executed
+        if field == "open_requests" and view.open_requests is not None:
+            return view.open_requests
         if field == "config":
             return (view.members, view.outgoing) if view.outgoing else view.members
         return super().field(name, state, "vote" if field == "voted_for" else field)

@@ -29,6 +29,7 @@ _EVENTS: Final = {
     raft.Heartbeat: "heartbeat",
     tree.Crash: "crash",
     adapted.PassTime: PASS_TIME,
+    adapted.Elapse: "elapse",
     raft.Transfer: "transfer",
     raft.Unreachable: "unreachable",
     adapted.SnapshotFailed: "snapshot_failed",
@@ -87,7 +88,7 @@ class _Compiler:
             case tree.Sweep(server=server, fault=fault):
                 aim = PlanStep("aim", self._servers(server))
                 return [aim._replace(argument=fault), *self.block(statement.body), aim]
-            case tree.Eventually() | raft.Await():
+            case tree.Eventually() | raft.Await() | adapted.Measure() | adapted.Elapse(timeouts=terms.Number()):
                 return [PlanStep("stabilize")]
         for translate in self._messages, self._faults, self._events, self._requests:
             if steps := translate(statement):

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 NAME: Final = "portable"
 FOLDER: Final = Path(__file__).resolve().parents[1] / "library" / NAME
 TOPICS: Final = (
-    *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients"),
+    *("elections", "replication", "commit", "persistence", "partitions", "messages", "clients", "timing"),
     *("prevote", "snapshots", "reads", "transfer", "membership", "learners", "joint", "joining", "sessions", "calls"),
 )
 _COLUMNS: Final = {"pass": "passed", "fail": "failed", "known-bug": "known", "skip": "skipped"}

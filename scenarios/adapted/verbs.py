@@ -14,6 +14,7 @@ from checker.raft.adapter.ticks import PASS_TIME
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES
 from checker.raft.view import CANDIDATE, FOLLOWER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE, VOTE_TYPES
 from raftframe.effects import Timer
+from scenarios.adapted import clock
 from scenarios.adapted import vocabulary as adapted
 from scenarios.adapted.cluster import PATIENCE, READ, AdaptedCluster
 from scenarios.adapted.replacements import command_warning
@@ -472,6 +473,10 @@ HANDLERS: Handlers = {
     **dict.fromkeys((raft.Expire, adapted.ExpireLeader, adapted.ExpireTransfer, adapted.ExpireQuorum), expire),
     adapted.ExpireLease: expire_lease,
     adapted.PassTime: pass_time,
+    adapted.Elapse: clock.elapse,
+    adapted.Measure: clock.measure,
+    tree.Eventually: clock.eventually,
+    tree.RunUntil: clock.run_until,
     raft.Client: client,
     raft.Transfer: transfer,
     raft.Reconfigure: reconfigure,

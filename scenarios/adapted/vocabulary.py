@@ -8,14 +8,15 @@ from typing import Any, ClassVar, Final
 from attrs import evolve, frozen
 from lark import Token
 
+from checker.raft.deadlines import METRICS
 from scenarios.adapted.replacements import lint_replacements
 from scenarios.language.assembler import AssembledStatement
 from scenarios.language.diagnostics import suggest
 from scenarios.language.loaded import Header
 from scenarios.language.reader import Parts
-from scenarios.language.terms import Condition, Pattern, Selector, Selectors, Span
+from scenarios.language.terms import Amount, Condition, Count, Pattern, Selector, Selectors, Span
 from scenarios.language.text import unquoted
-from scenarios.language.tree import ServersStatement, Statement
+from scenarios.language.tree import Eventually, RunUntil, ServersStatement, Statement
 from scenarios.language.verbs import Verb, by_name
 from scenarios.raft import tree as raft
 from scenarios.raft.hints import BANK_LINES, OTHER_LINES, READS, WRITES
@@ -42,6 +43,7 @@ FEATURES: Final[Mapping[str, str]] = {
     "sessions": "a command that a client sends again takes effect once",
     "forwarding": "a follower passes commands and reads on to its leader, and answers their clients",
     "failing_calls": "the event `fail_call` ends an open call with an error",
+    "answers": "servers list their unanswered requests in `open_requests`",
     "outsiders": "the setting `outsiders` lets the last servers begin outside the cluster",
 }
 CONDITIONS: Final[Mapping[str, str]] = {
@@ -70,6 +72,8 @@ campaign: selector [voters]
 voters: "by" selector+
 exchange: selector* ["until" cond]
 resend: pattern
+elapse: selector* ["for" amount]
+measure: NAME "until" cond
 """
 
 
@@ -136,6 +140,21 @@ class PassTime(ServersStatement):
 
 
 @frozen
+class Elapse(ServersStatement):
+    """Let one tick pass at the servers, or run the cluster on their clocks for so many election *timeouts*."""
+
+    timeouts: Count | None = None
+
+
+@frozen
+class Measure(Statement):
+    """Advance all clocks until *condition* holds, and judge that time by the limits of *metric*."""
+
+    metric: str
+    condition: Condition
+
+
+@frozen
 class SnapshotFailed(raft.Unreachable):
     """Tell *source* that its snapshot has not reached *target*."""
 
@@ -171,6 +190,21 @@ class AdaptedReader(RaftLineReader):
 
     def _exchange(self, _span: Span, *parts: Any) -> Parts:
         return {"servers": self._servers_only(parts[:-1]), "until": parts[-1]}
+
+    def _amount(self, span: Span, first: Any, unit: Token | None = None) -> Amount:
+        is_timed = unit in ("timeout", "timeouts")
+        return Amount(first, "timeouts", span=span) if is_timed else super()._amount(span, first, unit)
+
+    def _elapse(self, _span: Span, *parts: Any) -> Parts:
+        *servers, amount = parts
+        if amount is not None and amount.unit != "timeouts":
+            self.error("`elapse` counts election timeouts", amount.span, "write: elapse for 3 timeouts")
+        return {"servers": self._servers_only(servers), "timeouts": amount and amount.value}
+
+    def _measure(self, _span: Span, metric: Token, condition: Condition) -> Parts:
+        if metric not in METRICS:
+            self.error(f"unknown time `{metric}`", self._at(metric), suggest(metric, METRICS))
+        return {"metric": str(metric), "condition": condition}
 
     def _resend(self, _span: Span, pattern: Pattern) -> Parts:
         words = [*pattern.words]
@@ -208,6 +242,17 @@ def _check_names(entries: Sequence[AssembledStatement], _header: Header) -> None
                     entry.reader.error(f"no client statement is named `{name}`", node.span, hint)
 
 
+def _check_timeouts(entries: Sequence[AssembledStatement], _header: Header) -> None:
+    """Report election timeouts in statements that cannot advance the clocks."""
+    for entry in entries:
+        statement = getattr(entry.statement, "statement", entry.statement)
+        amount = getattr(statement, "within", getattr(statement, "amount", None))
+        is_timed = isinstance(statement, Eventually | RunUntil) and not getattr(statement, "lasting", False)
+        if isinstance(amount, Amount) and amount.unit == "timeouts" and not is_timed:
+            hint = "use them with `eventually C`, `run until C`, or `always C` and `elapse for 3 timeouts`"
+            entry.reader.error("this statement cannot count election timeouts", amount.span, hint)
+
+
 _VERBS: Final = {
     "events, time": (
         Verb(
@@ -229,6 +274,13 @@ _VERBS: Final = {
         Verb("expire_transfer n", ExpireTransfer, "expire_transfer s1", "let n give a transfer up", rule="servers"),
         Verb("expire_lease n", ExpireLease, "expire_lease s1", "let n's read lease run out", rule="servers"),
         Verb("pass_time n", PassTime, "pass_time s2", "tick n to just before its election timeout", rule="servers"),
+        Verb("elapse [servers] [for k timeouts]", Elapse, "elapse s1", "tick once, or run on the servers' clocks"),
+        Verb(
+            "measure election|contact|repair|step_down until C",
+            Measure,
+            "measure election until one leader",
+            "time C on all clocks; warn if it is slow, fail after a deadline",
+        ),
         Verb("expire_quorum n", ExpireQuorum, "expire_quorum s1", "let n miss its quorum", rule="servers"),
     ),
     "messages": (
@@ -299,7 +351,7 @@ ADAPTED_RAFT: Final = evolve(
     verbs={**{name: verb for name, verb in ANY_RAFT.verbs.items() if name != "tick"}, **by_name(_VERBS)},
     grammar=ANY_RAFT.grammar + _GRAMMAR,
     reader=AdaptedReader,
-    checks=(*ANY_RAFT.checks, _check_names),
+    checks=(*ANY_RAFT.checks, _check_names, _check_timeouts),
     lints=(lint_replacements,),
     needs_of=lambda node: () if isinstance(node, raft.Disk) else ANY_RAFT.needs_of(node),
     default_servers=3,

@@ -121,6 +121,13 @@ def setting_option(command: Callable[..., None]) -> Callable[..., None]:
     )(command)
 
 
+def deadline_pairs(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
+    """Return each `--deadline` as the setting that carries it."""
+    from scenarios.language.settings import deadline_settings  # slow to import, and help is not
+
+    return tuple(deadline_settings(pairs(texts, "--deadline", "election=5")).items())
+
+
 def setting_pairs(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
     """Return the name and the value of each `--setting`."""
     return tuple(pairs(texts, "--setting", "prevote=false").items())

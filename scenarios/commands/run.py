@@ -21,6 +21,7 @@ from checker.traces.files import write_file
 from scenarios.commands.common import (
     GroupedCommand,
     counted,
+    deadline_pairs,
     print_json,
     rules_options,
     search_progress,
@@ -57,6 +58,7 @@ HEADINGS = {"--mode": "What runs", "--write": "Output"}
 @click.option("-m", "tags", metavar="TAGS", help="Run only scenarios with these tags, such as 'crash and not slow'.")
 @click.option("--system", metavar="FILE.py:NAME", help="Override the scenario's `system:` header.")
 @setting_option
+@click.option("--deadline", "deadlines", multiple=True, metavar="NAME=N", help="Fail `measure` after N timeouts.")
 @rules_options
 @click.option("--seed", type=int, metavar="N", help="Override the scenarios' seed.")
 @click.option("--to", "to_line", type=click.IntRange(1), metavar="LINE", help="Stop after this line.")
@@ -127,6 +129,7 @@ def command(
     form: OutputFormat,
     system: str | None,
     settings: tuple[tuple[str, str], ...],
+    deadlines: tuple[str, ...],
     known_failures: Path | None,
     record_failures: Path | None,
     no_known_failures: bool,
@@ -150,7 +153,7 @@ def command(
     click.get_current_context().with_resource(without_breakpoints())
     _check_mode(mode, check_determinism, event_logs)
     known = _known_failures(known_failures, record_failures, no_known_failures, system, state_map, to_line)
-    selections = load_all(paths, mode=mode, system=system, settings=settings)
+    selections = load_all(paths, mode=mode, system=system, settings=(*settings, *deadline_pairs(deadlines)))
     _annotate_errors(form, selections)
     refuse_errors(selections)
     refuse_files_without_steps(selections)

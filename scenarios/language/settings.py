@@ -24,6 +24,7 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
     "options": (list, '["prevote=on"]'),
     "network": (str, '"fifo"'),
     "without": (list, '["drops", "power_failures"]'),
+    "deadlines": (list, '["repair=5"]'),
     "commands": (list, '["ship book"]'),
     "paths": (list, '["tests"]'),
     "known_failures": (str, '"known_failures.json"'),
@@ -33,6 +34,7 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
 FILES: Final = ("raftframe.toml", "pyproject.toml")
 """The files that can have the table. If both have a key, the last one wins."""
 
+_FORMS: Final = {"invariants": r".+:\w+", "system": r".+:\w+", "options": r"\w+=.+", "deadlines": r"\w+=.+"}
 _PACKAGE: Final = Path(__file__).resolve().parents[1]
 
 
@@ -50,6 +52,7 @@ class Settings:
     commands: tuple[str, ...] = ()
     paths: tuple[str, ...] = ()
     known_failures: str | None = None
+    deadlines: tuple[str, ...] = ()
 
     def seen_from(self, folder: Path, reference: str) -> str:
         """Return the path, or `FILE.py:NAME`, of the table as it is written in *folder*."""
@@ -126,14 +129,25 @@ def _problem_with(table: object) -> str | None:
             return f"unknown key {key!r}; {did_you_mean(key, KEYS)}"
         kind, example = KEYS[key]
         texts = value if isinstance(value, list) else [value]
-        form = {"invariants": r".+:\w+", "system": r".+:\w+", "options": r"\w+=.+"}.get(key, r"(?s).+")
+        form = _FORMS.get(key, r"(?s).+")
         if not isinstance(value, kind) or not all(isinstance(one, str) and re.fullmatch(form, one) for one in texts):
             return f"{key} is {value!r}; write it as in {key} = {example}"
     if table.get("network", NETWORKS[0]) not in NETWORKS:
         return f"unknown network {table['network']!r}; {did_you_mean(table['network'], NETWORKS)}"
     if "system" in table and (other := table.keys() & {"app", "options", "commands"}):
         return f"{min(other)} does not go together with system: remove one"
+    if table.get("deadlines") and "system" not in table:
+        return "deadlines are for a RaftAdapter: name it as system"
     return None
+
+
+def deadline_settings(deadlines: Mapping[str, str]) -> dict[str, str]:
+    """Return the settings that carry *deadlines* to the system."""
+    if not deadlines:
+        return {}
+    from checker.model.live import DEADLINE_SUFFIX  # slow to import
+
+    return {name + DEADLINE_SUFFIX: value for name, value in deadlines.items()}
 
 
 def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] = lambda _header: True) -> Header:
@@ -161,6 +175,7 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
         one for one in settings.invariants if not any(settings.names(one, own, folder) for own in header.invariants)
     ]
     options = dict(option.split("=", 1) for option in settings.options) | dict(header.options)
+    deadlines = deadline_settings(dict(deadline.split("=", 1) for deadline in settings.deadlines))
     return evolve(
         header,
         app=header.app or app,
@@ -168,6 +183,7 @@ def with_settings(header: Header, path: Path, is_fit: Callable[[Header], bool] =
         invariants=(*(settings.seen_from(folder, one) for one in added), *header.invariants),
         options=tuple(options.items()),
         without=settings.without,
+        settings=tuple((deadlines | dict(header.settings)).items()),
         network=header.network or (settings.network if system and not is_shipped else None),
     )
 

@@ -133,10 +133,10 @@ ONE = Number(1)
 
 @frozen
 class Amount(Node):
-    """A number of steps, ticks or milliseconds."""
+    """A number of steps, ticks, milliseconds or election timeouts."""
 
     value: Count
-    unit: Literal["steps", "ticks", "ms"]
+    unit: Literal["steps", "ticks", "ms", "timeouts"]
 
 
 # --- message patterns -------------------------------------------------------------------------------------------------

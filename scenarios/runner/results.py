@@ -40,6 +40,7 @@ class Verdict(StrEnum):
 
 EXPECTATIONS: Final = frozenset(
     (
+        "measure",
         *("expect", "eventually", "always", "never", "elect", "action", "pause", "hold", "golden", "vacuous"),
         *("known-bug", "setup"),
     )

@@ -16,7 +16,7 @@ from typing import Any, Final, cast
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.live import SupportsSettings
+from checker.model.live import DEADLINE_SUFFIX, SupportsSettings
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
 from checker.model.system import Bounds, SupportsNetworkValidation, System
@@ -240,6 +240,11 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
     known = system.settings if texts and isinstance(system, SupportsSettings) else {}
     values = {}
     for name, text in texts:
+        if name not in known and name.endswith(DEADLINE_SUFFIX):
+            if not hasattr(type(system), "deadlines"):
+                raise UsageError("a deadline needs a RaftAdapter with features=['clock']")
+            values[name] = text  # the system checks it
+            continue
         if name not in known:
             way_out = did_you_mean(name, known) if known else "it declares none"
             raise UsageError(f"the system has no setting {name!r}; {way_out}")

@@ -13,7 +13,7 @@ from checker.errors import UsageError, did_you_mean
 from checker.model.description import shorten, show
 from checker.model.forward import FORWARD
 from checker.model.lanes import shared_nodes
-from checker.model.live import SteppedNodes, SupportsSettings
+from checker.model.live import DEADLINE_SUFFIX, SteppedNodes, SupportsSettings
 from checker.model.preemption import PREEMPTION
 from checker.model.properties import Property, StepRule, as_tuple
 from checker.model.state_space import NETWORKS, validate_system
@@ -61,6 +61,7 @@ from checker.raft.adapter.views import (
     Reader,
     ReadFields,
 )
+from checker.raft.deadlines import DEADLINE_SETTINGS, checked_deadlines
 from checker.raft.features import (
     ELAPSE,
     ELAPSES,
@@ -108,6 +109,7 @@ class RaftAdapter:
     opt-in checks guarded_commands and ticks. *network* is the worst one that the implementation is made for.
     *first_index* is the index of the first entry of a log.
     *habits* are departures from the paper that are on purpose; `checker.raft.habits` lists them.
+    *deadlines* limit `election`, `contact`, `repair` and `step_down`, in election timeouts. They need the opt-in clock.
 
     Raise AdapterError for a wrong argument. The system is made, and tested by `validate`, when it is first used. With
     *trial* False, that test refuses nothing.
@@ -134,6 +136,7 @@ class RaftAdapter:
         settings: Mapping[str, Sequence[Any]] | None = None,
         habits: Iterable[str] = (),
         trial: bool = True,
+        deadlines: Mapping[str, float] | None = None,
     ) -> None:
         self._given, self._events, self._servers = system, events or {}, 3 if servers is None else servers
         self._has_named_size, self._own_settings = servers is not None, {} if settings is None else settings
@@ -142,6 +145,7 @@ class RaftAdapter:
         self._declared, self.network = frozenset(as_tuple("features", features)), network
         self._habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
         self._check_arguments()
+        self._deadlines = self._checked_deadlines({} if deadlines is None else deadlines)
         self._variants: dict[tuple[Any, ...], RaftAdapter] = {}  # shared by all sizes and settings of this Raft
         self._original = self
         self._is_pinned = False  # to the size of the original
@@ -181,6 +185,12 @@ class RaftAdapter:
             if needed in PORTABLE_FEATURES and needed not in self._declared:
                 raise AdapterError(f"features has {feature!r}, which is a part of {needed!r}; write {needed!r} too")
 
+    def _checked_deadlines(self, given: object) -> dict[str, float]:
+        deadlines = checked_deadlines(given)
+        if deadlines and "clock" not in self._declared:
+            raise AdapterError(f"the deadline {min(deadlines)} needs a clock; write RaftAdapter(features=['clock'])")
+        return deadlines
+
     @property
     def _is_made(self) -> bool:
         return hasattr(self._given, "step") and not isinstance(self._given, type)
@@ -192,7 +202,8 @@ class RaftAdapter:
         """The user's own system."""
         given: Any = self._given
         names = tuple(f"s{number}" for number in range(1, self._servers + 1))
-        chosen = {name: self._outsiders if name == OUTSIDERS else one for name, one in self.chosen_settings.items()}
+        settings = {name: value for name, value in self.chosen_settings.items() if name not in self._pinned_deadlines}
+        chosen = {name: self._outsiders if name == OUTSIDERS else value for name, value in settings.items()}
         if (plain := self._without_system_settings()) is not self:  # a program serves all its settings in one process
             others = {name: value for name, value in chosen.items() if name not in self._own_settings}
             return cast(SupportsSettings, plain.system).with_settings(others)
@@ -325,7 +336,27 @@ class RaftAdapter:
     def with_settings(self, values: Mapping[str, Any]) -> RaftAdapter:
         """Return the same Raft with *values* for some of its settings. Raise UsageError for an unknown one."""
         known = self._variant(self._servers, {}).settings
-        return self._variant(self._servers, {**self.chosen_settings, **chosen_values(known, values)})
+        times = {name: value for name, value in values.items() if name.endswith(DEADLINE_SUFFIX) and name not in known}
+        self._checked_deadlines({name.removesuffix(DEADLINE_SUFFIX): value for name, value in times.items()})
+        others = chosen_values(known, {name: value for name, value in values.items() if name not in times})
+        return self._variant(self._servers, {**self.chosen_settings, **others, **times})
+
+    def without_settings(self, *names: str) -> RaftAdapter:
+        """Return the same Raft with the default values of the settings *names*."""
+        kept = {name: value for name, value in self.chosen_settings.items() if name not in names}
+        return self._variant(self._servers, kept)
+
+    @cached_property
+    def _pinned_deadlines(self) -> list[str]:
+        """The chosen settings that are deadlines. The user's own setting of such a name keeps its meaning."""
+        names = (name for name in self.chosen_settings if name in DEADLINE_SETTINGS)
+        return [name for name in names if name not in self._variant(self._servers, {}).settings]
+
+    @cached_property
+    def deadlines(self) -> Mapping[str, float]:
+        """The deadlines in election timeouts. Those of the project and of `--deadline` override the argument."""
+        pinned = {DEADLINE_SETTINGS[name]: self.chosen_settings[name] for name in self._pinned_deadlines}
+        return self._deadlines | checked_deadlines(pinned)
 
     def _variant(self, servers: int, settings: Mapping[str, Any], *, pins: bool = False) -> RaftAdapter:
         is_pinned = (pins or self._is_pinned) and servers == self._original._servers
@@ -348,6 +379,7 @@ class RaftAdapter:
         return LiveRaft(self.stepper, nodes, lambda: self.ticker)
 
     def _without_system_settings(self, *kept: str) -> RaftAdapter:
+        kept += (*self._pinned_deadlines,)
         own = {name: value for name, value in self.chosen_settings.items() if name in (*self._own_settings, *kept)}
         return self if own == self.chosen_settings else self._variant(self._servers, own)
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property, partial
 from random import Random
 from typing import Any
 
 from checker.model.properties import Monitor, Property
+from checker.model.state_space import StateSpace
 from checker.model.system import Deliver, Event, EventKind, Local, State, Step, as_steps
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.faults import counts_writes, write_kinds
@@ -15,17 +16,20 @@ from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import Confirmation
-from checker.raft.features import EXPIRE_LEADER, EXPIRE_TRANSFER
+from checker.raft.features import ELAPSES, EXPIRE_LEADER, EXPIRE_TRANSFER
 from checker.raft.habits import HABITS
+from checker.raft.lockstep import why_untimed
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.recovery import LEADERLESS
 from checker.raft.unbounded.reigns import freshness
 from checker.raft.unbounded.style import CHANGES
+from checker.raft.unbounded.timing import TimeCheck, experiment_of, timed_seed
 from checker.raft.unbounded.watch import TWINS, RaftWatch
 from checker.raft.view import LEADER, ServerView, has_majority, view_of
 from checker.runs.checks import Watch
 from checker.runs.moves import LOCAL
 from checker.runs.run import SampledRun
+from checker.search.phases import NO_BOUND
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.phase import COSTLY_RATE
 
@@ -47,7 +51,7 @@ class AdapterGuide(RaftGuide):
         self.costly = {"timer", *(() if "expire" in raft.stepper.events or self._sticks else ["expire"])} - {
             *self.background
         }
-        self.view = _view_of
+        self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.write_kinds = () if counts_writes(raft.system, raft.stepper.events) else write_kinds(self.background)
 
     @cached_property
@@ -156,6 +160,30 @@ class AdapterGuide(RaftGuide):
         """Let *leader* give up a transfer, once in each standstill. `expire` may also make it miss its quorum."""
         if idle_rounds == 1 and self._giving_up is not None and run.used.get("transfers"):
             run.happen(leader, self._giving_up)
+
+    def timed(self, ending: Any, number: int) -> Any:
+        """Take the experiments in turn, with all servers."""
+        return ending._replace(gone=None, seed=timed_seed(ending.seed, number)) if "clock" in self._features else None
+
+    def time_check(self, run: SampledRun, seed: int) -> TimeCheck | None:
+        """Return the time check that *seed* selects, if the clocks can advance."""
+        experiment = experiment_of(seed)
+        if experiment is None or self._why_untimed(run.rules.space):
+            return None
+        return TimeCheck(self._raft, run, experiment)
+
+    def _why_untimed(self, space: StateSpace) -> str | None:
+        return why_untimed(self._raft) or (f"{ELAPSES} has a bound" if space.bounds.of(ELAPSES) < NO_BOUND else None)
+
+    def deadlines(self) -> Mapping[str, float]:
+        """Return the adapter's deadlines."""
+        return self._raft.deadlines
+
+    def unchecked(self, space: StateSpace) -> Mapping[str, str]:
+        """Return the opt-ins of recovery that are off, and why no time is measured."""
+        parts = {"strict_recovery": "idle catch-up, transfers and campaigns", "answers": "unanswered requests"}
+        off = {part: f"features=[{name!r}]" for name, part in parts.items() if name in self._raft.opt_ins_off}
+        return off | ({"time": reason} if (reason := self._why_untimed(space)) else {})
 
     def excuse(self, run: SampledRun, demand: str) -> bool:
         """Excuse a cluster that has no leader because its servers know different members, and none can win."""

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from random import Random
 
 from checker.model.properties import Property
+from checker.model.state_space import StateSpace
 from checker.model.system import EventKind, State
 from checker.raft.lease_timers import BAD_CLOCKS, WithHeartbeats
 from checker.raft.properties import server_of
@@ -13,6 +14,8 @@ from checker.raft.system import APPLY, RECEIPT, STORE, TORN, RaftServer, RaftSys
 from checker.raft.unbounded.cluster import ResizableCluster, promised_properties
 from checker.raft.unbounded.guide import RaftGuide
 from checker.raft.unbounded.marks import OPTIONS_OF_MARKS
+from checker.raft.unbounded.recovery import APPLY as APPLY_DEMAND
+from checker.raft.unbounded.recovery import CAMPAIGN, TRANSFER
 from checker.raft.view import LEADER, ServerView, has_majority
 from checker.runs.run import SampledRun
 from raftframe import Configuration
@@ -79,6 +82,14 @@ class BuiltinGuide(RaftGuide):
     def has_read_lease(self) -> bool:
         """True with the option `lease_reads`."""
         return self._options.lease_reads
+
+    def excuse(self, run: SampledRun, demand: str) -> bool:
+        """Only warn of the strict demands. A protocol variant cannot opt in, and may have voters that never lead."""
+        return demand in (APPLY_DEMAND, TRANSFER, CAMPAIGN)
+
+    def unchecked(self, space: StateSpace) -> Mapping[str, str]:
+        """Return why no time is measured."""
+        return {"time": "the built-in Raft has clocks only in scenarios"}
 
     def answer(self, demand: str, number: int, outputs: Sequence[object]) -> bool | None:
         """Look for the reply to the client's command. That its session has expired is an answer too."""

@@ -10,6 +10,7 @@ from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.recheck import RECOVERY_CHECK, RecoveryCheck
 from checker.raft.unbounded.recovery import DEMANDS, READ, Calm, FaultEnding
 from checker.raft.unbounded.reigns import Reigns
+from checker.raft.unbounded.timing import TimeCheck, untimed_seed
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Stuck
 from checker.search.phases.phase import Style
@@ -28,7 +29,7 @@ class RaftGuide(RaftHints):
         """Return an ending. In half of the last ones, one server is gone for good. Earlier ones demand less."""
         gone = random.randrange(len(self.reader.names)) if is_last and random.random() < 0.5 else None
         demands = DEMANDS if is_last else random.choice((1, 2))
-        return FaultEnding(random.random() < 0.7, gone, random.getrandbits(32), demands)
+        return FaultEnding(random.random() < 0.7, gone, untimed_seed(random.getrandbits(32)), demands)
 
     def plainest(self, ending: Any) -> Any:
         """Lose the old messages."""
@@ -51,4 +52,8 @@ class RaftGuide(RaftHints):
 
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand a leader, commits, answers and equal logs."""
-        return Calm(self, run, ending, turns=2 if is_hasty else self.turns).problem()
+        return Calm(self, run, ending, 2 if is_hasty else self.turns, self.time_check(run, ending.seed)).problem()
+
+    def time_check(self, run: SampledRun, seed: int) -> TimeCheck | None:
+        """Return the time check that *seed* selects, if the servers have clocks."""
+        return None

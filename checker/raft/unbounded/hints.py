@@ -33,6 +33,7 @@ class RaftHints(Guide, ABC):
     demands: the requests of clients that a leader must answer when the faults have ended, a command first.
     turns: the rounds for each server after which a cluster is stuck, if no log has changed in them.
     spares: the servers that wait to be added, and that the size of the cluster does not count.
+    has_strict_recovery: recovery also demands idle catch-up, a transfer, and that every voter can campaign.
     followers_answer_reads: a follower has been seen to answer a read, so every follower must.
     """
 
@@ -40,6 +41,7 @@ class RaftHints(Guide, ABC):
     tests_recovery = True
     demands: Sequence[str] = ("command",)
     turns = 6
+    has_strict_recovery = True
     spares = 0
     followers_answer_reads = False
 

@@ -1,10 +1,16 @@
 """Lets the faults of a run end, and demands that the cluster works again. The demands come in this order:
 
 1. A leader commits its log and leaves a joint configuration, although no client sends anything. A command would hide
-   a leader that counts its replicas only when one arrives.
+   a leader that counts its replicas only when one arrives. Every member then applies all that is committed.
 2. A command succeeds, and all members get the same log.
 3. Several reads succeed at the same time, at any member.
-4. A change of members succeeds.
+4. A membership change succeeds.
+5. Every request that a member has accepted gets an answer, which may be an error.
+6. A leadership transfer succeeds.
+7. Every voter can campaign.
+
+The last two replace the leader that the faults have left, so a timed check runs an experiment of `timing.py` instead.
+An adapter opts in to applying, 6 and 7 with `strict_recovery`, and to 5 with `answers`.
 
 Time passes in the rounds of `checker/raft/fair.py`. A cluster that does not recover in them does not recover by luck
 either.
@@ -24,13 +30,15 @@ from typing import Final, NamedTuple
 from checker.model.system import Deliver
 from checker.model.write_faults import REPAIR_DISK
 from checker.raft.fair import FairScheduler
+from checker.raft.features import ELAPSE
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.view import APPEND, ServerView
+from checker.raft.unbounded.timing import TimeCheck
+from checker.raft.view import APPEND, FOLLOWER, LEADER, PRE_VOTE, ServerView
 from checker.runs.moves import DELIVER, LOCAL, Move
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Inconclusive, Stuck
 
-DEMANDS: Final = 4
+DEMANDS: Final = 7
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
 MOST_IDLE_MOVES: Final = 200  # for each turn; messages that never cease make rounds long
 REIGNS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
@@ -44,6 +52,9 @@ LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
     "read",
     "change",
 )
+APPLY, ANSWER, TRANSFER, CAMPAIGN = "apply", "answer", "transfer", "campaign"
+ATTEMPTS: Final = 3  # of a transfer or a campaign; an earlier transfer or an open RPC may spoil the first ones
+TRANSFER_ROUNDS: Final = 4  # of heartbeats; a leader may hand over only after the target's next response
 
 
 class FaultEnding(NamedTuple):
@@ -80,13 +91,19 @@ class _Request(NamedTuple):
 
 
 class Calm:
-    """The end of *run* without faults. After so many *turns* of each server without progress, it is stuck."""
+    """The end of *run* without faults. After so many *turns* of each server without progress, it is stuck.
 
-    def __init__(self, guide: RaftHints, run: SampledRun, ending: FaultEnding, turns: int) -> None:
+    With *timing*, the clocks of the servers are checked too.
+    """
+
+    def __init__(
+        self, guide: RaftHints, run: SampledRun, ending: FaultEnding, turns: int, timing: TimeCheck | None = None
+    ) -> None:
         self._guide, self._run, self._ending, self._turns = guide, run, ending, turns
         self._gone = self._find_gone()
         self._fair = FairScheduler(guide, run, self._gone)
         self._servers = self._fair.servers
+        self._timing = None if self._gone else timing
         self._served = -1  # the term in which a command was answered
         self._requests: dict[object, _Request] = {}
         self._lowest_tried: dict[tuple[int, int, int], int] = {}  # the index of AppendEntries, by link and term
@@ -113,12 +130,16 @@ class Calm:
         run.random, run.choice_rate, run.checks.is_patient = Random(self._ending.seed), 0.0, True
         try:
             self._end_faults()
-            for demand in (self._commit, self._serve, self._read, self._change_members)[: self._ending.demands]:
+            if self._timing is not None:
+                self._timing.time_election()
+                self._last_move = len(run.moves) + MOST_MOVES
+            demands = self._commit, self._serve, self._read, self._change_members, self._answer_all, self._transfer
+            for demand in (*demands, self._time if self._timing else self._campaign)[: self._ending.demands]:
                 demand()
         except _IsStuck as stuck:
             return self._stuck(stuck.lack, stuck.rounds)
         run.random, run.choice_rate, run.checks.is_patient = habits
-        return None
+        return self._timing.conclude() if self._timing else None
 
     def _end_faults(self) -> None:
         run = self._run
@@ -208,6 +229,25 @@ class Calm:
 
     def _commit(self) -> None:
         self._achieve(self._quiet_lack)
+        if not self._guide.has_strict_recovery:
+            return
+        try:
+            self._achieve(self._apply_lack)
+        except _IsStuck:
+            busy_moves = self._fair.busy_moves
+            self._serve()  # a member that even a command does not help has another bug, with its own signature
+            self._fair.busy_moves = busy_moves
+            raise
+
+    def _apply_lack(self, leader: int) -> Lack | None:
+        led = self._view(leader)
+        for server in self._fair.members(leader):
+            view = self._view(server)
+            done = view.commit if view.applied is None else view.applied
+            if done < led.commit:
+                text = f"never applies the committed entry at index {done + 1} unless a further command arrives"
+                return Lack(APPLY, f"{self._name(server)} {text}", [server])
+        return None
 
     def _serve(self) -> None:
         for demand in self._guide.demands:
@@ -319,6 +359,94 @@ class Calm:
             self._achieve(lacking)
             self._achieve(self._agreement_lack)
 
+    def _answer_all(self) -> None:
+        """A removed server may never learn the outcome of its requests, so only members count."""
+
+        def lacking(leader: int) -> Lack | None:
+            waiting = [server for server in self._fair.members(leader) if self._view(server).open_requests]
+            for server in waiting:
+                if (
+                    server != leader and self._fair.is_idle
+                ):  # a request may time out; the leader has heartbeats for that
+                    self._run.happen(server, ELAPSE)
+            for server in waiting:
+                if requests := self._view(server).open_requests:
+                    text = f"{self._name(server)} never answers `{requests[0]}`, not even with an error"
+                    return Lack(ANSWER, text, [server])
+            return None
+
+        self._achieve(lacking)
+
+    def _voters(self, leader: int) -> list[int]:
+        return [server for server in self._guide.electorates(self._view(leader))[0] if server in self._servers]
+
+    def _settled_leader(self) -> int:
+        """Return the leader, once all members have its log."""
+        self._achieve(self._agreement_lack)
+        leader = self._fair.leader()
+        assert leader is not None, "that demand needs one"
+        return leader
+
+    def _transfer(self) -> None:
+        """No election timer fires during an attempt: the target could win by luck after a transfer has failed."""
+        guide, run = self._guide, self._run
+        if not guide.has_strict_recovery or self._gone or self._timing or not guide.kinds_of("transfer"):
+            return
+        order = run.random.sample(self._servers, len(self._servers))
+        for attempt in range(ATTEMPTS):
+            if attempt and (earlier := self._fair.leader()) is not None:
+                guide.let_time_pass(run, earlier, idle_rounds=1)
+                self._fair.settle()
+            leader = self._settled_leader()
+            target = next((server for server in order if server != leader and server in self._voters(leader)), None)
+            if target is None or not run.may_spend("transfers"):
+                return
+            if self._hands_over(leader, target):
+                self._achieve(self._agreement_lack)
+                return
+        text = f"an undisturbed leadership transfer fails {ATTEMPTS} times, at last from {self._name(leader)} to"
+        raise _IsStuck(Lack(TRANSFER, f"{text} {self._name(target)}", [target]), [len(run.moves)])
+
+    def _hands_over(self, leader: int, target: int) -> bool:
+        self._run.happen(leader, self._guide.kinds_of("transfer", target)[0])
+        self._fair.settle()
+        for _ in range(TRANSFER_ROUNDS):
+            if self._fair.leader() != target:
+                self._fair.give_up_calls()
+                self._fair.beat()
+        return self._fair.leader() == target
+
+    def _campaign(self) -> None:
+        """Let each follower time out before it hears of the others. The leader has campaigned already."""
+        if not self._guide.has_strict_recovery:
+            return
+        untried = self._servers
+        for _ in range(ATTEMPTS):
+            leader = self._settled_leader()
+            untried = [server for server in untried if server in self._voters(leader) and not self._campaigns(server)]
+            if not untried:
+                return
+            end = len(self._run.moves)
+            self._fair.settle()
+            self._fair.give_up_calls()
+        text = f"{self._name(untried[0])} is a voter, and never campaigns when it hears no leader"
+        raise _IsStuck(Lack(CAMPAIGN, text, untried[:1]), [end])
+
+    def _campaigns(self, server: int) -> bool:
+        run, known = self._run, len(self._run.sent)
+        if self._view(server).role == LEADER:
+            return True
+        if run.happen(server, "timeout"):
+            self._fair.work()
+        sent = (self._guide.reader.message(packet.message) for packet in run.sent[known:] if packet.source == server)
+        return self._view(server).role != FOLLOWER or any(message.type == PRE_VOTE for message in sent)
+
+    def _time(self) -> None:
+        assert self._timing is not None, "the caller has looked"
+        if not self._timing.run_experiment(self._fair.members(self._settled_leader())):
+            self._last_move = len(self._run.moves) + MOST_MOVES
+            self._achieve(self._agreement_lack)  # the cluster may be stuck, and not only slow
+
     # The result
 
     def _stuck(self, lack: Lack, rounds: Sequence[int]) -> Stuck:
@@ -330,7 +458,7 @@ class Calm:
         return Stuck(
             lack.demand,
             f"after the faults have ended{without}, {lack.text}",
-            self._loop(rounds),
+            self._loop(rounds) if len(rounds) > 1 else (rounds[0], rounds[0]),
             {name: text for name, text in about.items() if text},
             self._guide.excuse(self._run, lack.demand),
         )

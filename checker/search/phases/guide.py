@@ -102,6 +102,17 @@ class Guide(Hints):
     def draw_ending(self, random: Random, *, is_last: bool) -> Any:
         """Return a way to end the faults, for `recovery_problem`. Unless it *is_last*, they will begin again."""
 
+    def timed(self, ending: Any, number: int) -> Any:
+        """Return *ending* as the check with this *number* among those that measure times, or None without a clock."""
+
+    def deadlines(self) -> Mapping[str, float]:
+        """Return the limits that the user has set for those times."""
+        return {}
+
+    def unchecked(self, space: StateSpace) -> Mapping[str, str]:
+        """Return the parts of the recovery check that are off in *space*, each with the reason."""
+        return {}
+
     def plainest(self, ending: Any) -> Any:
         """Return an ending like *ending* that leaves the fewest events of its own in a counterexample."""
         return ending

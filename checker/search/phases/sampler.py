@@ -36,6 +36,8 @@ from checker.traces.signature import Signature
 RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest would otherwise take all the time
 FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
+TIMED_SHARE: Final = 0.08  # of the moves, for recovery checks that measure times; each is as long as several runs
+FIRST_TIMED: Final = 2  # such checks are free, so that a short search reports times too
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
 FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
 """The beginnings of the runs 2, 8, 32 ... are repeated through `System.step`, which tests what live nodes cannot.
@@ -75,6 +77,7 @@ class Tally:
     events: Counter[str] = Factory(Counter)
     delivered: Counter[str] = Factory(Counter)
     matches: Counter[str] = Factory(Counter)
+    times: Counter[tuple[str, float]] = Factory(Counter)
     sizes: Counter[int] = Factory(Counter)
     values: Counter[tuple[str, int]] = Factory(Counter)  # of settings, each by its place among those to draw from
     strategy_runs: Counter[str] = Factory(Counter)
@@ -108,7 +111,8 @@ class Sampler:
         self._audits: list[Suspect] = []
         self._lanes: Lanes | None = None
         self._begun = self._kept_moves = self._recovery_moves = self._brief_moves = 0
-        self._has_ended = False
+        self._has_ended = self._is_timing = False
+        self._timed_checks = self._timed_moves = 0
         self.why_not_live: str | None = None
         if not self._variants.given.is_live and isinstance(task.question.space.system, SupportsLiveNodes):
             self.why_not_live = task.question.why_not_live() or "this system runs only from saved states"
@@ -156,7 +160,13 @@ class Sampler:
     def tally(self) -> Tally:
         """Return what was done so far."""
         counts = self._counts
-        own = Tally(moves=counts.moves, marks=counts.marks, events=counts.events, matches=self._sightings.matches)
+        own = Tally(
+            times=counts.times,
+            moves=counts.moves,
+            marks=counts.marks,
+            events=counts.events,
+            matches=self._sightings.matches,
+        )
         own.findings, own.notices = self.findings, list(self._triage.notices.items())
         system = self._task.question.space.system
         system = getattr(system, "system", system)  # the user's, if an adapter wraps it
@@ -336,7 +346,8 @@ class Sampler:
         variant = blank.variant
         moves, ending = tuple(run.moves), variant.guide.draw_ending(run.random, is_last=is_last)
         try:
-            stuck = variant.guide.recovery_problem(run, ending)
+            with self._timing(variant.guide, run, ending, is_last=is_last) as ending:
+                stuck = variant.guide.recovery_problem(run, ending)
         except Inconclusive:
             self._own.inconclusive += 1
             raise RunEnds from None
@@ -347,6 +358,22 @@ class Sampler:
             self._suspects.append(evolve(suspect, ending=ending, stuck=stuck))
         if stuck is not None or run.checks.has_given_up:
             raise RunEnds
+
+    @contextmanager
+    def _timing(self, guide: Guide, run: SampledRun, ending: object, *, is_last: bool) -> Iterator[object]:
+        """Give *ending* a measurement if their share allows one. Only one runs at a time, since its cost is unknown."""
+        is_due = self._timed_checks < FIRST_TIMED or self._timed_moves <= TIMED_SHARE * self._counts.moves
+        timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not self._is_timing else None
+        if timed is None:
+            yield ending
+            return
+        self._is_timing, first = True, len(run.moves)
+        self._timed_checks += 1
+        try:
+            yield timed
+        finally:
+            self._is_timing = False
+            self._timed_moves += len(run.moves) - first
 
     def _audit(self, audited: Suspect) -> None:
         counts = MoveCounts(self._counts.clock)

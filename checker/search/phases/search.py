@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Any, Final
 
@@ -22,7 +22,7 @@ from checker.model.system import Bounds, SupportsGaps, SupportsNetworkValidation
 from checker.model.system_info import system_name
 from checker.search.counterexample import distinct
 from checker.search.evidence import sampled_fields
-from checker.search.facts import LEAST_RUNS, Shortfall
+from checker.search.facts import LEAST_RUNS, MeasuredTime, Shortfall
 from checker.search.phases import CLOCK_BUDGETS, NO_BOUND
 from checker.search.phases.alarm import Alarm
 from checker.search.phases.findings import Confirmations, labelled, witness_of
@@ -393,8 +393,18 @@ class _UnboundedSearch:
         known = SometimesResult(0, None) if self._rounds.report is None else self._rounds.report.sometimes[name]
         return evolve(known, count=max(known.count, tally.matches[name]))
 
+    def _unchecked(self, tally: Tally) -> Mapping[str, str]:
+        if not self._guide.tests_recovery:
+            return {}
+        if not tally.recoveries and not tally.times:
+            return {"time": "no recovery check has ended"}
+        untimed = {} if tally.times else {"time": "no timed check has ended; search longer"}
+        return {**untimed, **self._guide.unchecked(self._problem.space)}
+
     def _sampling(self, tally: Tally, marks: Counter[str], first: Finding | None) -> Sampling:
         shortfall = self._shortfall(tally)
+        deadlines = self._guide.deadlines()
+        timed = sorted({*deadlines, *(name for name, _ in tally.times)})
         return Sampling(
             seed=self._strategy.seed if first is None else first.seed,
             complete_within=None if self._rounds.report is None else self._rounds.bounds,
@@ -403,6 +413,8 @@ class _UnboundedSearch:
             longest=tally.longest,
             recoveries=tally.recoveries,
             inconclusive=tally.inconclusive,
+            times=tuple(MeasuredTime.of(name, tally.times, deadlines.get(name)) for name in timed),
+            unchecked=self._unchecked(tally),
             never_marked=tuple(mark for mark in self._guide.expected_marks() if not marks[mark]),
             workers=len(self._workers.tallies) + (not self._strategy.ray),
             machines=max(1, len(self._workers.machines)),

@@ -147,6 +147,9 @@ class CheckOptions:
     invariants: tuple[str, ...] = _flag(
         (), "--invariant FILE.py:NAME", HOLDS, "Check your own invariant too.",
         searches=NO_RECOVERY, sources=NO_SCENARIO, is_common=True)
+    deadlines: tuple[str, ...] = _flag(
+        (), "--deadline NAME=N", HOLDS, "Fail if election, contact, repair or step_down takes over N timeouts.",
+        searches=SearchKind.SAMPLED, sources=Source.SYSTEM)
     ignore: tuple[str, ...] = _flag((), "--ignore NAME", HOLDS, "Disable a default property.", searches=NO_RECOVERY)
     walks: int | None = _flag(
         None, "--walks N", METHOD, "Take N random walks instead of an exhaustive search.",
@@ -300,6 +303,8 @@ class CheckOptions:
         header = with_settings(given, here / "check")
         options = tuple(f"{name}={value}" for name, value in header.options)
         operations = self.operations or settings.commands
+        own = pairs(self.deadlines, "--deadline", "election=5")
+        shared = (text for text in settings.deadlines if text.partition("=")[0] not in own)
         chosen = evolve(
             self,
             reference=header.system,
@@ -307,6 +312,7 @@ class CheckOptions:
             options=options,
             operations=operations,
             ruled_out=header.without,
+            deadlines=(*shared, *self.deadlines) if SearchKind.SAMPLED in self.searches else (),
         )
         if chosen.searches is not SearchKind.RECOVERY:
             return evolve(chosen, invariants=header.invariants, network=self.network or settings.network)

@@ -24,7 +24,7 @@ from checker.search.facts import Missed
 from checker.search.phases import RECOVERS
 from checker.search.report import Counterexample
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
-from scenarios.commands.common import pairs, setting_pairs
+from scenarios.commands.common import deadline_pairs, pairs, setting_pairs
 from scenarios.language.loaded import Header
 from scenarios.runner.importing import importing_from
 from scenarios.runner.user_code import folders_of_files, load_name, load_system, reported_name
@@ -93,7 +93,7 @@ def _own(options: CheckOptions) -> Subject:
         system=options.reference,
         is_system_replaced=True,
         server_count=options.servers,
-        settings=setting_pairs(options.settings),
+        settings=(*setting_pairs(options.settings), *deadline_pairs(options.deadlines)),
         network=options.network,
         invariants=tuple(_invariants(options)),
         temporal=options.eventually,
@@ -113,7 +113,7 @@ def _own(options: CheckOptions) -> Subject:
 
     return Subject(
         system=setup.system,
-        name=reported_name(options.reference, header.settings),
+        name=reported_name(options.reference, setting_pairs(options.settings)),
         pinned=pinned,
         unconfigured=system,
         properties=[*_without_ignored(options, setup.searched_properties), *own],

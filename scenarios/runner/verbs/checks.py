@@ -38,7 +38,7 @@ def premise(run: AnyRun, statement: tree.Premise) -> None:
 
 def expect(run: AnyRun, statement: tree.Expect) -> None:
     """Check that the condition holds now."""
-    _judge(run, statement, "expect")
+    judge(run, statement, "expect")
 
 
 def eventually(run: AnyRun, statement: tree.Eventually) -> None:
@@ -56,7 +56,7 @@ def eventually(run: AnyRun, statement: tree.Eventually) -> None:
         label = f"it holds now, and did not hold for {LASTING_MS} ms without a break"
         run.fail("eventually", label, statement, part=statement.condition, because=statement.because)
     else:
-        _judge(run, statement, "eventually")
+        judge(run, statement, "eventually")
 
 
 def _lasting(run: AnyRun, test: Callable[[], bool]) -> Callable[[], bool]:
@@ -74,7 +74,8 @@ def _lasting(run: AnyRun, test: Callable[[], bool]) -> Callable[[], bool]:
     return has_lasted
 
 
-def _judge(run: AnyRun, statement: tree.Expect | tree.Eventually, check: str) -> None:
+def judge(run: AnyRun, statement: tree.Expect | tree.Eventually, check: str) -> None:
+    """Record whether the condition of *statement* holds now."""
     failed = run.failed_part(statement.condition)
     if failed is None:
         run.checks.append(statement)

@@ -1,0 +1,149 @@
+"""A Raft with a clock, transfers and client replies, and one seeded bug for each later demand of recovery."""
+
+from checker import ObjectSystem, RaftAdapter
+from examples import small_raft
+from examples.small_raft import ELECTION_TICKS
+
+OPT_INS = ("clock", "strict_recovery", "answers")
+
+
+class Server(small_raft.Server):
+    """A leader checks its quorum, hands its leadership over, and fails its open commands when it steps down."""
+
+    quorum_ticks = ELECTION_TICKS
+
+    def __init__(self, name, names, node):
+        super().__init__(name, names, node.send)
+        self.names, self.node, self.has_restarted = names, node, self.term > 0
+        self.open, self.silence = {}, dict.fromkeys(self.peers, 0)
+
+    def tick(self):
+        self.silence = {peer: ticks + 1 if self.role == "leader" else 0 for peer, ticks in self.silence.items()}
+        if not self.is_majority(1 + sum(ticks <= self.quorum_ticks for ticks in self.silence.values())):
+            self.role = "follower"
+        super().tick()
+        self.answer()
+
+    def receive(self, sender, message):
+        self.silence[sender] = 0
+        super().receive(sender, message)
+        self.answer()
+
+    def propose(self, command):
+        if self.role == "leader":
+            self.open[command] = len(self.log) + 1
+        super().propose(command)
+        self.answer()
+
+    def answer(self):
+        for command, index in list(self.open.items()):
+            if index <= self.commit and self.log[index - 1][1] == command:
+                self.node.reply({"command": command})
+                del self.open[command]
+        if self.role != "leader":
+            self.fail_commands()
+
+    def fail_commands(self):
+        self.open.clear()
+
+    def transfer(self, position):
+        self.tell(self.names[position], "timeout_now")
+
+    def on_timeout_now(self, _sender):
+        self.ticks = ELECTION_TICKS
+        small_raft.Server.tick(self)
+
+
+class AwaitsAnEntryAfterARestart(Server):
+    def on_append(self, sender, index, log_term, entries, commit):
+        self.has_restarted &= not entries
+        super().on_append(sender, index, log_term, entries, 0 if self.has_restarted else commit)
+
+
+class LosesItsTimerInARestart(Server):
+    def tick(self):
+        if self.role == "leader" or not (self.has_restarted and self.name == "s3"):
+            super().tick()
+
+
+class IgnoresTransfersAfterARestart(Server):
+    def on_timeout_now(self, sender):
+        if not self.has_restarted:
+            super().on_timeout_now(sender)
+
+
+class KeepsClientsWaiting(Server):
+    def fail_commands(self):
+        pass
+
+
+class SendsRareHeartbeats(Server):
+    def tick(self):
+        self.skipped = (getattr(self, "skipped", 0) + 1) % 4 if self.role == "leader" else 0
+        if not self.skipped:
+            super().tick()
+
+
+class BacksOffWithoutACap(Server):
+    """After a long silence, the leader tries a peer only when that silence has tripled."""
+
+    def tell(self, peer, kind, **fields):
+        silence = self.silence[peer]
+        if kind != "append" or silence < 40 or silence // 2 in (60, 180, 540):
+            super().tell(peer, kind, **fields)
+
+
+class RepairsSlowly(Server):
+    """A follower that was silent for long gets only heartbeats for a while."""
+
+    def receive(self, sender, message):
+        if self.silence[sender] > 40:
+            self.throttled = 70
+        super().receive(sender, message)
+
+    def entries_behind(self, index):
+        self.throttled = max(0, getattr(self, "throttled", 0) - 1)
+        return [] if self.throttled else super().entries_behind(index)
+
+
+class CampaignsLateAfterACommit(Server):
+    slowdown = 12
+
+    def tick(self):
+        is_slow = self.role == "follower" and self.commit
+        self.skipped = (getattr(self, "skipped", 0) + 1) % self.slowdown if is_slow else 0
+        if not self.skipped:
+            super().tick()
+
+
+class StepsDownLate(Server):
+    quorum_ticks = 5 * ELECTION_TICKS
+
+
+class NeverStepsDown(Server):
+    quorum_ticks = 10**6
+
+
+def adapt(program, opt_ins=OPT_INS, **arguments):
+    events = {"tick": program.tick, "command": program.propose, "transfer": program.transfer}
+    return RaftAdapter(
+        lambda names: ObjectSystem(
+            names, lambda name, node: program(name, names, node), program.receive, events=events
+        ),
+        server=lambda server: small_raft.server(server) | {"open_requests": [f"command {n}" for n in server.open]},
+        reply=lambda output: output,
+        features=("check_quorum", "transfer", *opt_ins),
+        **arguments,
+    )
+
+
+def _pair(program, **arguments):
+    return adapt(Server, **arguments), adapt(program, **arguments)
+
+
+correct, steps_down_late = adapt(Server), adapt(StepsDownLate)
+keeps_clients_waiting = _pair(KeepsClientsWaiting)
+sends_rare_heartbeats = _pair(SendsRareHeartbeats)
+never_steps_down = _pair(NeverStepsDown)
+backs_off_without_a_cap = _pair(BacksOffWithoutACap, deadlines={"contact": 1})
+campaigns_late = _pair(CampaignsLateAfterACommit, deadlines={"election": 3})
