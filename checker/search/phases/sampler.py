@@ -37,6 +37,7 @@ RECOVERY_SHARE: Final = 0.35  # of the moves; a test that never comes to rest wo
 FULL_RECOVERY_RATE: Final = 0.25  # of brief runs; the others test only the first demands, which take fewer moves
 LOOK_AHEAD_EVERY: Final = 8  # runs, in which rules may look ahead; that takes further steps
 TIMED_SHARE: Final = 0.08  # of the moves, for recovery checks that measure times; each is as long as several runs
+TIMED_MOVES: Final = 600  # are reserved for such a check while it runs, or all concurrent runs would begin one
 FIRST_TIMED: Final = 2  # such checks are free, so that a short search reports times too
 TYPES_EVERY: Final = 16  # runs, whose types of messages the report lists; describing a message is slower than a step
 FIRST_AUDIT, AUDIT_FACTOR, FIRST_AUDITED, MOST_AUDITED = 2, 4, 30, 100
@@ -111,7 +112,7 @@ class Sampler:
         self._audits: list[Suspect] = []
         self._lanes: Lanes | None = None
         self._begun = self._kept_moves = self._recovery_moves = self._brief_moves = 0
-        self._has_ended = self._is_timing = False
+        self._has_ended = False
         self._timed_checks = self._timed_moves = 0
         self.why_not_live: str | None = None
         if not self._variants.given.is_live and isinstance(task.question.space.system, SupportsLiveNodes):
@@ -361,19 +362,19 @@ class Sampler:
 
     @contextmanager
     def _timing(self, guide: Guide, run: SampledRun, ending: object, *, is_last: bool) -> Iterator[object]:
-        """Give *ending* a measurement if their share allows one. Only one runs at a time, since its cost is unknown."""
+        """Give *ending* a measurement if their share allows one."""
         is_due = self._timed_checks < FIRST_TIMED or self._timed_moves <= TIMED_SHARE * self._counts.moves
-        timed = guide.timed(ending, self._timed_checks) if is_last and is_due and not self._is_timing else None
+        timed = guide.timed(ending, self._timed_checks) if is_last and is_due else None
         if timed is None:
             yield ending
             return
-        self._is_timing, first = True, len(run.moves)
+        first = len(run.moves)
+        self._timed_moves += TIMED_MOVES
         self._timed_checks += 1
         try:
             yield timed
         finally:
-            self._is_timing = False
-            self._timed_moves += len(run.moves) - first
+            self._timed_moves += len(run.moves) - first - TIMED_MOVES
 
     def _audit(self, audited: Suspect) -> None:
         counts = MoveCounts(self._counts.clock)
