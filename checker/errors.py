@@ -45,6 +45,11 @@ class EmptyPassWarning(UserWarning):
     """A check under pytest has passed, and its report has a warning, such as that no command was ever sent."""
 
 
+def is_refusal(error: BaseException | None) -> bool:
+    """Check whether *error* is a CannotCheckError, or was caused by one."""
+    return error is not None and (isinstance(error, CannotCheckError) or is_refusal(error.__cause__))
+
+
 def expect(name: str, given: object, kind: type) -> None:
     """Raise UsageError unless *given*, the argument *name*, is a *kind*."""
     if not isinstance(given, kind):

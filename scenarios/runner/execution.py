@@ -15,6 +15,7 @@ from typing import Final
 from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
+from checker.errors import is_refusal
 from checker.model.exclusive import exclusive
 from checker.model.system_info import SupportsWarnings, record_for_pytest
 from checker.programs import programs_of
@@ -155,7 +156,7 @@ def _execute(
         key = "app" if instance.header.app else "system" if instance.header.system else ""
         setup_error = error if isinstance(error, SetupError) else SetupError.about(key, explanation_of(error))
         diagnostic = diagnostic_of(setup_error, instance, Severity.FAILED)
-        failure = Failure("setup", diagnostic.span.line, 0, diagnostic)
+        failure = Failure("setup", diagnostic.span.line, 0, diagnostic, is_refusal=is_refusal(error))
         system, faults = named_system(instance), "unknown, since the setup failed"
         return InstanceResult(
             id=instance.id, verdict=Verdict.FAIL, failures=(failure,), system=system, fault_model=faults

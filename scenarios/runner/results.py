@@ -72,6 +72,7 @@ class Failure:
     `check` is the name of a property, or one of `EXPECTATIONS`. `step` is the step that caused the failure, from 1.
     `render` turns the diagnostic into text. `explored` has the run, if a search found the failure.
     `is_mistake` says that the line or the property is wrong, and not the system: it has a typo, or it has raised.
+    `is_refusal` says that the system does something that cannot be simulated, which is a usage error.
     `signature` is set if a search found the failure; `InstanceResult.signature_of` works for every failure.
     """
 
@@ -83,6 +84,7 @@ class Failure:
     explored: ExploredRun | None = field(default=None, repr=False)
     is_mistake: bool = False
     signature: Signature | None = None
+    is_refusal: bool = False
 
     @property
     def violation(self) -> Violation:

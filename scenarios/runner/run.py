@@ -12,6 +12,7 @@ from typing import Generic, TypeAlias, TypeVar
 
 from attrs import define, evolve, field, frozen
 
+from checker.errors import is_refusal
 from checker.model.properties import PropertyMistake
 from checker.model.tracebacks import details_of
 from scenarios.language import tree
@@ -133,6 +134,7 @@ class Run(Generic[ClusterT]):
             self.has_stopped = True
             self._report_violations()
             self.fail("action", explanation_of(error), self.current, is_mistake=True)
+            self.failures[-1] = evolve(self.failures[-1], is_refusal=is_refusal(error))
 
     def execute_all(self, statements: Iterable[tree.Statement]) -> None:
         """Execute *statements* in order. Raise StopRun if one of them cannot be executed."""

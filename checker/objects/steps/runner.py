@@ -29,7 +29,7 @@ from checker.objects.steps.parked import ParkedNodes
 from checker.objects.views.pictures import Pictures
 from checker.objects.world.node import Node
 from checker.objects.world.plain_times import TimesInKeys
-from checker.objects.world.time_jumps import has_slept_with_plain_times
+from checker.objects.world.time_jumps import has_sent_time, has_slept_with_plain_times
 
 MAX_OPAQUE_STATES: Final = 20_000
 FIRST_COMPARED: Final = 16  # so many impossible events of each kind are searched for an effect, and later a sample
@@ -53,6 +53,7 @@ class History:
     timers: tuple[str, ...] = ()  # that are pending, the next one first
     answer: tuple[Any, Any] | None = None  # the runner's `question`, and its result
     depends_on_clock: bool = False  # time has passed, and the node has a time that its key does not compare with now
+    has_sent_time: bool = False  # so others would notice if it continued from an equal state with an earlier clock
 
     @property
     def actor(self) -> ActorId:
@@ -175,7 +176,9 @@ class ObjectRunner:
             if self.question is not None and not snapshot.can_put_back:
                 self._reached.answer = self._answer(node, self.question)
             if node.has_read_clock or self._driver.has_read_clock:
-                self._reached.depends_on_clock = has_slept_with_plain_times(node, self._times.find(snapshot.key))
+                has_sent = self._reached.has_sent_time = before.has_sent_time or has_sent_time(node)
+                times = self._times.find(snapshot.key)
+                self._reached.depends_on_clock = has_sent or has_slept_with_plain_times(node, times)
             return self._reached, self._reaction(node)
 
         self.taken = ()

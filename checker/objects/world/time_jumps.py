@@ -21,7 +21,9 @@ from attrs import frozen
 from checker.model.real_types import codes_in
 from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
+from checker.objects.memory.messages import unpack
 from checker.objects.memory.paths import MAX_OBJECTS, attributes, identity, parts
+from checker.objects.world.network.packets import PACKETS
 from checker.objects.world.node import Node
 from checker.objects.world.plain_times import DAY_S, PlainTime, times_in
 
@@ -91,6 +93,14 @@ def has_slept_with_plain_times(node: Node, times: Iterable[PlainTime]) -> bool:
         return False
     times = list(times)
     return bool(times and (_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s)))
+
+
+def has_sent_time(node: Node) -> bool:
+    """Check whether a message or a reply of the last step has a time. The data of sockets is not searched."""
+    messages = [*(send.message for send in node.sends if type(send.message) not in PACKETS), *node.replies]
+    things = [one for one in _reachable([*map(unpack, messages)]) if not isinstance(one, bytes | bytearray)]
+    times = [time for thing in things for time in times_in(float(thing) if isinstance(thing, Instant) else thing)]
+    return bool(_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s))
 
 
 def _stored_times(node: Node, things: Iterable[Any]) -> list[PlainTime]:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from checker import Bounds, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, check
 from checker.objects.world.time_jumps import MAX_FREE_SLEEPS
 
 SUSPECT_S = 5
@@ -286,3 +286,15 @@ def test_a_jump_ends_in_a_window_that_has_a_smaller_unit(kind):
 @pytest.mark.parametrize("kind", [StoredCertificate, NamedCertificate])
 def test_a_pass_names_a_deadline_that_no_jump_reaches(kind):
     assert "more than a year away" in search_with_a_jump(kind).not_explored
+
+
+def test_the_clock_of_a_node_that_has_sent_its_time_does_not_go_back():
+    def stamp(nodes):
+        time.sleep(1)
+        nodes[0].send("it", int(time.time()))
+
+    system = ObjectSystem(["it"], lambda _name, node: [node], events={"stamp": stamp})
+    first = system.step("it", system.initial("it"), Local("stamp"))
+    second = system.step("it", system.step("it", first.state, Local("restart")).state, Local("stamp"))
+
+    assert second.sends[0].message == first.sends[0].message + 1
