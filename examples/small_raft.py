@@ -135,5 +135,6 @@ def server(s: Server) -> dict[str, Any]:
     return {"role": s.role, "term": s.term, "vote": s.vote, "commit": s.commit, "log": s.log}
 
 
-raft = RaftAdapter(cluster, server=server, features=["guarded_commands"])
-careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=["guarded_commands"])
+OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+raft = RaftAdapter(cluster, server=server, features=OPT_INS)
+careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=OPT_INS)

@@ -146,5 +146,6 @@ def server(s: Server) -> dict[str, Any]:
     return small_raft.server(s) | {"applied": s.applied}
 
 
-raft = RaftAdapter(cluster, server=server, features=["guarded_commands"])
-careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=["guarded_commands"])
+OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+raft = RaftAdapter(cluster, server=server, features=OPT_INS)
+careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=OPT_INS)

@@ -42,7 +42,7 @@ def lab_adapter(folder: str | Path, *, fields: str | Path | None = None, trial: 
     return RaftAdapter(
         lambda names: PipeSystem(solution.command, nodes=names),
         reply=lambda output: output,
-        features=(*solution.features, "guarded_commands"),
+        features=(*solution.features, "guarded_commands", "strict_recovery", "clock"),
         habits=["calls", "no_single_server"],  # labrpc repeats no reply, and no test of the course has one server
         trial=trial,
     )

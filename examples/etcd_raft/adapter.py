@@ -6,6 +6,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter, build_program
 
+OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
 FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", "sessions", "forwarding")
 
 
@@ -17,9 +18,7 @@ def build() -> Path:
 def adapt(*flags: str) -> RaftAdapter:
     """Return servers that run with the *flags* of `main.go`."""
     features = (*FEATURES, "prevote") if "-prevote" in flags else FEATURES
-    return RaftAdapter(
-        lambda names: PipeSystem([build(), *flags], nodes=names), features=(*features, "guarded_commands")
-    )
+    return RaftAdapter(lambda names: PipeSystem([build(), *flags], nodes=names), features=(*features, *OPT_INS))
 
 
 raft = adapt("-prevote")

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-FEATURES = ("prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners", "guarded_commands")
+OPT_INS = ["guarded_commands", "strict_recovery", "clock", "answers"]
+FEATURES = ("prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners", *OPT_INS)
 
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names), features=FEATURES, habits=["calls"]

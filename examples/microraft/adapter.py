@@ -28,9 +28,10 @@ def message(packet: dict[str, Any]) -> dict[str, Any]:
     return fields | {"log_term": body.get("lastLogTerm")}
 
 
+OPT_INS = ["guarded_commands", "strict_recovery", "clock", "answers"]
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,
-    features=["prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "guarded_commands"],
+    features=["prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", *OPT_INS],
     habits=["own_commit_quorum", "no_return"],
 )

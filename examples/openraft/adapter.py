@@ -20,10 +20,11 @@ def message(call: dict[str, Any]) -> dict[str, Any]:
     return {"type": f"{kind}Response", "term": own["leader_id"]["term"], "grant": grant, "index": index + len(entries)}
 
 
+OPT_INS = ["guarded_commands", "strict_recovery", "clock", "answers"]
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,
-    features=("snapshots", "reads", "membership", "learners", "joint", "guarded_commands"),
+    features=("snapshots", "reads", "membership", "learners", "joint", *OPT_INS),
     habits=("leads_after_restart", "several_votes"),
     first_index=0,
 )

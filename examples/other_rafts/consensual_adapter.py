@@ -80,4 +80,5 @@ def cluster(names: tuple[str, ...]) -> ObjectSystem:
     return ObjectSystem(names, make, Server.receive, events=events, control=["consensual"])
 
 
-raft = RaftAdapter(cluster, server=server, message=message, events={"restart": None}, features=["guarded_commands"])
+OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+raft = RaftAdapter(cluster, server=server, message=message, events={"restart": None}, features=OPT_INS)

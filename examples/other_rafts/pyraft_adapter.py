@@ -101,7 +101,7 @@ raft = RaftAdapter(
     message=message,
     network="tcp",
     events={"restart": None},
-    features=["guarded_commands"],
+    features=["guarded_commands", "strict_recovery", "clock"],
     habits=["no_single_server"],
     trial=False,
 )

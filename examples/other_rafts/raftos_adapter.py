@@ -59,4 +59,4 @@ def cluster(names: tuple[str, ...]) -> ObjectSystem:
     )
 
 
-raft = RaftAdapter(cluster, server=server, message=message, features=["guarded_commands"])
+raft = RaftAdapter(cluster, server=server, message=message, features=["guarded_commands", "strict_recovery", "clock"])

@@ -2,7 +2,8 @@
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", "guarded_commands")
+OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", *OPT_INS)
 
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__), "prevote"], nodes=names), features=(*FEATURES, "prevote")

@@ -101,13 +101,13 @@ func (s *server) Transfer(to string) {
 func (s *server) Change(kind, name string) {
 	switch id := raft.ServerID(name); {
 	case kind == "add":
-		s.raft.AddVoter(id, raft.ServerAddress(name), 0, time.Nanosecond)
+		s.raft.AddVoter(id, raft.ServerAddress(name), 0, time.Nanosecond).Error()
 	case kind == "remove":
-		s.raft.RemoveServer(id, 0, time.Nanosecond)
+		s.raft.RemoveServer(id, 0, time.Nanosecond).Error()
 	case slices.Contains(s.View().Members, name):
-		s.raft.DemoteVoter(id, 0, time.Nanosecond)
+		s.raft.DemoteVoter(id, 0, time.Nanosecond).Error()
 	default:
-		s.raft.AddNonvoter(id, raft.ServerAddress(name), 0, time.Nanosecond)
+		s.raft.AddNonvoter(id, raft.ServerAddress(name), 0, time.Nanosecond).Error()
 	}
 }
 
