@@ -44,6 +44,8 @@ _OPTION_OF_NEED: Final = {
     **{name: feature.option for name, feature in FEATURES.items() if feature.option},
     "slow_disks": "async_storage",
     "disk_faults": "async_storage",
+    "crash_points": "async_storage",
+    "slow_apply": "async_storage",
     "forgetting": "check_quorum",
 }
 

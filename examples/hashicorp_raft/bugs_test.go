@@ -447,6 +447,69 @@ func TestTornVoteGoesToACandidateWithoutACommittedEntry(t *testing.T) {
 	}
 }
 
+// failingStore fails one append.
+type failingStore struct {
+	*raft.InmemStore
+	failsNext atomic.Bool
+}
+
+func (s *failingStore) StoreLogs(entries []*raft.Log) error {
+	if s.failsNext.Swap(false) {
+		return errors.New("no space left on device")
+	}
+	return s.InmemStore.StoreLogs(entries)
+}
+
+func withFailingStore(t *testing.T, members raft.Configuration, test func(*testing.T, pair, *failingStore)) {
+	synctest.Test(t, func(t *testing.T) {
+		_, own := raft.NewInmemTransport("s1")
+		_, peer := raft.NewInmemTransport("s2")
+		peer.Connect("s1", own)
+		config, store, snapshots := raft.DefaultConfig(), &failingStore{InmemStore: raft.NewInmemStore()}, raft.NewInmemSnapshotStore()
+		config.LocalID, config.Logger = "s1", hclog.NewNullLogger()
+		must(0, raft.BootstrapCluster(config, store, store, snapshots, own, members))
+		machine := NewMachine()
+		server := must(raft.NewRaft(config, machine, store, store, snapshots, own))
+		defer func() { server.Shutdown(); time.Sleep(time.Hour) }()
+		test(t, pair{s1: server, machine: machine, s2: peer}, store)
+	})
+}
+
+// The cached last index still names the deleted entry, so each retry looks that entry up, and fails.
+func TestFailedAppendAfterATruncationBlocksTheFollower(t *testing.T) {
+	for _, truncates := range []bool{false, true} {
+		withFailingStore(t, voters, func(t *testing.T, p pair, store *failingStore) {
+			if truncates {
+				p.sendEntry(2, 2, 1, 0)
+			}
+			store.failsNext.Store(true)
+			p.sendEntry(3, 2, 1, 0)
+
+			if recovers := p.sendEntry(3, 2, 1, 0) || p.sendEntry(3, 2, 1, 0); recovers == truncates {
+				t.Errorf("truncates: %v, takes the entry again: %v", truncates, recovers)
+			}
+		})
+	}
+}
+
+// appendConfigurationEntry adopts the configuration whether or not dispatchLogs has stored it.
+func TestMembershipChangeTakesEffectAlthoughItsWriteFailed(t *testing.T) {
+	withFailingStore(t, raft.Configuration{Servers: voters.Servers[:1]}, func(t *testing.T, p pair, store *failingStore) {
+		<-p.s1.LeaderCh()
+		synctest.Wait()
+		last := must(store.LastIndex())
+		store.failsNext.Store(true)
+
+		err := p.s1.AddVoter("s2", "s2", 0, 0).Error()
+		time.Sleep(time.Minute)
+
+		members := p.s1.GetConfiguration().Configuration().Servers
+		if err == nil || must(store.LastIndex()) != last || len(members) != 2 {
+			t.Errorf("error: %v, members: %v", err, members)
+		}
+	})
+}
+
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)

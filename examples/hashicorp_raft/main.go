@@ -10,7 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func main() { hashicorp.Main(func() hashicorp.Application { return NewMachine() }) }
+func main() {
+	newMachine := func() hashicorp.Application { return NewMachine() }
+	hashicorp.Main(newMachine, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply)
+}
 
 // Machine is the application: a list of numbers.
 type Machine struct{ numbers []int }

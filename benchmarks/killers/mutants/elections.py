@@ -7,7 +7,7 @@ from typing import Final
 
 from attrs import evolve
 
-from raftframe import Command, Configuration, Log, ServerState
+from raftframe import Command, Configuration, Log, Role, ServerState
 from raftframe.ids import ServerId, Term
 from raftframe.marks import Mark
 from raftframe.messages import (
@@ -26,6 +26,7 @@ from raftframe.states import BaseState, CandidateState, FollowerState, LeaderSta
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.commit import leader_data
 
+_WAS_MISDIRECTED: Final = ServerField("was_misdirected", default=False)
 _ABORTED: Final = ServerField("aborted", default=0)
 _HAS_LATE_PRE_VOTE: Final = ServerField("has_late_pre_vote", default=False)
 _IDLE_HEARTBEATS: Final = ServerField("idle_heartbeats", default=0)
@@ -337,3 +338,13 @@ class HangsAfterTwoAbortedTransfers(LeaderState):
 
     def takes_commands(self, state: ServerState) -> bool:
         return super().takes_commands(state) and _ABORTED.of(state) < 2
+
+
+class BeginsATransferInAnyRole(BaseState):
+    """A server sets its transfer flag before it checks its role, and refuses commands when it leads."""
+
+    def on_transfer(self, step: PendingStep, wanted: ServerId | None) -> PendingStep:
+        return super().on_transfer(_WAS_MISDIRECTED.set(step, step.state.role is not Role.LEADER), wanted)
+
+    def takes_commands(self, state: ServerState) -> bool:
+        return not _WAS_MISDIRECTED.of(state)

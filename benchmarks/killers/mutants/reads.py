@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from attrs import evolve
 
 from checker.raft.mutants.membership import UsesWhatIsApplied
@@ -10,13 +12,18 @@ from raftframe.effects import Done
 from raftframe.events import Event
 from raftframe.ids import ServerId
 from raftframe.messages import (
+    AppendEntries,
     AppendEntriesResponse,
+    Message,
     ReadIndex,
 )
+from raftframe.own_fields import ServerField
 from raftframe.server_state import ReadRound
 from raftframe.states import BaseState, LeaderState, PreCandidateState
 from raftframe.states.pending_step import PendingStep
 from raftframe.states.rules.commit import leader_data
+
+_ECHOED: Final = ServerField("echoed", default=0)
 
 
 class PreCandidateReadsLocally(PreCandidateState):
@@ -114,3 +121,23 @@ class LeavingLeaderCountsItself(LeaderState):
 
     def is_confirmed(self, state: ServerState, read: ReadRound) -> bool:
         return read.number > 0 and 2 * (1 + len(read.acks)) > len(state.configuration.voters)
+
+
+class EchoesTheRoundOfAStaleRequest(BaseState):
+    """The rejection of an earlier term's heartbeat has its round, and that confirms reads which begin later."""
+
+    def on_stale_message(self, step: PendingStep, message: Message) -> PendingStep:
+        if not isinstance(message, AppendEntries):
+            return super().on_stale_message(step, message)
+        state = step.state
+        return step.send(
+            AppendEntriesResponse(state.identity, message.source, state.term, False, 0, message.read_round)
+        )
+
+    def on_message(self, step: PendingStep, message: Message) -> PendingStep:
+        if isinstance(message, AppendEntriesResponse) and not message.success:
+            step = _ECHOED.set(step, max(_ECHOED.of(step.state), message.read_round))
+        return super().on_message(step, message)
+
+    def is_confirmed(self, state: ServerState, read: ReadRound) -> bool:
+        return 0 < read.number <= _ECHOED.of(state) or LeaderState.is_confirmed(self, state, read)  # type: ignore[arg-type]  # only a leader asks

@@ -10,7 +10,7 @@ from attrs import evolve
 from raftframe import Command, Entry, Log, Role, ServerState
 from raftframe.completions import StorageCompleted
 from raftframe.effects import AppendToLog, Done, TruncateLog, Write, WriteTermAndVote
-from raftframe.events import Event
+from raftframe.events import Event, WriteFailed
 from raftframe.ids import Index, ServerId
 from raftframe.messages import (
     Acknowledgement,
@@ -484,3 +484,17 @@ class CommitsFirstWithAllServers(LeaderState):
         return super().may_commit(state, index) and (
             state.commit_index > 0 or all(known.match_index for known in leader_data(state).progress)
         )
+
+
+class IgnoresAFailedWrite(BaseState):
+    """A server goes on as if its failed writes were on disk."""
+
+    def on_write_failed(self, step: PendingStep, event: WriteFailed) -> PendingStep:
+        return step
+
+
+class ClearsItsLogAfterAFailedWrite(BaseState):
+    """A server whose write fails starts over with an empty log, and still votes."""
+
+    def on_write_failed(self, step: PendingStep, event: WriteFailed) -> PendingStep:
+        return step.store(log=Log())

@@ -41,7 +41,7 @@ from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
 from checker.raft.adapter.events import events_left_out, find_events
-from checker.raft.adapter.faults import fault_features
+from checker.raft.adapter.faults import fault_features, fault_kinds
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
@@ -479,7 +479,8 @@ class RaftAdapter:
     @cached_property
     def local_kinds(self) -> tuple[EventKind, ...]:
         """The events of Raft, each with a budget of its own, and the system's other events."""
-        kinds = self.stepper.local_kinds
+        faults = fault_kinds(self.system, self.stepper.events, self._declared, self.stepper.names)
+        kinds = (*self.stepper.local_kinds, *faults)
         if self.stepper.clock is None:
             return kinds
         return *(kind for kind in kinds if kind.name != ELAPSE), EventKind(ELAPSE, ELAPSES, is_expected=False)
@@ -507,6 +508,9 @@ class RaftAdapter:
         """Yield the declared features and habits, the events left out, and the *properties* that cannot fail."""
         yield from declared_features(self.reader)
         yield from events_left_out(self.system, self.stepper.events, self.local_kinds)
+        for name in ("any_role", "crash_points", "disk_faults", "slow_apply"):
+            if name in self.opt_ins_off:
+                yield Feature(f"feature {name}", frozenset(), f"features=[{name!r}]")
         for habit in self.habits:
             yield Feature(f"declared habit {habit}", frozenset(), str(HABITS[habit]))
         has = {*self.trial.shown, *self.features, *["reply"] * self.stepper.has_replies}

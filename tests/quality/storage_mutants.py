@@ -1,0 +1,100 @@
+"""Pairs of adapters for `benchmarks/killers`. Each bug shows only under the fault that its scenario injects."""
+
+import json
+from contextlib import suppress
+
+from examples import small_raft
+from tests.unit.adapter import deployed_rafts as rafts
+
+
+class Durable(small_raft.Server):
+    """Replaces its file atomically, before it sends."""
+
+    saved = None
+
+    def tell(self, peer, kind, **fields):
+        self.save()
+        super().tell(peer, kind, **fields)
+
+    def save(self):
+        text = json.dumps([self.term, self.vote, self.log])
+        if text != self.saved:
+            self.saved = text
+            self.store(text)
+
+    def store(self, text):
+        draft = self.file.with_suffix(".new")
+        draft.write_text(text)
+        draft.replace(self.file)
+
+
+class TearsItsVote(Durable):
+    """Stores the term of a vote before the candidate, and repeats a vote without comparing logs."""
+
+    last_candidate = None
+
+    def on_request_vote(self, sender, index, log_term):
+        if self.vote is None and self.is_up_to_date(index, log_term):
+            self.store(json.dumps([self.term, self.last_candidate, self.log]))
+            self.vote = self.last_candidate = sender
+        if self.vote == sender:
+            self.ticks = 0
+            self.tell(sender, "vote_reply", grant=True)
+
+
+class SendsBeforeItStores(Durable):
+    tell = small_raft.Server.tell
+
+
+class RewritesInPlace(Durable):
+    def store(self, text):
+        self.file.write_text(text)
+
+
+class IgnoresWriteErrors(Durable):
+    def store(self, text):
+        with suppress(OSError):
+            super().store(text)
+
+
+class TruncatesByClearing(Durable):
+    def on_append(self, sender, index, log_term, entries, commit):
+        if entries and self.log[index : index + 1] not in ([], entries[:1]):
+            self.store(json.dumps([self.term, self.vote, []]))
+        super().on_append(sender, index, log_term, entries, commit)
+
+
+class KeepsItsTimerOnAVote(Durable):
+    def on_request_vote(self, sender, index, log_term):
+        ticks = self.ticks
+        super().on_request_vote(sender, index, log_term)
+        self.ticks = ticks
+
+
+class AppendsAsACandidate(Durable):
+    def propose(self, command):
+        if self.role == "candidate":
+            self.log.append([self.term, command])
+        super().propose(command)
+
+
+class CountsItselfOnEachTick(Durable):
+    def tick(self):
+        if self.role == "candidate":
+            self.on_vote_reply(f"tick {self.ticks}", grant=True)
+        super().tick()
+
+
+def adapt(program):
+    return rafts.adapt(program, features=["crash_points", "disk_faults", "any_role", "clock"])
+
+
+durable = adapt(Durable)
+tears_its_vote = durable, adapt(TearsItsVote)
+sends_before_it_stores = durable, adapt(SendsBeforeItStores)
+rewrites_in_place = durable, adapt(RewritesInPlace)
+ignores_write_errors = durable, adapt(IgnoresWriteErrors)
+truncates_by_clearing = durable, adapt(TruncatesByClearing)
+keeps_its_timer_on_a_vote = durable, adapt(KeepsItsTimerOnAVote)
+appends_as_a_candidate = durable, adapt(AppendsAsACandidate)
+counts_itself_on_each_tick = durable, adapt(CountsItselfOnEachTick)
