@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import cast
+
 from attrs import evolve
 
 from checker.errors import UsageError
@@ -9,7 +11,7 @@ from checker.raft.unbounded.recheck import Recheck, RecoveryCheck, recovery_ques
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.variants import Question
 from scenarios.raft import tree as raft
-from scenarios.raft.builtin.search import BuiltInPlan
+from scenarios.raft.plan import RaftPlan
 from scenarios.runner.errors import ActionError
 from scenarios.runner.exploration import Plan, fail_with, plan_of
 from scenarios.runner.run import AnyRun
@@ -26,10 +28,8 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
         seed=statement.seed,
     )
     plan = plan_of(run, (), ())
-    if isinstance(plan, BuiltInPlan):
-        plan.commands = statement.commands
-    elif statement.commands:
-        raise ActionError("an adapted Raft numbers its commands itself: leave out `sending`")
+    if statement.commands:
+        cast(RaftPlan, plan).send_only(statement.commands)
     try:
         recheck = Recheck(
             check, _question(plan), [(sent.source, sent.target, sent.message) for sent in plan.messages()]

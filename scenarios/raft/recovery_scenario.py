@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from checker.raft.system import RaftSystem
 from checker.raft.unbounded.recheck import RecoveryCheck
@@ -11,7 +12,6 @@ from checker.search.report import Counterexample
 from checker.traces.lines import fold_text
 from checker.traces.trace import Trace
 from scenarios.language.text import quoted, unquoted
-from scenarios.raft.builtin.dialect import BuiltInRaft
 from scenarios.runner.cluster.trace_recorder import ReplayableEvent
 from scenarios.runner.counterexample import in_a_line, replayable_events_of
 from scenarios.runner.dialect import Dialect, Handlers
@@ -32,21 +32,21 @@ def recovery_scenario(
     assert trace.violation is not None, "a counterexample has one"
     events = replayable_events_of(setup, failure.schedule[: trace.faults_end], given=given)
     check, starts = str(RecoveryCheck.of(trace)), []
-    if isinstance(setup, BuiltInRaft) and isinstance(system, RaftSystem):
-        texts = dict.fromkeys(unquoted(setup.parts.in_a_line(request.text)) for request in system.requests.values())
+    if isinstance(system, RaftSystem) and (parts := getattr(setup, "parts", None)) is not None:
+        texts = dict.fromkeys(unquoted(parts.in_a_line(request.text)) for request in system.requests.values())
         check += f" sending {', '.join(map(quoted, texts))}" if texts else ""
-        starts = list(_starts_of_spares(setup, events))
+        starts = list(_starts_of_spares(parts, events))
     lines = (*starts, *_comments(trace), check)
     return endless_counterexample(
         setup, events, len(events), trace.violation, lines, handlers=handlers, headers=headers, place=place
     )
 
 
-def _starts_of_spares(setup: BuiltInRaft, events: Sequence[ReplayableEvent]) -> Iterator[str]:
+def _starts_of_spares(parts: Any, events: Sequence[ReplayableEvent]) -> Iterator[str]:
     """Yield the lines that start the spare servers which have been running in the search."""
-    if setup.parts.are_spares_running:
+    if parts.are_spares_running:
         acting = {event.server for event in events}
-        yield from (f"start {server}" for server in setup.parts.joining if server not in acting)
+        yield from (f"start {server}" for server in parts.joining if server not in acting)
 
 
 def _comments(trace: Trace) -> Iterator[str]:

@@ -103,7 +103,7 @@ class Plan:
 
     def recovery_scenario(self, stuck: Violated, where: Mapping[str, Any]) -> CounterexampleFile:
         """Return the file of a run that does not recover. Raise ValueError if the dialect has no line for that."""
-        raise ValueError("only a Raft has a line that checks recovery")
+        raise ValueError("this system has no line that checks recovery")
 
     def restarting(self) -> set[str]:
         """Return the crashed servers that the search may restart, if the system's states do not say who is down."""

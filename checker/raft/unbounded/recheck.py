@@ -24,7 +24,7 @@ from checker.search.phases.findings import counterexample_of
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.nearby import NearbySearch
 from checker.search.phases.search import without_bounds
-from checker.search.phases.shrink import Failure, Finding
+from checker.search.phases.shrink import FailedRun, Finding
 from checker.search.phases.variants import Mode, Question, Variant, Variation, every_property
 from checker.search.problem import Predicates
 from checker.search.report import Counterexample
@@ -79,7 +79,7 @@ class RecoveryCheck:
         """Yield this check with its own seed, and with the next ones."""
         return (evolve(self, seed=self.seed + offset) for offset in range(SEEDS))
 
-    def failure_after(self, run: SampledRun) -> Failure | None:
+    def failure_after(self, run: SampledRun) -> FailedRun | None:
         """Continue *run*, and return how it is stuck, or None if it recovers. Raise Inconclusive or Found."""
         guide, length = cast(RaftHints, run.rules.guide), len(run.moves)
         guide.followers_answer_reads |= self.reads_at_followers
@@ -90,7 +90,7 @@ class RecoveryCheck:
             raise Inconclusive from None
         if stuck is None:
             return None
-        return Failure(run, stuck.reason, length, evolve(stuck, is_excused=stuck.is_excused and not self.is_strict))
+        return FailedRun(run, stuck.reason, length, evolve(stuck, is_excused=stuck.is_excused and not self.is_strict))
 
 
 def recovery_question(
@@ -121,7 +121,7 @@ def stuck_after(steps: Sequence[SavedStep], check: RecoveryCheck, question: Ques
                 if failure is not None and not (finding := failure.finding(RECOVERS)).is_warning:
                     return counterexample_of(question, finding)
     except Found as found:
-        return counterexample_of(question, Failure(found.run, found.reason, len(found.run.moves)).finding(found.name))
+        return counterexample_of(question, FailedRun(found.run, found.reason, len(found.run.moves)).finding(found.name))
     if not has_result:
         raise Inconclusive
     return None
@@ -157,10 +157,10 @@ class Recheck:
         try:
             failure = self._failure(check, variant, Mode.STEPPED)
         except Found as found:
-            return Failure(found.run, found.reason, len(found.run.moves)).finding(found.name)
+            return FailedRun(found.run, found.reason, len(found.run.moves)).finding(found.name)
         return None if failure is None else failure.finding(RECOVERS)
 
-    def _failure(self, check: RecoveryCheck, variant: Variant, mode: Mode) -> Failure | None:
+    def _failure(self, check: RecoveryCheck, variant: Variant, mode: Mode) -> FailedRun | None:
         muted = {checked.name for checked in every_property(self._question.properties)}
         run = variant.new_run(mode, 0, Random(0), muted, MoveCounts(), Sightings())
         self._restore_order(run)

@@ -107,7 +107,7 @@ class Finding:
     strategy: str = ""
 
 
-class Failure(NamedTuple):
+class FailedRun(NamedTuple):
     """A run that has just failed."""
 
     run: SampledRun
@@ -200,13 +200,13 @@ class Shrinker:
         run, failure = self._replay(suspect.moves, Mode.STEPPED)
         if failure is None and self._is_misread():
             raise StaleState
-        return self._finding(failure or Failure(run, suspect.reason, len(run.moves)))
+        return self._finding(failure or FailedRun(run, suspect.reason, len(run.moves)))
 
     def _is_misread(self) -> bool:
         """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
         return self._variant.is_live and self._variant.question.is_user_property(self.suspect.name) and self.repeats()
 
-    def _finding(self, failure: Failure) -> Finding:
+    def _finding(self, failure: FailedRun) -> Finding:
         suspect, stuck = self.suspect, failure.stuck
         if stuck is not None:
             about = {**stuck.about, **self._variant.guide.describe_ending(self._ending, stuck)}
@@ -253,13 +253,13 @@ class Shrinker:
         if failure is None or failure.stuck is None or failure.stuck.loop[0] > MOST_UNFOLDED:
             return
         before, ending = self._best, self._ending
-        self._ending, self._most_moves = self._variant.guide.plainest(ending), failure.stuck.loop[1]
+        self._ending, self._most_moves = self._variant.guide.plainest(ending), MOST_MOVES
         whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != DROP)
         # A request of the recovery test may change the unmet demand once it is among the faults, so try without.
         ends = [len(whole), *(at for at in reversed(range(len(before) + 1, len(whole))) if whole[at].verb == LOCAL)]
         if fails := any(not self._is_over() and self._attempt(whole[:end], may_grow=True) for end in ends):
             self._move_shrinker().remove_moves()
-        if not fails or len(self._best) > max(SHORT, len(before)):
+        if not fails or self._most_moves > failure.stuck.loop[1] or len(self._best) > max(SHORT, len(before)):
             self._best, self._ending = before, ending
         self._most_moves = math.inf
 
@@ -320,7 +320,7 @@ class Shrinker:
 
     def _replay(
         self, moves: Sequence[Move], mode: Mode, changes: list[bool] | None = None
-    ) -> tuple[SampledRun, Failure | None]:
+    ) -> tuple[SampledRun, FailedRun | None]:
         """Return the run of *moves*, and how it fails. Only the property of the suspect is checked.
 
         If *changes* is given, the run is not judged. The list is told of each step whether it has a visible effect.
@@ -349,7 +349,7 @@ class Shrinker:
                 self._apply(run, move, mode)
             return run, None if suspect.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
-            return run, Failure(run, found.reason, len(run.moves)) if found.name == suspect.name else None
+            return run, FailedRun(run, found.reason, len(run.moves)) if found.name == suspect.name else None
         except (RunEnds, Inconclusive):
             return run, None
 
@@ -366,9 +366,9 @@ class Shrinker:
             if not run.can_fork:
                 raise RunEnds from None
 
-    def _recovery(self, run: SampledRun) -> Failure | None:
+    def _recovery(self, run: SampledRun) -> FailedRun | None:
         length, wanted = len(run.moves), self.suspect.stuck
         stuck = self._variant.guide.recovery_problem(run, self._ending, is_hasty=self._is_hasty)
         if stuck is None or wanted is None or (stuck.demand, stuck.is_excused) != (wanted.demand, wanted.is_excused):
             return None
-        return Failure(run, stuck.reason, length, stuck)
+        return FailedRun(run, stuck.reason, length, stuck)

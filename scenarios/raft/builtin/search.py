@@ -55,12 +55,15 @@ class BuiltInPlan(RaftPlan):
 
     requests: list[Request] = field(factory=list)
     has_more_events: bool = False  # than a scenario's own system has
-    commands: Sequence[str] = ()  # that clients send if everything may happen, in place of those of the scenario
+    commands: Sequence[str] = ()
 
     @property
     def cluster(self) -> SimCluster:
         """The cluster that the search begins with."""
         return cast(SimCluster, self.run.cluster)
+
+    def send_only(self, commands: Sequence[str]) -> None:
+        self.commands = commands
 
     def kinds_of(self, item: tree.VaryItem) -> list[str]:
         if isinstance(item, VaryRequest):
