@@ -181,5 +181,6 @@ fn main() -> std::io::Result<()> {
     events.push(EventKind { budget: Some("clock_ticks"), is_expected: false, ..EventKind::new("elapse") });
     let settings =
         json!({"max_payload_entries": [300, 1], "max_in_snapshot_log_to_keep": [0, 2], "outsiders": [0, 1, 2]});
-    Program { nodes: (1..=3).map(name).collect(), events, settings, ..Program::default() }.run_tasks::<Server>()
+    let program = Program { nodes: (1..=3).map(name).collect(), events, settings, ..Program::default() };
+    program.with_disk_faults().run_tasks::<Server>()
 }

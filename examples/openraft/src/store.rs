@@ -26,7 +26,7 @@ pub struct Store(pub Disk<Stored>, pub Arc<Mutex<Machine>>);
 
 impl Store {
     async fn write<R>(&self, change: impl FnOnce(&mut Stored) -> R) -> Done<R> {
-        Ok(self.0.write(change).await)
+        self.0.try_write(change).await.map_err(|error| StorageIOError::write(&error).into())
     }
 }
 

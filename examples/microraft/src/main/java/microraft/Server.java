@@ -24,7 +24,7 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
     private List<Object> commands = new ArrayList<>();
 
     public static void main(String[] arguments) {
-        var program = new Program().nodes("s1", "s2", "s3").slowWrites();
+        var program = new Program().nodes("s1", "s2", "s3").diskFaults();
         program.failOnLoggedExceptions("on termination", "already TERMINATED"); // A removed server has ended by then.
         program.events("timeout", "heartbeat", "expire", "expire_transfer", "restart", "compact");
         program.event(EventKind.of("tick").budget("ticks").optional()).setting("outsiders", 0, 1, 2);
@@ -35,13 +35,22 @@ public final class Server implements Service, Transport, StateMachine, RaftNodeE
     Server(Host host) {
         this.host = host;
         executor = host.newExecutor(1);
-        var store = new Store(host.disk(Store.Disk.class, Store.Disk::new), change -> host.write(change).join());
+        var store = new Store(host.disk(Store.Disk.class, Store.Disk::new), this::write);
         var names = host.start().nodes().stream().<RaftEndpoint>map(Name::new).toList();
         var founders = names.subList(0, names.size() - host.start().setting("outsiders").asInt());
         var builder = store.builder(new Name(host.start().node()), founders).setTransport(this).setStateMachine(this);
         node = (RaftNodeImpl) builder.setExecutor(this).setClock(host.clock()).setRandom(host.random()).build();
         host.loseMessages(); // It asks for pre-votes at once. The event timeout asks again.
         node.start();
+    }
+
+    /** Stops the server if the write fails. */
+    private void write(Runnable change) {
+        try {
+            host.tryWrite(change).join();
+        } catch (CompletionException failure) {
+            host.fail(failure);
+        }
     }
 
     public boolean handle(Event event) {
