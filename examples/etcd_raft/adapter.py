@@ -6,7 +6,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role", "slow_apply"]
 FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", "sessions", "forwarding")
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock", "answers"]
+OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role", "disk_faults", "slow_apply", "answers"]
 FEATURES = ("prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners", *OPT_INS)
 
 raft = RaftAdapter(

@@ -28,7 +28,7 @@ def message(packet: dict[str, Any]) -> dict[str, Any]:
     return fields | {"log_term": body.get("lastLogTerm")}
 
 
-OPT_INS = ["guarded_commands", "crash_points", "disk_faults", "strict_recovery", "clock", "answers"]
+OPT_INS = ["guarded_commands", "crash_points", "disk_faults", "strict_recovery", "clock", "any_role", "answers"]
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,

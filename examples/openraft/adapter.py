@@ -20,7 +20,7 @@ def message(call: dict[str, Any]) -> dict[str, Any]:
     return {"type": f"{kind}Response", "term": own["leader_id"]["term"], "grant": grant, "index": index + len(entries)}
 
 
-OPT_INS = ["guarded_commands", "crash_points", "disk_faults", "strict_recovery", "clock", "answers"]
+OPT_INS = ["guarded_commands", "crash_points", "disk_faults", "strict_recovery", "clock", "any_role", "answers"]
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,

@@ -78,10 +78,13 @@ class AppendsAsACandidate(Durable):
         super().propose(command)
 
 
-class CountsItselfOnEachTick(Durable):
+class CommitsAfterALongWait(Durable):
+    waited = 0
+
     def tick(self):
-        if self.role == "candidate":
-            self.on_vote_reply(f"tick {self.ticks}", grant=True)
+        self.waited = self.waited + 1 if self.role == "leader" and self.commit < len(self.log) else 0
+        if self.waited == 10:
+            self.commit = len(self.log)
         super().tick()
 
 
@@ -97,4 +100,4 @@ ignores_write_errors = durable, adapt(IgnoresWriteErrors)
 truncates_by_clearing = durable, adapt(TruncatesByClearing)
 keeps_its_timer_on_a_vote = durable, adapt(KeepsItsTimerOnAVote)
 appends_as_a_candidate = durable, adapt(AppendsAsACandidate)
-counts_itself_on_each_tick = durable, adapt(CountsItselfOnEachTick)
+commits_after_a_long_wait = durable, adapt(CommitsAfterALongWait)

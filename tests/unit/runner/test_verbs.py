@@ -84,6 +84,7 @@ WORKS = {
     "repeat": "repeat 3\n  timeout s1\nexpect s1.term == 3",
     "for": "for x in s2, s3\n  timeout $x\nexpect s2.term == 1 and s3.term == 1",
     "for over a group": "elect s1\nsettle\nfor f in followers\n  expect $f.leader == s1",
+    "sweep": "sweep crash s2\n  elect s1\nrestart s2\nexpect s2.term == 1",
     "when": "when no leader\n  timeout s1\nwhen some leader\n  timeout s2\nexpect s1.term == 1 and s2.term == 0",
     "call": "define twice $a\n  timeout $a\n  timeout $a\ncall twice s1\nexpect s1.term == 2",
     "try": "try deliver RequestVote s1 -> s2\ntry resume s1\ntry heartbeat s1\nexpect s1.term == 0",
