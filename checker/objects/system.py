@@ -525,8 +525,10 @@ class ObjectSystem:
             state = states[key] = NodeState(Record(self, len(states), history))
         elif record_of(state).add(history):
             self._to_compare.append(record_of(state))
-        if FORWARD.is_on and history.snapshot.now == record_of(state).latest.snapshot.now:  # see `Record.add`
-            record_of(state).latest = history
+        if FORWARD.is_on:
+            record = record_of(state)
+            if history.snapshot.now == record.latest.snapshot.now or not self.runner.driver.has_read_clock:
+                record.latest = history  # code that reads the clock may send its time, which the state leaves out
         return state
 
     def _clock_in_key(self, history: History) -> tuple[float, ...]:

@@ -167,7 +167,8 @@ class ObjectRunner:
                 node.gaps.update(
                     filter(None, [self._control.sharing.check(node.name, variables, node.memory.variables)])
                 )
-            picture = self.pictures.after_step(node.memory.object, snapshot)
+            is_asked = FORWARD.is_on and self.question is not None  # a scenario on an adapter reads little else
+            picture = None if is_asked else self.pictures.after_step(node.memory.object, snapshot)
             idle_kinds = self._driver.idle_kinds(node)
             owner = node if snapshot.can_put_back else self._nodes[node.name]
             self._reached = History(

@@ -200,6 +200,8 @@ class RaftAdapter:
     @cached_property
     def system(self) -> System:
         """The user's own system."""
+        if self._is_pinned:
+            return self._unpinned.system
         given: Any = self._given
         names = tuple(f"s{number}" for number in range(1, self._servers + 1))
         settings = {name: value for name, value in self.chosen_settings.items() if name not in self._pinned_deadlines}
@@ -227,6 +229,8 @@ class RaftAdapter:
     @cached_property
     def stepper(self) -> Stepper:
         """The runner of the user's system."""
+        if self._is_pinned:
+            return self._unpinned.stepper
         events = find_events(self.system, self._events, self._declared)
         plain = self._without_system_settings(OUTSIDERS)
         if plain is not self and isinstance(self.system, PipeSystem):
@@ -249,6 +253,11 @@ class RaftAdapter:
     def _election_timeout_s(self) -> float:
         with OUTPUT.discarded(), PREEMPTION.only_if(False):
             return election_timeout_s(self.with_servers(3).stepper)
+
+    @cached_property
+    def _unpinned(self) -> RaftAdapter:
+        """The adapter that differs only in its `sizes`. It has the same servers, and knows their steps."""
+        return self._original._variant(self._servers, self.chosen_settings)
 
     @property
     def _outsiders(self) -> int:
