@@ -6,11 +6,13 @@ each server. At the end of the tick, the RPCs that are still open fail.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import TYPE_CHECKING, Final, TypeVar
 from weakref import WeakKeyDictionary
 
 from checker.model.preemption import PREEMPTION
+from checker.model.system import Deliver
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import NO_CLOCK
 from checker.raft.adapter.settings import OUTSIDERS
@@ -18,7 +20,7 @@ from checker.raft.adapter.timers import MOST_TICKS
 from checker.raft.deadlines import DEADLINE_SETTINGS
 from checker.raft.fair import RunScheduler
 from checker.raft.features import ELAPSE
-from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, PRE_VOTE, ServerView, view_of
+from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, PRE_VOTE, VOTE_TYPES, ServerView, view_of
 from checker.runs.run import Found, Packet, SampledRun
 
 if TYPE_CHECKING:
@@ -110,7 +112,8 @@ class Lockstep(RunScheduler):
     """Advances the clocks of the `servers` in *run*.
 
     partition: the servers that are cut off from the rest.
-    heard: the latest term in which each server has got a message from a leader.
+    heard: the latest term in which each server has got a message from a leader, other than a response to its campaign.
+    attempts: the number of such messages that were sent to each server, whether or not they have arrived.
     """
 
     def __init__(self, raft: RaftAdapter, run: SampledRun) -> None:
@@ -118,7 +121,8 @@ class Lockstep(RunScheduler):
         self.ticks_per_timeout, self._ticks_per_rpc = election_ticks(raft), ticks_per_rpc(raft)
         self.partition: Collection[int] = ()
         self.heard: dict[int, int] = {}
-        self.ticks = 0
+        self.attempts: Counter[int] = Counter()
+        self.ticks, self._read = 0, raft.reader.message
 
     def view(self, server: int) -> ServerView:
         """Return the fields of *server*."""
@@ -126,10 +130,14 @@ class Lockstep(RunScheduler):
 
     def deliver(self, packet: Packet) -> bool:
         """Deliver *packet*, or lose it at the partition."""
+        sender = self.view(packet.source)
+        is_from_leader = sender.role == LEADER and type(packet.event) is Deliver
+        is_contact = is_from_leader and self._read(packet.message).type not in VOTE_TYPES
+        self.attempts[packet.target] += is_contact
         if (packet.source in self.partition) != (packet.target in self.partition):
             self.run.drop(packet)
             return False
-        if (sender := self.view(packet.source)).role == LEADER:
+        if is_contact:
             self.heard[packet.target] = sender.term
         return super().deliver(packet)
 

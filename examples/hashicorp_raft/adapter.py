@@ -6,7 +6,11 @@ from checker import PipeSystem, RaftAdapter, build_program
 
 OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role", "disk_faults", "slow_apply", "answers"]
 FEATURES = ("prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners", *OPT_INS)
+DEADLINES = {"contact": 1}  # the library caps the back-off of heartbeats at half of its HeartbeatTimeout
 
 raft = RaftAdapter(
-    lambda names: PipeSystem([build_program(__file__)], nodes=names), features=FEATURES, habits=["calls"]
+    lambda names: PipeSystem([build_program(__file__)], nodes=names),
+    features=FEATURES,
+    habits=["calls"],
+    deadlines=DEADLINES,
 )

@@ -88,7 +88,13 @@ class _Compiler:
             case tree.Sweep(server=server, fault=fault):
                 aim = PlanStep("aim", self._servers(server))
                 return [aim._replace(argument=fault), *self.block(statement.body), aim]
-            case tree.Eventually() | raft.Await() | adapted.Measure() | adapted.Elapse(timeouts=terms.Number()):
+            case (
+                tree.Eventually()
+                | tree.RunUntil()
+                | raft.Await()
+                | adapted.Measure()
+                | adapted.Elapse(timeouts=terms.Number())
+            ):
                 return [PlanStep("stabilize")]
         for translate in self._messages, self._faults, self._events, self._requests:
             if steps := translate(statement):

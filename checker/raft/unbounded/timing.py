@@ -201,6 +201,8 @@ class TimeCheck:
             self._wait(timeouts / MISSED_COMMANDS, is_deposed, rest)
         if run.random.random() < 0.5 and run.happen(leader, "compact"):
             self._clocks.settle()
+        attempts = self._clocks.attempts[follower]  # the worst time to return is just after the leader has tried
+        self._wait(timeouts, lambda: is_deposed() or self._clocks.attempts[follower] > attempts, rest)
         if is_deposed():
             text = f"{self._names[leader]} loses its leadership while only {name} is away"
             self._add(f"{STABLE_LEADER} of a quorum", text, [leader], is_warning=True)
@@ -214,4 +216,4 @@ class TimeCheck:
             REPAIR: lambda: self._view(follower).commit >= commit,
         }
         if not is_deposed():
-            self._measure(goals, f"{name} returns after {timeouts:.1f} election timeouts", [follower])
+            self._measure(goals, f"{name} returns after at least {timeouts:.1f} election timeouts", [follower])

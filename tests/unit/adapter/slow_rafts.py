@@ -84,12 +84,12 @@ class SendsRareHeartbeats(Server):
             super().tick()
 
 
-class BacksOffWithoutACap(Server):
-    """After a long silence, the leader tries a peer only when that silence has tripled."""
+class BacksOffTooLong(Server):
+    """After a long silence, the leader tries a peer only every 12 election timeouts."""
 
     def tell(self, peer, kind, **fields):
         silence = self.silence[peer]
-        if kind != "append" or silence < 40 or silence // 2 in (60, 180, 540):
+        if kind != "append" or silence < 40 or silence % 60 < 2:
             super().tell(peer, kind, **fields)
 
 
@@ -145,5 +145,5 @@ correct, steps_down_late = adapt(Server), adapt(StepsDownLate)
 keeps_clients_waiting = _pair(KeepsClientsWaiting)
 sends_rare_heartbeats = _pair(SendsRareHeartbeats)
 never_steps_down = _pair(NeverStepsDown)
-backs_off_without_a_cap = _pair(BacksOffWithoutACap, deadlines={"contact": 1})
+backs_off_too_long = _pair(BacksOffTooLong, deadlines={"contact": 1})
 campaigns_late = _pair(CampaignsLateAfterACommit, deadlines={"election": 3})

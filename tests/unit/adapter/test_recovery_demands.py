@@ -64,7 +64,7 @@ def test_a_seeded_bug_fails_its_demand_only_with_the_opt_in(program, opt_in, see
     [
         (rafts.CampaignsLateAfterACommit, FAILOVER, "election"),
         (rafts.StepsDownLate, FAILOVER, "step_down"),
-        (rafts.BacksOffWithoutACap, LONG_ABSENCE, "contact"),
+        (rafts.BacksOffTooLong, LONG_ABSENCE, "contact"),
         (rafts.RepairsSlowly, LONG_ABSENCE, "repair"),
     ],
 )
@@ -79,8 +79,8 @@ def test_a_slow_raft_warns_and_fails_only_against_a_deadline(program, seed, metr
     assert passed is None
 
 
-def test_an_uncapped_back_off_needs_the_long_absence():
-    assert recover_after_faults(rafts.adapt(rafts.BacksOffWithoutACap), ABSENCE)[0] is None
+def test_a_long_back_off_needs_the_long_absence():
+    assert recover_after_faults(rafts.adapt(rafts.BacksOffTooLong), ABSENCE)[0] is None
 
 
 def test_a_failover_takes_the_time_that_the_timers_imply():
