@@ -94,12 +94,12 @@ class BacksOffTooLong(Server):
 
 
 class RepairsSlowly(Server):
-    """A follower that was silent for long gets only heartbeats for a while."""
+    """After a follower's long silence, the leader sends only heartbeats for a while."""
 
-    def receive(self, sender, message):
-        if self.silence[sender] > 40:
+    def tick(self):
+        if any(ticks > 40 for ticks in self.silence.values()):
             self.throttled = 70
-        super().receive(sender, message)
+        super().tick()
 
     def entries_behind(self, index):
         self.throttled = max(0, getattr(self, "throttled", 0) - 1)
