@@ -7,16 +7,15 @@ returns to it. Messages, timeouts and heartbeats never need that, so it is rare.
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Callable, Mapping, Sequence
-from functools import cached_property, partial
+from functools import partial
 from typing import Any, Final, cast
 
 from attrs import evolve
 
 from checker.model.live import Chooser, History, LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION, holds_thread
-from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.model.system import ActorId, Deliver, Event, Local, State, Step, System
 from checker.pipes.live import PipeNodes
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.properties import server_of
@@ -25,6 +24,7 @@ from checker.raft.adapter.ticks import PASS_TIME, Ticker
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
 from checker.raft.view import ServerView
 
+_MOST_DETAILED: Final = 2  # timer events in a row; details are slow to print, and may grow with each event
 _HOLDING_RATE: Final = 1 / 8
 _REPEATS_FOR_HOLDS: Final = 1  # event, on average for each timeout or heartbeat, however long the run is
 
@@ -32,14 +32,14 @@ _REPEATS_FOR_HOLDS: Final = 1  # event, on average for each timeout or heartbeat
 class _LiveServer:
     """One live node of the user's, in the run `slot` of its live nodes. `spare` is the slot for taking events again."""
 
-    __slots__ = ("actor", "adapted", "chooser", "is_silent", "now", "reader", "slot", "spare", "state")
+    __slots__ = ("actor", "adapted", "chooser", "misses", "now", "reader", "slot", "spare", "state")
     adapted: AdaptedServer
     chooser: Chooser
     now: Moment
 
     def __init__(self, actor: ActorId, state: State, slot: int, spare: int, reader: ChangeReader) -> None:
         self.reader = reader
-        self.is_silent = False  # its last step has sent nothing
+        self.misses = 0  # local events in a row that have sent nothing, within one event of the adapter
         self.actor, self.state, self.slot, self.spare = actor, state, slot, spare
 
 
@@ -108,9 +108,13 @@ class _MomentSystem:
         if server.now is not moment:
             self.return_to(moment)
         is_retry = (
-            is_kept and cast(Local, event).kind in self._whole_timers and server.is_silent and moment._event == event
+            is_kept
+            and cast(Local, event).kind in self._whole_timers
+            and 0 < server.misses <= _MOST_DETAILED
+            and moment._event == event
         )
         own = self._take_or_stay(server, event) if is_retry else self.take(server, event)
+        server.misses = 0 if own is None or own.sends else server.misses + 1
         step = own and Step(server.now, own.sends, own.marks, own.outputs, own.choice, own.disconnects)
         if is_kept:
             moment._steps[event] = step
@@ -153,7 +157,6 @@ class _MomentSystem:
             view = server.reader.read(step.state)
             server.state = step.state
             server.now = Moment(server, view, server.now, event, step.choice)
-            server.is_silent = not step.sends
             if step.choice and isinstance(server.chooser, str):  # an event of the adapter joins several choices
                 server.chooser = server.chooser.removeprefix(f"{step.choice}, ")
         return step
@@ -191,13 +194,7 @@ class LiveRaft(LiveNodes):
         self._actors = {name: actor for actor, name in stepper.reader.names.items()}
         self._new_reader = partial(ChangeReader, stepper.reader, is_printed=isinstance(nodes, PipeNodes))
         self._system = _MomentSystem(nodes, stepper)
-        for name, member in vars(Stepper).items():
-            if isinstance(member, cached_property):  # it is measured on a new server, which moments do not offer
-                getattr(stepper, name)
-        self._stepper = copy.copy(stepper)
-        vars(self._stepper).update(system=self._system, reader=_MomentReader(stepper.reader))
-        if stepper.fails_calls:  # its timers may idle during each call, and only saved states show that they repeat
-            self._stepper.most_ticks = stepper.patience
+        self._stepper = stepper.on(cast(System, self._system), cast(Reader, _MomentReader(stepper.reader)))
         self._background = {*stepper.free_kinds} - {"timer", "start", *stepper.meanings}
         self._conditions = nodes.line.announcement.conditions if isinstance(nodes, PipeNodes) else {}
         self._runs: dict[int, dict[Any, _LiveServer]] = {}
@@ -253,7 +250,7 @@ class LiveRaft(LiveNodes):
         return step
 
     def _step(self, name: str, server: _LiveServer, event: Event) -> Step | None:
-        before = server.adapted
+        before, server.misses = server.adapted, 0
         moment = server.now
         if before.is_up and event in moment._impossible:
             return None

@@ -5,7 +5,8 @@ from __future__ import annotations
 import copy
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
-from functools import cached_property
+from functools import cached_property, wraps
+from typing import TypeVar
 
 from attrs import evolve
 
@@ -33,6 +34,7 @@ from checker.raft.adapter.timers import (
     MOST_IDLE_TIMEOUTS,
     MOST_TICKS,
     TIMEOUTS_OF_SILENCE,
+    Limit,
     Test,
     joined,
     sequences,
@@ -53,6 +55,18 @@ from checker.raft.view import (
     configuration_of,
 )
 
+T = TypeVar("T")
+
+
+def _measured(measure: Callable[[Stepper], T]) -> cached_property[T]:
+    """Return a cached property that needs the user's own system. A stepper on other nodes asks its original."""
+
+    @wraps(measure)
+    def value(self: Stepper) -> T:
+        return measure(self) if self._original is None else getattr(self._original, measure.__name__)
+
+    return cached_property(value)
+
 
 class Stepper:
     """Runs *system*. *events* has its names for the events of Raft, and *features* its features and habits.
@@ -71,7 +85,8 @@ class Stepper:
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
         self.names = tuple(self._actors)
         self.fails_calls = any(kind.name == FAIL_CALL for kind in system.local_kinds)
-        self.most_ticks = MOST_TICKS  # until an election
+        self.most_ticks: Limit = MOST_TICKS  # until an election
+        self._original: Stepper | None = None
         self.keeps_names = all(name == actor for name, actor in self._actors.items())
         self.meanings = adapted_events({*events, "crash", *["expire"] * (self.timer is not None)}, self.names)
         self.local_kinds = tuple(adapted_kinds(system, events, self.meanings))
@@ -82,12 +97,20 @@ class Stepper:
             if event.servers
         }
 
+    def on(self, system: System, reader: Reader) -> Stepper:
+        """Return a stepper of the same Raft on the live nodes *system*, whose states *reader* reads."""
+        live = copy.copy(self)
+        live.system, live.reader, live._original = system, reader, self
+        if self.fails_calls:  # its timers may idle during each call, and only saved states show that they repeat
+            live.most_ticks = lambda: self.patience
+        return live
+
     def expiry(self, meaning: str) -> str | None:
         """Return the kind of event that has *meaning*, which is one of `EXPIRIES`, or None if there is none."""
         is_ticked = self.timer is not None and meaning != EXPIRE_TRANSFER  # heartbeats end such a transfer
         return meaning if meaning in self.events else "expire" if is_ticked or "expire" in self.events else None
 
-    @cached_property
+    @_measured
     def free_kinds(self) -> tuple[str, ...]:
         """The events that spend no budget: a server's own work, such as a write to its disk. `timer` is the last."""
         taken = {*self.events.values(), "timer", *replaced_events(self.system), *[ELAPSE] * ("clock" in self.features)}
@@ -175,7 +198,7 @@ class Stepper:
             return {*event.servers} == {*configuration_of(view, self.names).voters}
         return event.name in ("transfer", "unreachable", "snapshot_failed") and event.servers == (name,)
 
-    @cached_property
+    @_measured
     def _first_elections(self) -> list[tuple[int, Step, Step]]:
         """The sequences of timer events with which a new server stands."""
         actor, kind = self.system.actors[0], self.events["timeout"]
@@ -184,13 +207,13 @@ class Stepper:
         idle = MOST_IDLE_TIMEOUTS if is_whole and not may_count_unseen else MOST_TICKS
         return list(sequences(self.system, actor, self.system.initial(actor), kind, self.campaigns, MOST_TICKS, idle))
 
-    @cached_property
+    @_measured
     def patience(self) -> int:
         """The number of timer events after which nothing but an election is to be expected."""
         ticks = next((length for length, _, _ in self._first_elections), 0)
         return min(MOST_TICKS, max(LEAST_TICKS, TIMEOUTS_OF_SILENCE * ticks))
 
-    @cached_property
+    @_measured
     def _most_idle_timeouts(self) -> int:
         """The number of events `timeout` without a visible effect after which a server is taken never to stand."""
         if self.events["timeout"] == self.timer:
@@ -198,13 +221,13 @@ class Stepper:
         is_whole_timeout = any(length == 1 for length, _, _ in self._first_elections)
         return TIMEOUTS_OF_SILENCE if is_whole_timeout else self.patience
 
-    @cached_property
+    @_measured
     def asks_in_turn(self) -> bool:
         """True if a candidate asks one voter after the other. Its timer then ends the wait for each."""
         asked = ({send.target for send in last.sends} for _, _, last in self._first_elections)
         return any(0 < len(voters) < len(self.reader.founders) - 1 for voters in asked)
 
-    @cached_property
+    @_measured
     def asks_later(self) -> bool:
         """True if a new candidate lets some time pass before it asks for votes. That time is part of its timeout."""
 
@@ -219,7 +242,7 @@ class Stepper:
             self._asks_for_votes(idle.state, last) and not self.campaigns(idle.state, last) for idle, last in later
         )
 
-    @cached_property
+    @_measured
     def beats_in_turn(self) -> bool:
         """True if a leader goes on to the next follower when one has answered. Its timer then ends the wait for each.
 
@@ -236,11 +259,11 @@ class Stepper:
         cluster.settle()
         return len({packet.target for packet in cluster.run.arrived} - {0}) > len(at_once)
 
-    def _sequences(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> list[tuple[Step, Step]]:
-        found = sequences(self.system, self._actors[name], state, kind, happens, most or self.patience)
+    def _sequences(self, name: str, state: State, kind: str, happens: Test, most: Limit = 0) -> list[tuple[Step, Step]]:
+        found = sequences(self.system, self._actors[name], state, kind, happens, most or (lambda: self.patience))
         return [(idle, last) for _, idle, last in found]
 
-    def _until(self, name: str, state: State, kind: str, happens: Test, most: int = 0) -> Steps:
+    def _until(self, name: str, state: State, kind: str, happens: Test, most: Limit = 0) -> Steps:
         """Return the shortest sequences of the event *kind* whose last step passes *happens*, each as one step."""
         return tuple(joined(idle, last) for idle, last in self._sequences(name, state, kind, happens, most))
 
@@ -262,11 +285,18 @@ class Stepper:
         if self.asks_later and (asked := self._until(name, server.state, kind, asks)):
             return asked
         found = sequences(
-            self.system, self._actors[name], server.state, kind, goes_on, self.most_ticks, self._most_idle_timeouts
+            self.system,
+            self._actors[name],
+            server.state,
+            kind,
+            goes_on,
+            self.most_ticks,
+            lambda: self._most_idle_timeouts,
         )
-        elections = tuple(joined(idle, last) for _, idle, last in found)
+        if elections := tuple([joined(idle, last) for _, idle, last in found]):
+            return elections
         most = min(self._most_idle_timeouts, self.patience)
-        elections = elections or self._until(name, server.state, kind, self._asks_for_votes, most)
+        elections = self._until(name, server.state, kind, self._asks_for_votes, most)
         return elections or self._stands_when_stored(name, server.state)
 
     def _stands_when_stored(self, name: str, state: State) -> Steps:
@@ -282,6 +312,8 @@ class Stepper:
     def campaigns(self, state: State, step: Step) -> bool:
         """Check whether a server in *state* begins an election in *step*."""
         before, after = self.reader.server(state), self.reader.server(step.state)
+        if after is before and not step.sends:
+            return False
         return (
             (after.term > before.term and after.role in (CANDIDATE, LEADER))
             or (after.role in (PRE_CANDIDATE, CANDIDATE) and after.role != before.role)
@@ -503,7 +535,10 @@ def support_after(reader: Reader, server: AdaptedServer, event: Event) -> tuple[
         return server.support
     known, source = dict(server.support), str(event.source)
     index = math.inf if message.index is None or message.type == VOTE else message.index
-    return tuple(sorted({**known, source: max(index, known.get(source, 0))}.items()))
+    if known.get(source, -1) >= index:
+        return server.support
+    known[source] = index
+    return tuple(sorted(known.items()))
 
 
 def _marks(before: ServerView, after: ServerView, own: Collection[str]) -> list[str]:
