@@ -103,6 +103,8 @@ class Stepper:
         live.system, live.reader, live._original = system, reader, self
         if self.fails_calls:  # its timers may idle during each call, and only saved states show that they repeat
             live.most_ticks = lambda: self.patience
+        else:  # a whole timeout may only queue one more write each time, and never start an election
+            live.most_ticks = lambda: LEAST_TICKS if self._most_idle_timeouts == TIMEOUTS_OF_SILENCE else MOST_TICKS
         return live
 
     def expiry(self, meaning: str) -> str | None:
