@@ -29,6 +29,7 @@ TWINS: Final = frozenset(
         "monotonic_term",
         "applied_states_match",
         "linearizable",
+        "applied_once",
     }
 )
 
@@ -57,6 +58,9 @@ class RaftWatch:
         if after.view is not before.view or after.is_up is not before.is_up:
             for name in self._on_change(actor, before, event, step):
                 found = found or (name if name in self._checked else None)
+            executed = after.view.executed
+            if executed is not before.view.executed and executed and len({*executed}) < len(executed):
+                found = found or ("applied_once" if "applied_once" in self._checked else None)
         if step.sends and self._votes_twice(actor, after.view, step) and "one_vote_per_term" in self._checked:
             found = found or "one_vote_per_term"
         has_committed = after.view.commit != before.view.commit or after.view.executed is not before.view.executed

@@ -53,9 +53,10 @@ class VariationChoices(NamedTuple):
         return Variation(None if size in self.sizes[:1] else size, settings)
 
     def places(self, variation: Variation) -> list[tuple[str, int]]:
-        """Return each setting with the place of the value that it has in *variation*."""
+        """Return the place of each value of *variation*. Leave out ranges such as the seeds, whose tally would grow."""
         chosen = dict(variation.settings)
-        return [(name, _place(chosen[name], values) if name in chosen else 0) for name, values in self.settings.items()]
+        listed = ((name, values) for name, values in self.settings.items() if len(values) <= MOST_LISTED_VALUES)
+        return [(name, _place(chosen[name], values) if name in chosen else 0) for name, values in listed]
 
     def never_drawn(self, places: Collection[tuple[str, int]]) -> tuple[str, ...]:
         """Return `name=value` for each value that *places* lack. A range such as the seeds is only a sample anyway."""
@@ -66,8 +67,8 @@ class VariationChoices(NamedTuple):
 
 
 def _place(value: Any, values: Sequence[Any]) -> int:
-    """Return the place of *value*, where 1 is not True. A range may have millions of seeds, and is not gone through."""
-    return values.index(value) if isinstance(values, range) else [*map(repr, values)].index(repr(value))
+    """Return the place of *value*, where 1 is not True."""
+    return [*map(repr, values)].index(repr(value))
 
 
 @frozen(kw_only=True)
