@@ -133,3 +133,17 @@ def test_json_storage_loses_its_snapshot_with_the_next_term_or_vote(tmp_path: Pa
     assert disk.load_snapshot() == (3, 1, b"xyz")
     disk.save_meta(2, None)
     assert disk.load_snapshot() is None
+
+
+def test_crash_in_a_second_snapshot_pairs_its_data_with_the_old_index(tmp_path: Path) -> None:
+    def crash(*_arguments: object) -> None:
+        raise SystemExit
+
+    storage = JSONFileStorage(str(tmp_path))
+    storage.save_snapshot(1, 1, b"x")
+    storage._atomic_write = crash  # the data file has been rewritten in place by then
+
+    with pytest.raises(SystemExit):
+        storage.save_snapshot(2, 1, b"x y")
+
+    assert JSONFileStorage(str(tmp_path)).load_snapshot() == (1, 1, b"x y")

@@ -10,8 +10,10 @@ import io.microraft.MembershipChangeMode;
 import io.microraft.model.message.AppendEntriesRequest;
 import io.microraft.model.message.PreVoteRequest;
 import io.microraft.model.message.VoteRequest;
+import io.microraft.model.message.VoteResponse;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -123,6 +125,27 @@ class BugsTest {
 
         assertFalse(cluster.runUntil(() -> cluster.commands("c").contains("z")));
         assertTrue(logged.get(0) instanceof NullPointerException);
+    }
+
+    @Test
+    void aGrantedVoteDoesNotResetTheElectionTimer() {
+        var cluster = new Cluster("a", "b");
+        var votedAtMillis = new AtomicLong();
+        var waitMillis = new AtomicLong(Long.MAX_VALUE);
+        cluster.lose((to, message) -> {
+            if (message instanceof VoteResponse vote && vote.isGranted()) {
+                votedAtMillis.set(cluster.millis());
+                return true;
+            }
+            boolean voterCampaigns = message instanceof PreVoteRequest && sender(message).equals("b");
+            if (voterCampaigns) {
+                waitMillis.set(cluster.millis() - votedAtMillis.get());
+            }
+            return voterCampaigns;
+        });
+        long timeoutMillis = cluster.node("b").getConfig().getLeaderElectionTimeoutMillis();
+
+        assertTrue(cluster.runUntil(() -> waitMillis.get() < timeoutMillis / 10));
     }
 
     @Test
