@@ -13,7 +13,7 @@ from checker.errors import UsageError
 from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.ticks import PASS_TIME
-from checker.raft.plans.plan import CONFORMANCE_FILE, Plan, PlanStep
+from checker.raft.plans.plan import CONFORMANCE_FILE, EACH_SETTING, Plan, PlanStep
 from scenarios.adapted import vocabulary as adapted
 from scenarios.adapted.portable import FOLDER
 from scenarios.language import terms, tree
@@ -51,7 +51,8 @@ def compile_plan(name: str, instance: Instance) -> Plan:
     """Return the plan of *instance*. Raise UsageError if plans cannot express one of its lines."""
     header = instance.header
     steps = _Compiler(header.servers).block(instance.statements, is_last=True)
-    return Plan(name, len(header.servers), int(dict(header.settings).get(OUTSIDERS, 0)), header.requires, steps)
+    requires = (*header.requires, EACH_SETTING) if header.tries_each_setting else header.requires
+    return Plan(name, len(header.servers), int(dict(header.settings).get(OUTSIDERS, 0)), requires, steps)
 
 
 def _unknown(node: terms.Node) -> UsageError:

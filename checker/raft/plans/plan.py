@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeAlias
 
 CONFORMANCE_FILE: Final = Path(__file__).with_name("conformance.jsonl")
+EACH_SETTING: Final = "each_setting"
 Servers: TypeAlias = Sequence[int]  # by position, from 0
 
 
@@ -31,7 +32,7 @@ class PlanStep(NamedTuple):
 class Plan(NamedTuple):
     """Steps for a cluster of `size` servers, of which the last `outsiders` begin outside it.
 
-    requires: the words of the scenario's `requires:` header.
+    requires: the words of the scenario's `requires:` header, and `EACH_SETTING` if it has `settings: each`.
     """
 
     name: str

@@ -55,6 +55,8 @@ class PlanRunner(RaftStyle):
 
     def take_phases(self, count: int) -> None:
         """Take the first *count* steps of the plan."""
+        if self._plan.size > len(self.actors):  # the system cannot be made in the size of the plan
+            return
         for step in self._plan.steps[:count]:
             getattr(self, step.verb)(step)
 

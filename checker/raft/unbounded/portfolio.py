@@ -11,7 +11,7 @@ from random import Random
 from typing import Any, Final
 
 from checker.raft.adapter.settings import OUTSIDERS
-from checker.raft.plans.plan import Plan, conformance_plans
+from checker.raft.plans.plan import EACH_SETTING, Plan, conformance_plans
 from checker.raft.plans.runner import PlanRunner
 from checker.raft.plans.sampling import perturb, sample_plan
 from checker.raft.unbounded.hints import RaftHints
@@ -28,7 +28,7 @@ USUAL_EVENTS: Final = {SCENARIOS: 100, TERMS: 400, PLAIN: 400, PLANS: 150, PURSU
 USUAL_VOTERS: Final = 3  # with fewer, a majority leaves no server behind
 SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
 FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
-SWEEP_SAMPLES: Final = 4  # runs of a scenario with a `sweep` in one pass; each samples one crash point
+SAMPLES: Final = 4  # runs of a scenario in one pass, if it sweeps crash points or settings
 PERTURB_RATE: Final = 0.75  # of the scenarios after their first pass; the others only get sampled settings
 
 
@@ -118,7 +118,7 @@ class RaftPortfolio(RunPortfolio):
         plan = self.plans[position]
         needed = {OUTSIDERS: plan.outsiders} | self.guide.settings_for(plan.requires, plan.size)
         variation = self._variation(self._size_for(plan), needed)
-        if passes:
+        if passes or EACH_SETTING in plan.requires:
             variation = self._with_sampled_settings(variation, needed, random)
         is_perturbed = passes > 0 and random.random() < PERTURB_RATE
         style = _perturbed_plan if is_perturbed else partial(PlanRunner, is_randomized=passes > 0)
@@ -132,13 +132,17 @@ class RaftPortfolio(RunPortfolio):
         return self.recent_or(self._variation(plain.servers or self._size, settings), random, fits)
 
 
+def _has_variants(plan: Plan) -> bool:
+    return EACH_SETTING in plan.requires or any(step.verb == "aim" for step in plan.steps)
+
+
 def _one_pass(plans: list[Plan], seed: int) -> list[Plan]:
     """Return one pass over *plans*, with their topics mixed, from a start that depends on *seed*.
 
     Seeds 0, 1, 2, 3 start at 0, 1/2, 1/4, 3/4 of the list. So workers with consecutive seeds divide it among them,
     and one worker with the same seed still repeats their runs.
     """
-    plans = plans + [plan for plan in plans if any(step.verb == "aim" for step in plan.steps)] * (SWEEP_SAMPLES - 1)
+    plans = plans + [plan for plan in plans if _has_variants(plan)] * (SAMPLES - 1)
     Random(0).shuffle(plans)
     start = len(plans) * int(f"{seed % 256:08b}"[::-1], 2) // 256
     return plans[start:] + plans[:start]
