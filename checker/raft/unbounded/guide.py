@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Any
+from typing import Any, Final
 
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.recheck import RECOVERY_CHECK, RecoveryCheck
@@ -14,6 +14,10 @@ from checker.raft.unbounded.timing import TimeCheck, untimed_seed
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Stuck
 from checker.search.phases.phase import Style
+
+GONE_RATE: Final = 0.5  # one server stays down in the last recovery check of a run
+LOSS_RATE: Final = 0.7  # the messages in flight are lost when the faults end
+UP_TO_A_COMMAND: Final = 2  # demands: a leader commits its log, and replicates a further command
 
 
 class RaftGuide(RaftHints):
@@ -25,11 +29,11 @@ class RaftGuide(RaftHints):
         """Draw the habits of a run of reigns."""
         return Reigns(self, run)
 
-    def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
-        """Return an ending. In half of the last ones, one server is gone for good. Earlier ones demand less."""
-        gone = random.randrange(len(self.reader.names)) if is_last and random.random() < 0.5 else None
-        demands = DEMANDS if is_last else random.choice((1, 2))
-        return FaultEnding(random.random() < 0.7, gone, untimed_seed(random.getrandbits(32)), demands)
+    def draw_ending(self, random: Random, *, is_last: bool, is_brief: bool = False) -> FaultEnding:
+        """Return an ending. The last one demands everything. That of a plan demands at least what `call recover` does."""
+        gone = random.randrange(len(self.reader.names)) if is_last and random.random() < GONE_RATE else None
+        demands = DEMANDS if is_last else UP_TO_A_COMMAND if is_brief else random.choice((1, UP_TO_A_COMMAND))
+        return FaultEnding(random.random() < LOSS_RATE, gone, untimed_seed(random.getrandbits(32)), demands)
 
     def plainest(self, ending: Any) -> Any:
         """Lose the old messages."""
