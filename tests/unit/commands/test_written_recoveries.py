@@ -87,3 +87,27 @@ def test_a_test_and_a_trace_fail_until_the_raft_is_mended(call):
         runpy.run_path(str(test))["test_recovers"]()
     test.write_text(test.read_text(encoding="utf-8").replace("pairs.py", "mended_pairs.py"), encoding="utf-8")
     runpy.run_path(str(test))["test_recovers"]()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("program", "flags"),
+    [
+        ("AwaitsAnEntryAfterARestart", ()),
+        ("LosesItsTimerInARestart", ()),
+        ("IgnoresTransfersAfterARestart", ()),
+        ("KeepsClientsWaiting", ()),
+        ("SendsRareHeartbeats", ()),
+        ("CampaignsLateAfterACommit", ("--deadline", "election=3")),
+    ],
+)
+def test_an_opt_in_demand_is_written_as_a_scenario_that_fails_until_the_fix(call, program, flags):
+    adapters = f"raft, fixed = adapt({program}, servers=3), adapt(Server, servers=3)"
+    Path(f"{program}.py").write_text(f"from tests.unit.adapter.slow_rafts import *\n{adapters}\n", encoding="utf-8")
+
+    _code, out, errors = call("check", "--system", f"{program}.py:raft", "--runs=150", "--write=stuck.scenario", *flags)
+
+    assert Path("stuck.scenario").exists(), errors + out
+    assert "FAILED recovers" in call("run", "stuck.scenario")[1]
+    code, out, _errors = call("run", "stuck.scenario", "--system", f"{program}.py:fixed")
+    assert code == 0, out

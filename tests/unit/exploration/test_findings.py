@@ -1,10 +1,15 @@
 """A search that keeps going reports each signature once, and no limit loses a finding."""
 
+import pickle
+from types import SimpleNamespace
+from unittest.mock import Mock
+
 import pytest
 
 from checker import Bounds, Full, Limits, RandomWalks, Reduced, Step, Unbounded, check
 from checker.errors import UsageError
 from checker.search.phases.shrink import Shrinker
+from checker.search.phases.workers import RemoteSampler, pack
 from tests.clocks import ticking_clock
 
 from .two_bugs import ELECTIONS, EXCEPTIONS, Counter, live, plain, raft
@@ -44,10 +49,18 @@ def test_each_failing_run_counts_once():
     assert (report.violations[0].property, report.violations[0].count) == ("never", 9)
 
 
-@pytest.mark.parametrize(
-    "ray", [pytest.param(False, marks=pytest.mark.extended), pytest.param(True, marks=pytest.mark.slow)]
-)
-def test_the_counts_of_workers_add_up(ray):
+def fake_ray_cluster(*_):
+    """Return a cluster whose actors live in this process. Their results are pickled, as Ray's are."""
+    cluster = Mock()
+    cluster.ray.remote().options().remote = lambda *given: Mock(work=SimpleNamespace(remote=RemoteSampler(*given).work))
+    cluster.ray.get = lambda result: pickle.loads(pack(result))
+    return cluster
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("ray", [False, True])
+def test_the_counts_of_workers_add_up(ray, monkeypatch):
+    monkeypatch.setattr("checker.distributed.ray_pool.RayCluster", fake_ray_cluster)
     alone, announced = [simulate(runs=30, seed=seed).violations for seed in (0, 1)], []
 
     report = simulate(runs=30, workers=2, ray=ray, on_finding=lambda signature, _: announced.append(str(signature)))
@@ -114,10 +127,10 @@ def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "search", [{"strategy": Unbounded(runs=100, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
+    "search", [{"strategy": Unbounded(runs=300, recovery=False)}, {"bounds": Bounds({"timeouts": 2})}]
 )
 def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
-    properties = [checked for checked in raft.properties if checked.name == "one_vote_per_term"]
+    properties = [checked for checked in raft.properties if checked.name == "election_safety"]
 
     report = check(raft, properties=properties, stop_at_first=False, **search)
 

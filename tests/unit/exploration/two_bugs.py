@@ -43,18 +43,18 @@ class LiveCounter:
 
 
 class TwoLeaders(Server):
-    """s1 leads without votes, and the others vote twice."""
+    """s2 leads without votes, and every server votes twice."""
 
     def is_majority(self, count):
-        return (self.name, self.role) == ("s1", "candidate") or super().is_majority(count)
+        return (self.name, self.role) == ("s2", "candidate") or super().is_majority(count)
 
     def on_request_vote(self, sender, index, log_term):
-        self.vote = None if self.name != "s1" and self.is_up_to_date(index, log_term) else self.vote
+        self.vote = None if self.is_up_to_date(index, log_term) else self.vote
         super().on_request_vote(sender, index, log_term)
 
 
 EXCEPTIONS = ["no_handler_error [KeyError in withdraw]", "no_handler_error [ZeroDivisionError in share]"]
-ELECTIONS = {"one_vote_per_term [after majority_of_votes]", "one_vote_per_term [after one_vote]"}
+ELECTIONS = {"election_safety [after majority_of_votes]", "election_safety [after one_vote]"}
 plain = Counter()
 live = ObjectSystem(
     ["a"], LiveCounter, events={kind.name: getattr(LiveCounter, kind.name) for kind in plain.local_kinds}
