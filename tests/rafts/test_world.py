@@ -103,9 +103,11 @@ def sells_twice(nodes):
 def search(system, row, runs, **question):
     budgets = sorted({"disconnects", *(kind.budget for kind in system.local_kinds if kind.budget)})
     allowed = ("buy", *(FAULTS | VARIANTS).get(row, ()))
-    is_program, few = isinstance(system, PipeSystem), {"buy": 3 if row == "surviving_write" else 2}
-    bounds = {budget: (8 if is_program else few.get(budget, 1)) * (budget in allowed) for budget in budgets}
-    if is_program or row in shop.WITH_SOCKETS:  # otherwise an exhaustive search is cheaper
+    is_program, few = isinstance(system, PipeSystem), {"buy": 3 if row == "surviving_write" else 2, "tick": 2}
+    # The other rows are cheaper in an exhaustive search.
+    is_sampled = row != "clock_over_restart" if is_program else row in (*shop.WITH_SOCKETS, *shop.WITH_THREADS)
+    bounds = {name: (8 if is_program and is_sampled else few.get(name, 1)) * (name in allowed) for name in budgets}
+    if is_sampled:
         question["strategy"] = Unbounded(seed=0, runs=runs, workers=1)
     # Python's monotonic clock goes back at a reboot, but never to the same reading.
     invariant = rising_tickets if row == "clock_over_restart" and not is_program else unique_tickets
@@ -113,7 +115,7 @@ def search(system, row, runs, **question):
 
 
 def result_of_bug(name, row):
-    report = search(system_of(name, row), row, 2_000)
+    report = search(system_of(name, row), row, 10_000)
     if report.verdict != "fail":
         return "missed"
     (violation,), twin = report.violations, system_of(name, row, is_fixed=True)
