@@ -4,8 +4,8 @@ python -m benchmarks.conformance
 python -m benchmarks.conformance --checkout ../older --every 5
 python -m benchmarks.conformance --system my_raft.py:raft
 
-With --checkout, both versions run the files of that checkout, each in a process of its own and at the same time, so
-they meet the same load. Each needs a `.venv`. The time includes loading and the adapter's validation, but no build.
+With --checkout, both versions run the files of that checkout, which needs a `.venv`. Each row has a process of its own.
+The time includes loading and the adapter's validation, but no build.
 An event is anything that a node executes: a step, each idle timer within it, and each event of a replay.
 """
 
@@ -80,9 +80,8 @@ def main() -> None:
     suite = (options.checkout or Path()).resolve() / "scenarios/library/portable"
     for system in options.system or SYSTEMS:
         words = ["-P", __file__, f"--system={system}", f"--every={options.every}", f"--files={suite}"]
-        processes = [subprocess.Popen([python, *words], cwd=folder) for folder, python in pythons.items()]
-        if max(abs(process.wait()) for process in processes):
-            sys.exit(1)
+        for folder, python in pythons.items():
+            subprocess.run([python, *words], cwd=folder, check=True)
 
 
 if __name__ == "__main__":

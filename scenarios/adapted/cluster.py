@@ -136,6 +136,8 @@ class AdaptedCluster(RaftCluster):
 
     def can(self, name: str, kind: str) -> bool:
         """Check whether *name* is running, and an event of *kind* would do something there."""
+        if kind == "timeout" and self.is_running(name) and self._has_election_timer(name):
+            return True
         steps = (
             self.outcomes(name, self.local_event(kind)) if self.is_running(name) and kind in self.setup.kinds else ()
         )
@@ -143,6 +145,10 @@ class AdaptedCluster(RaftCluster):
             one.violations or one.step.sends or one.step.outputs or one.step.state != self.servers[name]
             for one in steps
         )
+
+    def _has_election_timer(self, name: str) -> bool:
+        with OUTPUT.discarded():
+            return self.system.stepper.has_election_timer(server_of(self.servers[name]))
 
     def peers_of(self, name: str, group: Collection[str]) -> list[str]:
         """Return the running voters and learners of *name* in *group* with which it can talk in both directions."""

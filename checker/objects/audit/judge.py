@@ -6,6 +6,7 @@ import os
 from functools import partial
 from typing import Any, Final
 
+from checker.model.forward import FORWARD
 from checker.model.system import ActorId, Local
 from checker.objects.audit import fresh
 from checker.objects.audit.differences import differences, outer_cause, readable, text_of_event
@@ -48,7 +49,8 @@ class Judge:
         if self._process is None:
             return None
         bare = without_options(event)
-        if not self._process.is_due((history.actor, bare.kind if isinstance(bare, Local) else type(bare))):
+        actor = None if FORWARD.is_on else history.actor  # there, all actors are replicas that run the same code
+        if not self._process.is_due((actor, bare.kind if isinstance(bare, Local) else type(bare))):
             return None
         return self._ask(history.actor, (*history.events, event))
 

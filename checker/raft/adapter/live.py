@@ -16,6 +16,7 @@ from attrs import evolve
 from checker.model.live import Chooser, History, LiveNodes, StaleState
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step, System
+from checker.objects.steps.live import LiveObjects
 from checker.pipes.live import PipeNodes
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.properties import server_of
@@ -146,6 +147,13 @@ class _MomentSystem:
             self.return_to(moment)
         kinds: Sequence[str] = nodes.idle_kinds(server.slot, server.actor)
         return kinds
+
+    def pending_timers(self, moment: Moment) -> tuple[str, ...]:
+        """Return the names of the timers in *moment*. Only the nodes of objects tell that."""
+        server = moment._server
+        if server.now is not moment:
+            self.return_to(moment)
+        return cast(LiveObjects, self._nodes).pending_timers(server.slot, server.actor)
 
     def take(self, server: _LiveServer, event: Event) -> Step | None:
         """Let *server* take *event*, and return its own step."""

@@ -17,6 +17,7 @@ from checker.model.properties import Reason
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.raft.adapter.commands import describe_difference
 from checker.raft.adapter.properties import is_crash, server_of
 from checker.raft.adapter.steps import Stepper, support_after
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
@@ -35,38 +36,24 @@ from checker.raft.view import (
     has_majority,
 )
 
+_NO_MESSAGE: Final = MessageView(OTHER)
 
-@frozen
+
 class ServerStep:
-    """One step of the server *name*. Without a message, `received` has no fields and `source` is empty."""
+    """One step of the server *name*, with its views `before` and `after`.
 
-    stepper: Stepper
-    name: str
-    server: AdaptedServer
-    event: Event
-    step: Step
+    It handles the message `received` from `source`. Without a message, that has no fields and `source` is empty.
+    """
 
-    @property
-    def before(self) -> ServerView:
-        """The server before the step."""
-        return self.server.view
+    __slots__ = ("after", "before", "event", "name", "received", "server", "source", "step", "stepper")
 
-    @property
-    def after(self) -> ServerView:
-        """The server after the step."""
-        return server_of(self.step.state).view
-
-    @property
-    def source(self) -> str:
-        """The sender of the message that the server handles."""
-        return str(self.event.source) if isinstance(self.event, Deliver) else ""
-
-    @property
-    def received(self) -> MessageView:
-        """The message that the server handles."""
-        return (
-            self.stepper.reader.message(self.event.message) if isinstance(self.event, Deliver) else MessageView(OTHER)
-        )
+    def __init__(self, stepper: Stepper, name: str, server: AdaptedServer, event: Event, step: Step) -> None:
+        self.stepper, self.name, self.server, self.event, self.step = stepper, name, server, event, step
+        self.before, self.after = server.view, server_of(step.state).view
+        if isinstance(event, Deliver):
+            self.source, self.received = str(event.source), stepper.reader.message(event.message)
+        else:
+            self.source, self.received = "", _NO_MESSAGE
 
     def sent(self, kind: str) -> Iterator[tuple[str, MessageView]]:
         """Yield the target and the fields of each message of the type *kind* that the server sends."""
@@ -285,6 +272,8 @@ def _persistence(move: ServerStep) -> Reason:
             return f"voted for {votes[0] if votes else move.name}, and a restart forgets that vote (figure 2)"
         kept = max(stored.log.common_prefix(after.log), stored.log.base_index)
         if any(index is not None and kept < index <= after.log.last_index for index in acknowledged):
+            if difference := describe_difference(after.log, stored.log, "before", "afterwards"):
+                return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2): {difference}"
             return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2)"
     return None
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import copy
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from functools import cached_property, wraps
-from typing import TypeVar
+from typing import TypeVar, cast
 
 from attrs import evolve
 
+from checker.model.forward import FORWARD
 from checker.model.system import (
     ActorId,
     Deliver,
@@ -24,6 +26,8 @@ from checker.model.system import (
     as_steps,
 )
 from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS, WRITE_FAILED
+from checker.objects.runtimes.base import LOOP_TURN, TIMER
+from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import ServerClock
 from checker.raft.adapter.events import adapted_events, adapted_kinds, find_timer, number_of, replaced_events
@@ -36,6 +40,7 @@ from checker.raft.adapter.timers import (
     TIMEOUTS_OF_SILENCE,
     Limit,
     Test,
+    callback_behind,
     joined,
     sequences,
 )
@@ -261,6 +266,45 @@ class Stepper:
         cluster.settle()
         return len({packet.target for packet in cluster.run.arrived} - {0}) > len(at_once)
 
+    @_measured
+    def election_timer(self) -> str | None:
+        """The name of the callback whose timer starts an election, or None if only firing a timer tells that.
+
+        A callback that looks at the clock, at the members or at an open RPC may decide otherwise each time.
+        """
+        system = self.system
+        if not isinstance(system, ObjectSystem) or self.events["timeout"] != TIMER or len(self.names) < 2:
+            return None
+        if "membership" in self.features or self.fails_calls:
+            return None
+        name = self.names[1]
+        with suppress(Exception):  # a run will show it
+            servers = self.initial(name), first_leader(self).server(name)
+            first, second = (callback_behind(system, self._actors[name], s.state, self.campaigns) for s in servers)
+            return first if first == second and not system.runner.driver.has_read_clock else None
+        return None
+
+    def has_election_timer(self, server: AdaptedServer) -> bool:
+        """Check whether *server* is a follower that reports its `election_timer` as pending, with no thread held."""
+        if server.role != FOLLOWER or self.election_timer is None:
+            return False
+        system = cast(ObjectSystem, self.system)
+        is_pending = system.pending_timers(server.state).count(self.election_timer) == 1
+        return is_pending and LOOP_TURN in system.idle_kinds(server.state)
+
+    def _until_election_timer(self, name: str, state: State) -> Steps:
+        """Fire the timers that are due before the election timer."""
+
+        def is_next(state: State) -> bool:
+            return cast(ObjectSystem, self.system).pending_timers(state)[:1] == (self.election_timer,)
+
+        def ends(before: State, step: Step) -> bool:
+            return self.campaigns(before, step) or is_next(step.state)
+
+        found = [] if is_next(state) else self._sequences(name, state, TIMER, ends, self.most_ticks)
+        steps = (idle if self.campaigns(idle.state, last) else joined(idle, last) for idle, last in found)
+        return tuple(step for step in steps if step.state != state)[:1]
+
     def _sequences(self, name: str, state: State, kind: str, happens: Test, most: Limit = 0) -> list[tuple[Step, Step]]:
         found = sequences(self.system, self._actors[name], state, kind, happens, most or (lambda: self.patience))
         return [(idle, last) for _, idle, last in found]
@@ -404,6 +448,8 @@ class Stepper:
         assert self.timer is not None  # otherwise the adapter has no such event
         if (EXPIRE_QUORUM if server.role == LEADER else EXPIRE_LEADER) in self.events:
             return ()
+        if self.has_election_timer(server):
+            return self._until_election_timer(name, server.state)
         if server.role == FOLLOWER:
             found = self._sequences(name, server.state, self.timer, self.campaigns, self.most_ticks)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
@@ -440,7 +486,7 @@ class Stepper:
         """Return the views that *server* can have after a crash and a restart."""
         key = name, server.state
         if key not in self._stored:
-            with OUTPUT.discarded():  # this restart is no part of the run
+            with OUTPUT.discarded(), FORWARD:  # this restart is no part of the run
                 self._stored[key] = tuple(self.reader.server(step.state) for step in self._recovered(name, server))
         return self._stored[key]
 

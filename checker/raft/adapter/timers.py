@@ -44,7 +44,8 @@ def joined(first: Step, second: Step) -> Step:
 
 def _visible(state: State) -> object:
     """Return what *state* shows. The states of a `partial` program differ even if they show the same."""
-    return (state.text, state.details) if isinstance(state, PipeState) else state
+    # `isinstance` would ask a Python node for its class, which costs a replay.
+    return (state.text, state.details) if type(state) is PipeState else state
 
 
 def sequences(
