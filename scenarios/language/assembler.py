@@ -20,6 +20,7 @@ from typing import cast
 
 from attrs import evolve, field, frozen
 
+from checker.model.write_faults import armed_by
 from scenarios.language import tree
 from scenarios.language.bounds import MOST_LEVELS, Diagnostics, stop
 from scenarios.language.diagnostics import Via, suggest
@@ -169,6 +170,7 @@ class Assembler:
         verb = words.verbs.get(word)
         if not words.is_open:
             kinds = [kind for kind in words.events if kind not in ("crash", "restart")]
+            kinds += filter(armed_by, [text[start:].partition(" at ")[0]])  # a `sweep` may have armed any write
         elif word != "call" and (verb is None or not reader.fits(verb.rule, start + len(word))):
             found = re.match(r"[\w.-]+( [^\s=<>!\"]+)*?(?= at )|[\w.-]+", text[start:])
             kinds = [found[0]] if found else []

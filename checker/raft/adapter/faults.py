@@ -39,7 +39,8 @@ def fault_features(system: System, events: Mapping[str, str], declared: Collecti
     budgets = {kind.name: kind.budget for kind in system.local_kinds}
     found = {"disk_faults": FAIL_WRITE in budgets, "slow_apply": budgets.get(APPLY, "") is None}
     features = {name: is_on for name, is_on in found.items() if is_on or FINISH_WRITE in budgets}
-    features["crash_points"] = True  # a crash could always come between two events
+    if "restart" in events and write_kinds([name for name, budget in budgets.items() if budget is None]):
+        features["crash_points"] = True  # a crash could always come between two events
     if counts_writes(system, events):
         features["crash_points"] = "crash_points" in declared or REPAIR_DISK.name in budgets
         features["disk_faults"] = "disk_faults" in declared or found["disk_faults"]

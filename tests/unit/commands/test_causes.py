@@ -40,6 +40,7 @@ def test_the_cause_names_the_lines_that_set_its_fields_and_sent_its_message(call
     assert named == [
         'self.role, self.term, self.vote = "follower", term, None sets term',
         "self.vote, self.ticks = sender, 0 sets vote, ticks",
+        "self.saved = text sets saved",
         'self.send(peer, {"type": kind, "term": self.term, **fields}) sends a message, '
         'called by self.tell(sender, "vote_reply", grant=True)',
     ]
