@@ -59,6 +59,7 @@ BUGS = {
     "overwrites_its_own_log": "leader_append_only",
     "applies_only_the_last": "applied_states_match",
     "reads_at_any_follower": "linearizable",
+    "knows_no_answers": "applied_once",
 }
 
 
