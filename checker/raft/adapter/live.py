@@ -37,6 +37,7 @@ class _LiveServer:
     adapted: AdaptedServer
     chooser: Chooser
     now: Moment
+    state: Any
 
     def __init__(self, actor: ActorId, state: State, slot: int, spare: int, reader: ChangeReader) -> None:
         self.reader = reader
