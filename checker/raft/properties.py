@@ -17,6 +17,7 @@ from attrs import field, frozen
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.system import RaftServer
 from checker.raft.view import LEADER, has_majority, view_of
 from raftframe import Configuration, Entry, Log, Role, ServerState
@@ -408,8 +409,8 @@ def _appends_only(actor: ActorId, before: State, event: Event, step: Step) -> Re
         return None
     if then.log is now.log or now.log.starts_with(then.log):
         return None
-    if isinstance(event, Local) and event.kind == "restart":  # one that leads on has lost what it was still storing
-        return None
+    if (isinstance(event, Local) and event.kind == "restart") or CRASHED_IN_WRITE in step.marks:
+        return None  # a leader that continues after a restart has lost what it was still storing
     return f"{actor} leads term {now.term} and changed its own log from {then.log.terms} to {now.log.terms}"
 
 
