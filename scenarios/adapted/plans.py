@@ -80,6 +80,8 @@ class _Compiler:
 
     def _structure(self, statement: tree.Statement) -> Steps:
         match statement:
+            case tree.Pause(point=None) | tree.Resume():  # the suite pauses only isolated servers, to stop their clocks
+                return []
             case tree.Try():
                 return self.block([statement.statement])
             case tree.Call() | tree.When() | tree.Case():

@@ -15,8 +15,10 @@ from checker.objects.world.node import Node
 class TimedEvent(Local):
     """The clocks move by `shift_s`, which may be negative. Then the event `kind` happens, unless `kind` is empty.
 
-    With `due_within_s`, the event is impossible unless the node's next timer is due within that time.
     The last output of the step is the number of seconds that this event has taken.
+
+    With `due_within_s`, the clocks move only in place of the event, if the node's next timer is not due within that
+    time. The output is then None. An impossible event would cost a node whose code waits a replay.
     """
 
     shift_s: float = 0.0
@@ -24,14 +26,14 @@ class TimedEvent(Local):
 
     def happen(self, node: Node, handle: Callable[[], bool]) -> bool:
         """Let *node* *handle* the event at the shifted time. Return False if that is impossible."""
-        if self.due_within_s is not None and _until_next_timer_s(node) > self.due_within_s:
-            return False
-        node.now += self.shift_s
-        node.memory.jumped_s = round(node.memory.jumped_s + self.shift_s, 6)
+        is_idle = self.due_within_s is not None and _until_next_timer_s(node) > self.due_within_s
+        if is_idle or self.due_within_s is None:
+            node.now += self.shift_s
+            node.memory.jumped_s = round(node.memory.jumped_s + self.shift_s, 6)
         begin = node.now
-        if self.kind and not handle():
+        if self.kind and not is_idle and not handle():
             return False
-        node.replies.append(round(node.now - begin, 6))
+        node.replies.append(None if is_idle else round(node.now - begin, 6))
         return True
 
 

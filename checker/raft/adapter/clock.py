@@ -59,11 +59,14 @@ class ServerClock:
         pending = [(Step(state), length_s, 0)]
         while pending:
             done, left_s, count = pending.pop()
-            timer = TimedEvent(self.kind, due_within_s=0.0 if done.sends else left_s)
+            timer = TimedEvent(self.kind, shift_s=left_s, due_within_s=0.0 if done.sends else left_s)
             fired = as_steps(system.step(actor, done.state, timer)) if count < MOST_TICKS else ()
             for step in reversed(fired):
-                rest_s = max(0.0, round(left_s - cast(float, step.outputs[-1]), 6))
-                pending.append((joined(done, evolve(step, outputs=step.outputs[:-1])), rest_s, count + 1))
-            if not fired:
+                taken_s, whole = step.outputs[-1], joined(done, evolve(step, outputs=step.outputs[:-1]))
+                if taken_s is None:
+                    yield whole
+                else:
+                    pending.append((whole, max(0.0, round(left_s - cast(float, taken_s), 6)), count + 1))
+            if not fired:  # a held thread keeps the timers waiting
                 (shift,) = as_steps(system.step(actor, done.state, TimedEvent("", shift_s=left_s)))
                 yield joined(done, evolve(shift, outputs=()))
