@@ -91,6 +91,26 @@ func TestLateSnapshotUndoesAnAppliedEntry(t *testing.T) {
 	})
 }
 
+// The commit index stays, so AppendEntries with the same one applies nothing.
+func TestEntryUndoneByALateSnapshotWaitsForTheNextCommand(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.sendSnapshot(2)
+		p.sendEntry(2, 3, 2, 3)
+		p.sendSnapshot(2)
+
+		idle := raft.AppendEntriesRequest{RPCHeader: fromS2, Term: 2, PrevLogEntry: 3, PrevLogTerm: 2, LeaderCommitIndex: 3}
+		var response raft.AppendEntriesResponse
+		must(0, p.s2.AppendEntries("s1", "s1", &idle, &response))
+		synctest.Wait()
+		whileIdle := slices.Clone(p.machine.numbers)
+		p.sendEntry(2, 4, 2, 4)
+
+		if !response.Success || !slices.Equal(whileIdle, []int{2}) || !slices.Equal(p.machine.numbers, []int{2, 3, 4}) {
+			t.Errorf("s1 had %v while idle, and has %v", whileIdle, p.machine.numbers)
+		}
+	})
+}
+
 // Issue 697. A leader without the earlier entries answers each refusal with the same snapshot.
 func TestFollowerWithStaleEntriesRefusesTheEntryBehindItsSnapshot(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
