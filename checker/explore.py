@@ -122,23 +122,15 @@ def check(
     strategy = strategy if liveness is None else strategy_for_liveness(strategy)
     checked = Properties.by_shape(plain, _monitors_read(predicates, liveness))
     _validate_names(checked, predicates)
+    limited = partial(StateSpace, blocked=blocked, allow=allow or EventFilter(), state_constraint=state_constraint)
+    observed = partial(limited, monitors=checked.monitors, step_rules=checked.step_rules)
     with exclusive() if isinstance(system, SupportsHistories) else nullcontext():  # its steps borrow the process
         watchdog = Watchdog(limits, progress, stop, clock=SearchClock.of(clock))
         if isinstance(strategy, Unbounded) and (
             late := report_if_too_slow(system, network, bounds, watchdog, strategy)
         ):
             return late
-        space = StateSpace(
-            system=system,
-            bounds=bounds or Bounds(),
-            network=network,
-            start=initial,
-            blocked=blocked,
-            allow=allow or EventFilter(),
-            state_constraint=state_constraint,
-            monitors=checked.monitors,
-            step_rules=checked.step_rules,
-        )
+        space = observed(system=system, bounds=bounds or Bounds(), network=network, start=initial)
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
         report = with_scope(

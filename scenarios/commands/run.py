@@ -179,9 +179,14 @@ def command(
     _print_summary(form, summary, results)
     if is_interrupted:
         raise click.Abort
+    raise click.exceptions.Exit(_exit_code(summary, results))
+
+
+def _exit_code(summary: Mapping[str, object], results: Sequence[FileResult]) -> int:
     failures = [one for result in results for each in result.instances if not each.ok for one in each.failures]
-    is_misused = summary["wrong_files"] or any(failure.is_refusal for failure in failures)
-    raise click.exceptions.Exit(2 if is_misused else 1 if summary["failed"] else 3 if summary["unknown"] else 0)
+    if summary["wrong_files"] or any(failure.is_refusal for failure in failures):
+        return 2
+    return 1 if summary["failed"] else 3 if summary["unknown"] else 0
 
 
 @frozen

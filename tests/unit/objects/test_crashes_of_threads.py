@@ -89,4 +89,4 @@ def test_a_search_finds_the_half_transfer_and_names_the_line():
     report = check(ledgers(), properties=[lambda n: len(n["it"].found) != 1], bounds=bounds, strategy=Full())
 
     held, crash = report.violations[0].trace.schedule
-    assert "Ledger.book is held at test_crashes_of_threads.py:" in held and crash == "restart it"
+    assert "Ledger.book is held before I/O at test_crashes_of_threads.py:" in held and crash == "restart it"

@@ -301,14 +301,14 @@ def test_an_unmodelled_call_is_refused_with_the_way_out(act, reason):
 def test_a_channel_from_before_the_search_is_refused():
     """A real channel starts threads, which would stay in this process."""
     code = """
-import grpc, socket
-from checker import Bounds, ObjectSystem, check
+import grpc, pytest, socket
+from checker import Bounds, ObjectSystem, UsageError, check
 listener = socket.create_server(("127.0.0.1", 0))
 channel = grpc.insecure_channel(f"127.0.0.1:{listener.getsockname()[1]}", [("grpc.enable_http_proxy", 0)])
 pay, stream = channel.unary_unary("/a/b"), channel.stream_stream("/a/b")
 for act in (lambda _: pay(b"", 1), lambda _: stream(iter([])), lambda _: grpc.channel_ready_future(channel)):
-    report = check(ObjectSystem(["a"], lambda *_: [], events={"go": act}), bounds=Bounds({"go": 1}))
-    assert "open it in make=" in report.violations[0].reason, report
+    with pytest.raises(UsageError, match="open it in make="):
+        check(ObjectSystem(["a"], lambda *_: [], events={"go": act}), bounds=Bounds({"go": 1}))
 """
     subprocess.run([sys.executable, "-c", code], check=True, timeout=120)
 
