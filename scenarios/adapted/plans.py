@@ -75,7 +75,7 @@ class _Compiler:
         """Translate *statements*. The recovery check replaces a final `call recover`, whose command can hide a bug."""
         actions = [statement for statement in statements if not isinstance(statement, _WITHOUT_EFFECT)]
         if is_last and actions and isinstance(actions[-1], tree.Call) and actions[-1].name == "recover":
-            actions.pop()
+            actions[-1] = tree.Heal()
         return [step for statement in actions for step in self._structure(statement)]
 
     def _structure(self, statement: tree.Statement) -> Steps:

@@ -12,7 +12,9 @@ from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER,
 from checker.raft.plans.conditions import PlanConditions
 from checker.raft.plans.network import PacketFilter, PlanNetwork
 from checker.raft.plans.plan import Plan, PlanStep, Servers
+from checker.raft.unbounded.guide import UP_TO_A_COMMAND
 from checker.raft.unbounded.hints import RaftHints
+from checker.raft.unbounded.recovery import FaultEnding
 from checker.raft.unbounded.reigns import freshness
 from checker.raft.unbounded.style import RaftStyle
 from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, OTHER, PRE_VOTE, PRE_VOTE_RESPONSE, VOTE_TYPES
@@ -26,6 +28,7 @@ MOST_IDLE_HEARTBEATS: Final = 2  # in a row; a leader may need one to find where
 MOST_RESENT: Final = 40
 EAGER_RATE: Final = 0.5  # of randomized runs, in which background work follows each message
 PLAIN_OUTCOMES_RATE: Final = 0.6  # of randomized runs; a step with a random outcome often derails the plan
+STAYS_AWAY_RATE: Final = 0.3  # of randomized runs; the cluster must recover without the server that is absent
 LATE_ONLY_RATE: Final = 0.5  # of the deliveries of stale messages, which then include no duplicate
 
 
@@ -40,7 +43,7 @@ class PlanRunner(RaftStyle):
 
     def __init__(self, guide: RaftHints, run: SampledRun, *, plan: Plan, is_randomized: bool) -> None:
         super().__init__(guide, run)
-        self._plan = plan
+        self._plan, self._is_randomized = plan, is_randomized
         self._network = PlanNetwork(guide, run, is_eager=is_randomized and self.chance(EAGER_RATE))
         self._entries: dict[str, tuple[int, int]] = {}
         self._numbers: dict[str, int] = {}  # of the named commands
@@ -59,6 +62,15 @@ class PlanRunner(RaftStyle):
             return
         for step in self._plan.steps[:count]:
             getattr(self, step.verb)(step)
+
+    def adjust_ending(self, ending: FaultEnding) -> FaultEnding:
+        """Demand at least what `call recover` does. A single server that the plan leaves down or cut off stays away."""
+        if not self._is_randomized or self.chance(STAYS_AWAY_RATE):
+            absent = [
+                server for server in self.actors if not (self.view(server).is_up and self._reaches_majority(server))
+            ]
+            ending = ending._replace(gone=absent[0] if len(absent) == 1 else None)
+        return ending._replace(demands=max(ending.demands, UP_TO_A_COMMAND))
 
     def finish(self) -> None:
         """End the faults and replicate a command, which brings diverged logs to light."""

@@ -29,10 +29,10 @@ class RaftGuide(RaftHints):
         """Draw the habits of a run of reigns."""
         return Reigns(self, run)
 
-    def draw_ending(self, random: Random, *, is_last: bool, is_brief: bool = False) -> FaultEnding:
-        """Return an ending. The last one demands everything. A plan demands at least what `call recover` does."""
+    def draw_ending(self, random: Random, *, is_last: bool) -> FaultEnding:
+        """Return an ending. The last one demands everything."""
         gone = random.randrange(len(self.reader.names)) if is_last and random.random() < GONE_RATE else None
-        demands = DEMANDS if is_last else UP_TO_A_COMMAND if is_brief else random.choice((1, UP_TO_A_COMMAND))
+        demands = DEMANDS if is_last else random.choice((1, UP_TO_A_COMMAND))
         return FaultEnding(random.random() < LOSS_RATE, gone, untimed_seed(random.getrandbits(32)), demands)
 
     def plainest(self, ending: Any) -> Any:

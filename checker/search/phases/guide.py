@@ -99,11 +99,8 @@ class Guide(Hints):
         has_budgets = all(space.bounds.of(budget) >= NO_BOUND for budget in self.needed_to_recover())
         return self.tests_recovery and is_free and has_budgets
 
-    def draw_ending(self, random: Random, *, is_last: bool, is_brief: bool = False) -> Any:
-        """Return a way to end the faults, for `recovery_problem`. Unless it *is_last*, it demands less.
-
-        A run that *is_brief* gets no later check.
-        """
+    def draw_ending(self, random: Random, *, is_last: bool) -> Any:
+        """Return a way to end the faults, for `recovery_problem`. Unless it *is_last*, it demands less."""
 
     def timed(self, ending: Any, number: int) -> Any:
         """Return *ending* as the check with this *number* among those that measure times, or None without a clock."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import accumulate
-from typing import Final, TypeAlias, TypeVar
+from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.preemption import holds_thread
 from checker.model.state_space import DISCONNECTS, DUPLICATES
@@ -138,6 +138,10 @@ class Style:
             idle = 0 if len(moves) > before else idle + 1
             if (idle >= MOST_IDLE and not self._anything()) or self.seems_stuck():
                 return
+
+    def adjust_ending(self, ending: Any) -> Any:
+        """Return the guide's random *ending* of the faults, or one that suits this run better."""
+        return ending
 
     def finish(self) -> None:
         """Take the last moves of a run that no recovery check follows."""

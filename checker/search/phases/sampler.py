@@ -305,11 +305,11 @@ class Sampler:
         for number, phases in enumerate(storms, 1):
             style.take_phases(phases)
             if style.is_brief:
-                self._test_recovery(blank, style.run, is_last=style.chance(FULL_RECOVERY_RATE), is_brief=True)
+                self._test_recovery(blank, style, is_last=style.chance(FULL_RECOVERY_RATE))
             elif self._recovery_moves <= RECOVERY_SHARE * (self._counts.moves - self._brief_moves):
                 before = len(style.run.moves)
                 try:
-                    self._test_recovery(blank, style.run, is_last=number == len(storms))
+                    self._test_recovery(blank, style, is_last=number == len(storms))
                 finally:
                     self._recovery_moves += len(style.run.moves) - before
         self._brief_moves += len(style.run.moves) if style.is_brief else 0
@@ -340,12 +340,12 @@ class Sampler:
 
         watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead)
 
-    def _test_recovery(self, blank: Suspect, run: SampledRun, *, is_last: bool, is_brief: bool = False) -> None:
+    def _test_recovery(self, blank: Suspect, style: Style, *, is_last: bool) -> None:
         """End the faults for a while, or for good. Raise RunEnds if the run should not go on after that."""
+        run, variant = style.run, blank.variant
         if run.checks.is_pruned:
             return
-        variant = blank.variant
-        moves, ending = tuple(run.moves), variant.guide.draw_ending(run.random, is_last=is_last, is_brief=is_brief)
+        moves, ending = tuple(run.moves), style.adjust_ending(variant.guide.draw_ending(run.random, is_last=is_last))
         try:
             with self._timing(variant.guide, run, ending, is_last=is_last) as ending:
                 stuck = variant.guide.recovery_problem(run, ending)

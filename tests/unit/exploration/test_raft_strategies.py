@@ -7,9 +7,10 @@ import pytest
 
 from checker import Bounds, RaftAdapter, Unbounded, check, find_mutant
 from checker.raft.adapter import builtin
-from checker.raft.plans.plan import conformance_plans
+from checker.raft.plans.plan import Plan, PlanStep, conformance_plans
 from checker.raft.plans.runner import PlanRunner
 from checker.raft.unbounded.portfolio import PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
+from checker.raft.unbounded.recovery import FaultEnding
 from checker.runs.run import Found
 from checker.search.phases.portfolio import portfolio_of
 from checker.search.phases.variants import Variation
@@ -105,6 +106,20 @@ def test_the_plan_of_figure_8_loses_an_entry_that_was_committed_by_counting():
         PlanRunner(variant.guide, new_run(variant, 0), plan=plan, is_randomized=False).take_phases(len(plan.steps))
 
 
+@pytest.mark.parametrize(
+    ("step", "gone"),
+    [(PlanStep("event", [1], (), "crash"), 1), (PlanStep("isolate", [2]), 2), (PlanStep("heal"), None)],
+)
+def test_recovery_goes_without_the_server_that_a_scenario_leaves_absent(step, gone):
+    variant = open_variant(small_raft.raft)
+    runner = PlanRunner(variant.guide, new_run(variant, 0), plan=Plan("", 3, 0, (), [step]), is_randomized=False)
+    runner.take_phases(1)
+
+    ending = runner.adjust_ending(FaultEnding(loses_messages=True, gone=0, seed=0, demands=1))
+
+    assert (ending.gone, ending.demands) == (gone, 2)
+
+
 class CommitsOlderTerms(small_raft.Server):
     def advance_commit(self):
         for index in range(self.commit + 1, len(self.log) + 1):
@@ -112,6 +127,7 @@ class CommitsOlderTerms(small_raft.Server):
                 self.commit = index
 
 
+@pytest.mark.slow
 def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
     monkeypatch.setattr("checker.raft.unbounded.portfolio.conformance_plans", tuple)  # one of them shows this bug
     raft = adapted(CommitsOlderTerms, servers=3)
