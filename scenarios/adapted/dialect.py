@@ -124,6 +124,7 @@ class AdaptedRaft(RaftDialect):
         assert isinstance(system, RaftAdapter)
         own = super().vocabulary_of(system)
         known = [kind for kind, event in system.reader.events.items() if not event.distance]  # these have verbs
+        known += ["elapse"] * ("clock" in system.features)
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
         shadowed = () if "clock" in system.features else {"elapse", "measure"} & {*events}  # by the user's own events
         can_check_quorum = any(value is True for value in system.settings.get("check_quorum", ()))

@@ -40,3 +40,18 @@ def test_consensual_cannot_stand_after_a_slow_response():
 
     with pytest.raises(AssertionError, match="broadcast time"):
         asyncio.run(stand())
+
+
+def test_consensual_keeps_its_timer_when_it_grants_a_vote():
+    async def vote():
+        urls = {name: URL.build(scheme="raft", host=name) for name in "abc"}
+        members = library.DisjointCluster(library.ClusterId("all"), heartbeat=5, nodes_urls=urls, stable=True)
+        settings = {"logger": logging.getLogger(), "loop": asyncio.get_running_loop(), "sender": None}
+        history, role = library.RegularHistory([]), library.Follower(term=1)
+        node = library.Node("a", history, role, members, processors={}, **settings)
+        node._restart_reelection_timer()
+        timer = node._reelection_task
+        reply = await node._receive_vote_call(library.VoteCall(node_id="b", term=1, log_length=0, log_term=0))
+        return reply.status, node._reelection_task is timer and not timer.cancelled()
+
+    assert asyncio.run(vote()) == (library.VoteStatus.SUPPORTS, True)

@@ -9,6 +9,7 @@ import pytest
 from checker import PipeSystem, build_program
 from checker.model.system import MESSAGE_DISCARDED, Local
 from examples.hashicorp_raft import adapter
+from scenarios import check_scenario
 from scenarios.runner.files import load_to_run, run_loaded
 from tests.unit.pipes.walks import compare_runs
 
@@ -63,3 +64,19 @@ def test_a_dropped_node_leaves_no_goroutine_behind(system):
         return int(subprocess.check_output(["ps", "-o", "rss=", "-p", process]))
 
     assert resident_kib(1_000) + 30_000 > resident_kib(2_000)
+
+
+def test_a_candidate_whose_own_vote_was_not_stored_may_vote_for_another():
+    text = """scenario: the requests of s3 are out when the write of its vote fails
+system: ../../examples/hashicorp_raft/adapter.py:raft
+settings: prevote=false, slow_disk=true
+
+timeout s3
+finish_write s3
+expect count(RequestVote from s3) > 0
+disk s3 fail
+campaign s2
+exchange s2 s3
+expect s2 is leader and s3.voted_for == s2
+"""
+    check_scenario(text, beside=__file__)

@@ -14,7 +14,7 @@ from attrs import evolve, frozen
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
 from checker.model.system import ActorId, Deliver, Event, Local, State, Step
-from checker.model.write_faults import CRASHED_IN_WRITE, FAULT_MARKS
+from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.raft import properties as builtin
 from checker.raft.adapter.faults import FIRST_MISDIRECTED
 from checker.raft.adapter.views import AdaptedServer, Confirmation, Reader
@@ -48,6 +48,7 @@ def is_crash(event: Event, step: Step) -> bool:
 # Votes (§5.2)
 
 _FOLLOWS: Final = " follows"
+_FAILED: Final = " failed"
 
 
 def last_kept_candidacy(reader: Reader, before: AdaptedServer, after: AdaptedServer) -> int:
@@ -73,10 +74,19 @@ def follows_winner(reader: Reader, before: ServerView, event: Event, after: Serv
     return after.vote == event.source and message.type in (APPEND, SNAPSHOT) and message.term in (None, after.term)
 
 
+def fails_own_vote(before: AdaptedServer, event: Event, step: Step) -> bool:
+    """Check whether a failed write leaves a candidate without its own vote."""
+    if WRITE_FAILED not in step.marks and not (isinstance(event, Local) and event.kind == FAIL_WRITE):
+        return False
+    view = server_of(step.state).view
+    return CANDIDATE in (before.role, view.role) and view.vote is None
+
+
 def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     """Return the vote that *step* reveals in a message, or after a crash `last_kept_candidacy` with no candidate.
 
     A vote that nobody has heard of may be forgotten. If the server `follows_winner`, its name gets `_FOLLOWS`.
+    It gets `_FAILED` if it `fails_own_vote`: requests for votes then imply no vote of its own in that term.
     """
     view = server_of(step.state).view
     term = view.term
@@ -86,6 +96,8 @@ def _vote_told(reader: Reader, actor: ActorId, before: State, event: Event, step
         kept = last_kept_candidacy(reader, server_of(before), server_of(step.state))
         if kept < server_of(before).view.term:
             return actor, kept, None
+    if fails_own_vote(server_of(before), event, step):
+        return f"{actor}{_FAILED}", term, actor
     for send in step.sends:
         message = reader.message(send.message)
         if message.type == REQUEST_VOTE and CRASHED_IN_WRITE in step.marks:
@@ -101,7 +113,9 @@ def _remember_vote(votes: tuple[tuple[Any, ...], ...], told: tuple[Any, ...]) ->
     voter, term, candidate = told
     if candidate is None:
         return MonitorMove(tuple(vote for vote in votes if not (vote[0] == vote[2] == voter and vote[1] > term)))
-    if (f"{voter}{_FOLLOWS}", term, candidate) in votes:
+    if voter == f"{candidate}{_FAILED}":
+        votes = tuple(vote for vote in votes if vote != (candidate, term, candidate))
+    if any((f"{voter}{excuse}", term, candidate) in votes for excuse in (_FOLLOWS, _FAILED)):
         return MonitorMove(votes)
     return builtin.one_vote_per_term.advance(votes, told)
 

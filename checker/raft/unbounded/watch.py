@@ -11,7 +11,13 @@ from typing import Any, Final
 from checker.model.properties import Monitor
 from checker.model.system import Event, Local, Step
 from checker.model.write_faults import CRASHED_IN_WRITE
-from checker.raft.adapter.properties import follows_winner, is_crash, last_kept_candidacy, votes_for_itself
+from checker.raft.adapter.properties import (
+    fails_own_vote,
+    follows_winner,
+    is_crash,
+    last_kept_candidacy,
+    votes_for_itself,
+)
 from checker.raft.adapter.views import AdaptedServer, Reader
 from checker.raft.properties import may_hold
 from checker.raft.view import LEADER, REQUEST_VOTE, VOTE, ServerView, configuration_of, has_majority
@@ -44,6 +50,7 @@ class RaftWatch:
         self._servers: list[AdaptedServer] = list(servers)
         self._leaders: dict[int, int] = {}  # by term
         self._votes: dict[tuple[int, int], object] = {}  # by voter and term
+        self._withdrawn: set[tuple[int, int]] = set()  # candidates whose own vote has failed, with their terms
         self._winners: dict[int, tuple[int, object]] = {}  # the last that each server follows, behind its term
         self._entries: dict[tuple[int, int], tuple[Entry, int]] = {}  # by index and term, with the term before
         self._commits: dict[int, tuple[Entry, int, tuple[Configuration, ...]]] = {}  # by index, with term and voters
@@ -61,6 +68,10 @@ class RaftWatch:
             executed = after.view.executed
             if executed is not before.view.executed and executed and len({*executed}) < len(executed):
                 found = found or ("applied_once" if "applied_once" in self._checked else None)
+        if type(event) is Local and fails_own_vote(before, event, step):
+            self._withdrawn.add(candidacy := (actor, after.view.term))
+            if self._votes.get(candidacy) == self._names[actor]:
+                del self._votes[candidacy]
         if step.sends and self._votes_twice(actor, after.view, step) and "one_vote_per_term" in self._checked:
             found = found or "one_vote_per_term"
         has_committed = after.view.commit != before.view.commit or after.view.executed is not before.view.executed
@@ -82,6 +93,8 @@ class RaftWatch:
                 )
                 chosen = own if message.type == REQUEST_VOTE else message.grant and send.target
                 term = view.term if message.term is None else message.term
+                if message.type == REQUEST_VOTE and (actor, term) in self._withdrawn:
+                    continue
                 is_vote = chosen and self._winners.get(actor) != (term, chosen)
                 if is_vote and self._votes.setdefault((actor, term), chosen) != chosen:
                     return True
