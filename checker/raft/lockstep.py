@@ -69,7 +69,7 @@ def election_ticks(raft: RaftAdapter) -> int:
 
 
 def _measure_election_ticks(raft: RaftAdapter) -> int:
-    run = SampledRun.of(raft, live=False)
+    run = SampledRun.of(raft, live=False, network=raft.network)
     scheduler = RunScheduler(run, raft.background_kinds)
     for event in "timeout", "heartbeat":
         scheduler.settle()
