@@ -176,15 +176,16 @@ def _is_real_file(file: Any) -> bool:
     )
 
 
-def collect_garbage(most_young: int) -> None:
+def collect_garbage(most_young: int, full_every: int = _COLLECTIONS_APART) -> None:
     """Keep the youngest generation below *most_young* objects, since `Finalizers` lists it after each run.
 
-    Python then never finds it large enough to collect by itself, so this function also collects the older ones.
+    Python then never finds it large enough to collect by itself, so this function also collects the older ones:
+    all objects after *full_every* collections of the middle generation.
     """
     young, middle, old = gc.get_count()
     if young > most_young or YOUNG.count > most_young:
         YOUNG.count = 0
-        gc.collect(0 if middle < _COLLECTIONS_APART else 1 if old < _COLLECTIONS_APART else 2)
+        gc.collect(0 if middle < _COLLECTIONS_APART else 1 if old < full_every else 2)
 
 
 def _finalize(finalizer: Any, *given: Any, **named: Any) -> None:

@@ -33,6 +33,7 @@ from checker.objects.steps.runner import dropped_effect_gap
 from checker.objects.steps.undo import EffectSample, SavedNode
 
 _MOST_YOUNG_OBJECTS: Final = 200  # each step lists them
+_FULL_COLLECTION_EVERY: Final = 10  # a finished run is cyclic garbage, and may have reached the oldest generation
 _PAUSE_GAP: Final = (
     "sampled runs paused an event loop or delayed data only where asyncio's own waits show that this matters: a search "
     "with bounds also tries it behind the waits of libraries"
@@ -241,7 +242,7 @@ class LiveNode:
             node.gaps.add(gap)
 
     def _controlled(self, act: Callable[[], Any]) -> Any:
-        collect_garbage(_MOST_YOUNG_OBJECTS)
+        collect_garbage(_MOST_YOUNG_OBJECTS, _FULL_COLLECTION_EVERY)
         if PRESENT.known:  # the node may change an object that a snapshot has too
             PRESENT.forget()
         return self._driver.controlled(self.node, act, self._keep_finalizers)
