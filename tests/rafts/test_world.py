@@ -1,6 +1,6 @@
 """The simulated world is alike in Python, Go, Rust and Java. The table in docs/world.md has the expected results.
 
-Each language has one ticket office in `world/`. A row plants a bug in it, which sells a ticket twice.
+Each language has one ticket office in `world/`. A row seeds a bug in it, which sells a ticket twice.
 """
 
 import re

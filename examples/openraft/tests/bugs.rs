@@ -17,8 +17,8 @@ impl<T: Clone> Disk<T> {
     fn read(&self) -> T {
         self.0.lock().unwrap().clone()
     }
-    async fn write<R>(&self, change: impl FnOnce(&mut T) -> R) -> R {
-        change(&mut self.0.lock().unwrap())
+    async fn try_write<R>(&self, change: impl FnOnce(&mut T) -> R) -> std::io::Result<R> {
+        Ok(change(&mut self.0.lock().unwrap()))
     }
 }
 

@@ -1,0 +1,1 @@
+"""One ticket office in each language, for test_world.py."""
