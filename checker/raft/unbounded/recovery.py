@@ -398,9 +398,10 @@ class Calm:
                 guide.let_time_pass(run, earlier, idle_rounds=1)
                 self._fair.settle()
             leader = self._settled_leader()
-            target = next((server for server in order if server != leader and server in self._voters(leader)), None)
-            if target is None or not run.may_spend("transfers"):
+            targets = [server for server in order if server != leader and server in self._voters(leader)]
+            if not targets or not run.may_spend("transfers"):
                 return
+            target = targets[0]
             if self._hands_over(leader, target):
                 self._achieve(self._agreement_lack)
                 return
