@@ -124,12 +124,17 @@ def _on_loopback() -> Iterator[None]:
 
     Ray replaces 127.0.0.1 by that address unless it is told that there are no other machines. Its own processes read
     this from the environment. This process has read it already, when it imported Ray.
+
+    Ray's API server is not started. A search does not use it, and it queries the metadata services of cloud providers
+    even with the dashboard and usage statistics off.
     """
     from unittest.mock import patch
 
     with patch.dict(os.environ, RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER="0"), ExitStack() as stack:
         if constants := sys.modules.get("ray._private.ray_constants"):
             stack.enter_context(patch.object(constants, "ENABLE_RAY_CLUSTER", False))
+        if services := sys.modules.get("ray._private.services"):
+            stack.enter_context(patch.object(services, "start_api_server", return_value=("", None)))
         yield
 
 

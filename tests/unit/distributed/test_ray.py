@@ -125,6 +125,13 @@ def test_more_workers_than_processors_are_refused(monkeypatch: pytest.MonkeyPatc
         on_ray(PROCESSORS + 1, **TWO_TIMEOUTS)
 
 
+@pytest.mark.slow
+def test_a_local_cluster_has_no_api_server_that_would_query_cloud_metadata(cluster):
+    processes = cluster.ray._private.worker._global_node.all_processes
+
+    assert "raylet" in processes and "dashboard" not in processes
+
+
 def test_where_nobody_listens_there_is_a_sentence(monkeypatch: pytest.MonkeyPatch) -> None:
     """At once, and Ray is not asked: it would go on knocking for minutes."""
     monkeypatch.setitem(sys.modules, "ray", SimpleNamespace(is_initialized=lambda: False))
