@@ -133,7 +133,7 @@ ONE = Number(1)
 
 @frozen
 class Amount(Node):
-    """A number of steps, ticks, milliseconds or election timeouts."""
+    """A number of steps, ticks, milliseconds or timeouts."""
 
     value: Count
     unit: Literal["steps", "ticks", "ms", "timeouts"]

@@ -23,7 +23,7 @@ from checker.model.system import Bounds, SupportsNetworkValidation, System
 from checker.model.temporal import Eventually, TemporalProperty
 from checker.model.write_faults import SLOW_DISK
 from checker.programs import programs_of
-from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, dialect_reference, imported
+from scenarios.dialects import NAMED_SYSTEMS, STANDARD_DIALECT, STANDARD_NAME, dialect_reference, imported
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.header import property_name, settings_text
 from scenarios.language.loaded import Header, Instance
@@ -51,7 +51,7 @@ def _system_of(header: Header, path: str) -> str:
 def named_system(instance: Instance) -> str:
     """Return the name of the system of *instance* without importing it."""
     header = instance.header
-    return "built-in Raft" if header.system is None else reported_name(_system_of(header, instance.path))
+    return STANDARD_NAME if header.system is None else reported_name(_system_of(header, instance.path))
 
 
 def _references(header: Header, path: str) -> list[tuple[str, str]]:

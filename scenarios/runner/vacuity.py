@@ -45,7 +45,7 @@ def warn_of_vacuous_checks(run: AnyRun) -> None:
 
 
 def _denies(atom: terms.Condition) -> bool:
-    """Check whether *atom* says that something is absent, like `a is not leader` and `count(Ack) == 0`."""
+    """Check whether *atom* says that something is absent, like `a is not paused` and `count(Ack) == 0`."""
     match atom:
         case terms.Compare(operator=operator, right=value) | terms.MessageCount(operator=operator, value=value):
             return operator == ("==" if value in _ABSENT_VALUES else "!=")
