@@ -1,4 +1,4 @@
-//! This test does not use raftframe, and passes while the bug is there. The crate runs server 1, and the test plays 2.
+//! No test uses raftframe, and each passes while its bug is there. The crate runs server 1, and the test plays 2.
 
 #[path = "../src/store.rs"]
 mod store;
@@ -9,16 +9,19 @@ use std::sync::{Arc, Mutex};
 use openraft::{error::*, network::RPCOption, raft::*, ChangeMembers::*, *};
 use store::{Store, Types};
 
-/// A disk on which each write ends at once.
+/// A disk on which each write ends at once. It keeps its contents after each write.
 #[derive(Clone, Default)]
-pub struct Disk<T>(Arc<Mutex<T>>);
+pub struct Disk<T>(Arc<Mutex<Vec<T>>>);
 
-impl<T: Clone> Disk<T> {
+impl<T: Clone + Default> Disk<T> {
     fn read(&self) -> T {
-        self.0.lock().unwrap().clone()
+        self.0.lock().unwrap().last().cloned().unwrap_or_default()
     }
     async fn try_write<R>(&self, change: impl FnOnce(&mut T) -> R) -> std::io::Result<R> {
-        Ok(change(&mut self.0.lock().unwrap()))
+        let mut contents = self.read();
+        let result = change(&mut contents);
+        self.0.lock().unwrap().push(contents);
+        Ok(result)
     }
 }
 
@@ -62,4 +65,26 @@ async fn a_leader_that_has_removed_itself_panics_at_the_next_change() {
     let result = raft.add_learner(3, EmptyNode {}, false).await;
 
     assert!(matches!(result, Err(RaftError::Fatal(Fatal::Panicked))), "{result:?}");
+}
+
+/// The crate purges the log without waiting for the state machine to store the snapshot.
+#[tokio::test(start_paused = true)]
+async fn a_crash_during_a_snapshot_installation_prevents_the_restart() {
+    let start = |disk| {
+        let store = Store(disk, Arc::default());
+        Raft::new(1, Config { enable_tick: false, ..Config::default() }.into(), Peer, store.clone(), store)
+    };
+    let (disk, vote) = (Disk::default(), Vote::new_committed(1, 2));
+    let id = |index| LogId::new(CommittedLeaderId::new(1, 2), index);
+    let raft = start(disk.clone()).await.unwrap();
+    let entries = vec![Entry { log_id: id(0), payload: EntryPayload::Blank }];
+    let request = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: Some(id(0)) };
+    raft.append_entries(request).await.unwrap();
+    let meta = SnapshotMeta { last_log_id: Some(id(5)), ..SnapshotMeta::default() };
+    raft.install_full_snapshot(vote, Snapshot { meta, snapshot: Box::default() }).await.unwrap();
+
+    let at_crash = disk.0.lock().unwrap().iter().find(|stored| stored.purged.is_some()).unwrap().clone();
+
+    assert!(at_crash.snapshot.is_none() && at_crash.log.is_empty());
+    assert!(start(Disk(Arc::new(Mutex::new(vec![at_crash])))).await.is_err());
 }
