@@ -17,7 +17,7 @@ MAX_DEADLINE: Final = 1_000
 
 
 class Metric(NamedTuple):
-    """What is timed, and the number of election timeouts above which that is slow."""
+    """A timed activity, and the number of election timeouts above which it is slow."""
 
     activity: str
     warning: float
