@@ -69,7 +69,8 @@ def election_ticks(raft: RaftAdapter) -> int:
 
 
 def _measure_election_ticks(raft: RaftAdapter) -> int:
-    run = SampledRun.of(raft, live=False, network=raft.network)
+    network = "tcp" if raft.network == "fifo" else raft.network  # streams refuse the drops that `fifo` allows
+    run = SampledRun.of(raft, live=False, network=network)
     scheduler = RunScheduler(run, raft.background_kinds)
     for event in "timeout", "heartbeat":
         scheduler.settle()
