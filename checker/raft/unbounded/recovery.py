@@ -462,6 +462,7 @@ class Calm:
             self._loop(rounds) if len(rounds) > 1 else (rounds[0], rounds[0]),
             {name: text for name, text in about.items() if text},
             self._guide.excuse(self._run, lack.demand),
+            is_endless=len(rounds) > 1,
         )
 
     def _loop(self, rounds: Sequence[int]) -> tuple[int, int]:

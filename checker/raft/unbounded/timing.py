@@ -137,7 +137,9 @@ class TimeCheck:
     def _add(self, demand: str, text: str, servers: Sequence[int], *, is_warning: bool = False) -> None:
         end, waiting = len(self._run.moves), {"waiting": self._names[servers[0]]} if servers else {}
         reason = f"while all clocks advance together, {text}"
-        self._problems.append(Stuck(demand, reason, (end, end), {"demand": demand, **waiting}, is_warning))
+        self._problems.append(
+            Stuck(demand, reason, (end, end), {"demand": demand, **waiting}, is_warning, is_endless=False)
+        )
 
     # Experiments
 

@@ -89,7 +89,10 @@ def _stuck_run(space: StateSpace, finding: Finding) -> Counterexample:
     run = replay_in_space(space, Properties(), finding.actions)
     run = evolve(run, violation=Violation(RECOVERS, finding.reason, len(run.transitions)))
     about = {"network": space.network, FAULTS_END: str(finding.calm_from), **finding.stuck.about}
-    trace = evolve(run.trace(f"{RECOVERS}: {finding.reason}", about), loop=finding.stuck.loop[0])
+    trace = evolve(
+        run.trace(f"{RECOVERS}: {finding.reason}", about),
+        loop=finding.stuck.loop[0] if finding.stuck.is_endless else None,
+    )
     return Counterexample(RECOVERS, finding.reason, run.schedule, trace, space, None)
 
 

@@ -30,6 +30,7 @@ class Stuck:
     demand: names what is lacking. A shorter run counts only if it lacks the same.
     about: what a trace should say.
     is_excused: correct systems may be stuck so, and it is reported as a warning.
+    is_endless: False if the run only ends at `loop`, as after a missed deadline.
     """
 
     demand: str
@@ -37,6 +38,7 @@ class Stuck:
     loop: tuple[int, int]
     about: Mapping[str, str] = field(factory=dict)
     is_excused: bool = False
+    is_endless: bool = True
 
 
 class Guide(Hints):
