@@ -41,7 +41,7 @@ from checker.objects.world.network.sockets import Sockets
 from checker.objects.world.node import Node
 from checker.objects.world.node_memory import NodeMemory
 from checker.objects.world.randomness import FIXED
-from checker.objects.world.time_jumps import TIME_JUMP, jump, restart_monotonic_clock
+from checker.objects.world.time_jumps import TIME_JUMP, jump, note_sent_uptime, restart_monotonic_clock
 from checker.objects.world.write_faults import CrashImage, is_fail_stop
 
 RESTART: Final = "restart"
@@ -450,6 +450,8 @@ class NodeDriver:
         is_possible = self.control.context.run(runtime.handle, node, act, name, sender) is not False
         if is_possible and memory.is_new:
             del memory.is_new
+        if is_possible and (node.has_read_clock or self.has_read_clock):
+            note_sent_uptime(node)
         return is_possible
 
     def _start_again(self, node: Node, chosen: NodeEvent) -> None:

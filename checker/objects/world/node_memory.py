@@ -38,6 +38,7 @@ class NodeMemory:
     random: Random | None = None  # behind the functions of the module `random`, once it has been seeded
     jumped_s = 0.0  # by all time jumps together
     set_back_s = 0.0  # how far power failures have set the monotonic clock back
+    has_sent_uptime = False  # a reading of the monotonic clock
     maps: tuple[Any, ...] = ()  # weak references to the shared maps of files
     umask = 0o022
     folder_modes: Mapping[str, int] = MappingProxyType({})  # the permissions of folders, where they are unusual

@@ -80,8 +80,10 @@ def jump(node: Node) -> None:
 
 
 def restart_monotonic_clock(node: Node) -> None:
-    """Set the monotonic clock back, as a reboot does. That matters only to a node that has kept one of its times."""
+    """Set the monotonic clock back, as a reboot does. That matters only if the node has kept or sent a reading."""
     kept = _of_clock(node, _stored_times(node, _reachable([node.memory.variables])), node.lead_s)
+    if node.memory.has_sent_uptime:
+        kept.append(START - node.lead_s)  # no reading since the last reboot was earlier
     if kept:
         now = node.now - node.lead_s
         node.memory.set_back_s += round(now - min(now, *kept) + _SET_BACK_S)
@@ -96,11 +98,22 @@ def has_slept_with_plain_times(node: Node, times: Iterable[PlainTime]) -> bool:
 
 
 def has_sent_time(node: Node) -> bool:
-    """Check whether a message or a reply of the last step has a time. The data of sockets is not searched."""
+    """Check whether the last step has sent a reading of either clock."""
+    times = _sent_times(node)
+    return bool(_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s))
+
+
+def note_sent_uptime(node: Node) -> None:
+    """Remember if the last step has sent a reading of the monotonic clock: others can then observe a reboot."""
+    if not node.memory.has_sent_uptime and _of_clock(node, _sent_times(node), node.lead_s):
+        node.memory.has_sent_uptime = True
+
+
+def _sent_times(node: Node) -> list[PlainTime]:
+    """Return the possible times in the messages and replies of the last step. The data of sockets is not searched."""
     messages = [*(send.message for send in node.sends if type(send.message) not in PACKETS), *node.replies]
     things = [one for one in _reachable([*map(unpack, messages)]) if not isinstance(one, bytes | bytearray)]
-    times = [time for thing in things for time in times_in(float(thing) if isinstance(thing, Instant) else thing)]
-    return bool(_of_clock(node, times, 0) or _of_clock(node, times, node.lead_s))
+    return [time for thing in things for time in times_in(float(thing) if isinstance(thing, Instant) else thing)]
 
 
 def _stored_times(node: Node, things: Iterable[Any]) -> list[PlainTime]:

@@ -65,9 +65,7 @@ class Office:
         match self.row:
             case "clock_over_sleep" | "clock_over_restart":
                 time.sleep(0.4 if self.bug == "clock_over_sleep" else 1)
-                ticket = int(time.monotonic() if self.bug == "clock_over_restart" else time.time())
-                if self.row == "clock_over_restart":  # a reboot sets the clock back only if a reading is stored
-                    Path("last").write_text(str(ticket))
+                return int(time.monotonic() if self.bug == "clock_over_restart" else time.time())
             case "iteration_order":
                 self.save(ticket)
                 seats = (list if self.bug else sorted)(set("0123456789"))
