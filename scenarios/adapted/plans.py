@@ -13,7 +13,7 @@ from checker.errors import UsageError
 from checker.raft.adapter.events import FAIL_WRITE
 from checker.raft.adapter.settings import OUTSIDERS
 from checker.raft.adapter.ticks import PASS_TIME
-from checker.raft.plans.plan import CONFORMANCE_FILE, EACH_SETTING, Plan, PlanStep
+from checker.raft.plans.plan import CONFORMANCE_FILE, EACH_SETTING, PlanStep, RunPlan
 from scenarios.adapted import vocabulary as adapted
 from scenarios.adapted.portable import FOLDER
 from scenarios.language import terms, tree
@@ -47,12 +47,12 @@ def compile_suite() -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def compile_plan(name: str, instance: Instance) -> Plan:
+def compile_plan(name: str, instance: Instance) -> RunPlan:
     """Return the plan of *instance*. Raise UsageError if plans cannot express one of its lines."""
     header = instance.header
     steps = _Compiler(header.servers).block(instance.statements, is_last=True)
     requires = (*header.requires, EACH_SETTING) if header.tries_each_setting else header.requires
-    return Plan(name, len(header.servers), int(dict(header.settings).get(OUTSIDERS, 0)), requires, steps)
+    return RunPlan(name, len(header.servers), int(dict(header.settings).get(OUTSIDERS, 0)), requires, steps)
 
 
 def _unknown(node: terms.Node) -> UsageError:

@@ -29,7 +29,7 @@ class PlanStep(NamedTuple):
     name: str = ""  # of a command or a hold, for later steps
 
 
-class Plan(NamedTuple):
+class RunPlan(NamedTuple):
     """Steps for a cluster of `size` servers, of which the last `outsiders` begin outside it.
 
     requires: the words of the scenario's `requires:` header, and `EACH_SETTING` if it has `settings: each`.
@@ -48,7 +48,7 @@ class Plan(NamedTuple):
 
 
 @cache
-def conformance_plans() -> tuple[Plan, ...]:
+def conformance_plans() -> tuple[RunPlan, ...]:
     """Return a plan for each scenario of the conformance suite."""
     rows = map(json.loads, CONFORMANCE_FILE.read_text(encoding="utf-8").splitlines())
-    return tuple(Plan._make([*header, [PlanStep(*step) for step in steps]]) for *header, steps in rows)
+    return tuple(RunPlan._make([*header, [PlanStep(*step) for step in steps]]) for *header, steps in rows)

@@ -11,7 +11,7 @@ from checker.raft.adapter.faults import MISDIRECTED, MISDIRECTED_COMMAND
 from checker.raft.features import EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, FAIL_CALL
 from checker.raft.plans.conditions import PlanConditions
 from checker.raft.plans.network import PacketFilter, PlanNetwork
-from checker.raft.plans.plan import Plan, PlanStep, Servers
+from checker.raft.plans.plan import PlanStep, RunPlan, Servers
 from checker.raft.unbounded.guide import UP_TO_A_COMMAND
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.recovery import FaultEnding
@@ -41,7 +41,7 @@ class PlanRunner(RaftStyle):
 
     is_brief = True
 
-    def __init__(self, guide: RaftHints, run: SampledRun, *, plan: Plan, is_randomized: bool) -> None:
+    def __init__(self, guide: RaftHints, run: SampledRun, *, plan: RunPlan, is_randomized: bool) -> None:
         super().__init__(guide, run)
         self._plan, self._is_randomized = plan, is_randomized
         self._network = PlanNetwork(guide, run, is_eager=is_randomized and self.chance(EAGER_RATE))

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from random import Random
 from typing import Final, TypeAlias
 
-from checker.raft.plans.plan import Plan, PlanStep
+from checker.raft.plans.plan import PlanStep, RunPlan
 from checker.raft.view import APPEND, REQUEST_VOTE
 
 TERMS: Final = (1, 2, 2, 3, 4)
@@ -36,7 +36,7 @@ _DELIVERIES: Final = ("exchange", "settle", "stabilize", *_ELECTIONS)
 Rewrite: TypeAlias = Callable[["_Perturbation", PlanStep], Sequence[PlanStep]]
 
 
-def sample_plan(random: Random, size: int, voters: int) -> Plan:
+def sample_plan(random: Random, size: int, voters: int) -> RunPlan:
     """Return a plan in which leaders commit entries, strand others, and are replaced. The first *voters* may lead."""
     steps: list[PlanStep] = []
     leader = 0
@@ -47,7 +47,7 @@ def sample_plan(random: Random, size: int, voters: int) -> Plan:
         if terms_left or random.random() >= LAST_LEADER_STAYS_RATE:
             steps += _end_of_term(random, leader, followers)
         leader = followers[-1]
-    return Plan("", size, size - voters, (), steps)
+    return RunPlan("", size, size - voters, (), steps)
 
 
 def _term(random: Random, leader: int, followers: Sequence[int]) -> Iterator[PlanStep]:
@@ -74,7 +74,7 @@ def _only_apart(*servers: int) -> PlanStep:
     return PlanStep("partition", argument=[servers])
 
 
-def perturb(plan: Plan, random: Random, budgets: Sequence[str]) -> Plan:
+def perturb(plan: RunPlan, random: Random, budgets: Sequence[str]) -> RunPlan:
     """Return *plan* with a few perturbations. *budgets* are those whose events the run may use."""
     rewrites = [rewrite for rewrite, needed in _REWRITES if not needed or any(name in budgets for name in needed)]
     steps = plan.steps

@@ -11,7 +11,7 @@ from random import Random
 from typing import Any, Final
 
 from checker.raft.adapter.settings import OUTSIDERS
-from checker.raft.plans.plan import EACH_SETTING, Plan, conformance_plans
+from checker.raft.plans.plan import EACH_SETTING, RunPlan, conformance_plans
 from checker.raft.plans.runner import PlanRunner
 from checker.raft.plans.sampling import perturb, sample_plan
 from checker.raft.unbounded.hints import RaftHints
@@ -104,10 +104,10 @@ class RaftPortfolio(RunPortfolio):
 
     # Scenarios
 
-    def _size_for(self, plan: Plan) -> int:
+    def _size_for(self, plan: RunPlan) -> int:
         return plan.size - min(plan.outsiders, self.guide.spares)
 
-    def _can_run(self, plan: Plan) -> bool:
+    def _can_run(self, plan: RunPlan) -> bool:
         size = self._size_for(plan)
         return (size <= self._size or size in self.choices.sizes) and self.guide.meets(plan.requires)
 
@@ -132,11 +132,11 @@ class RaftPortfolio(RunPortfolio):
         return self.recent_or(self._variation(plain.servers or self._size, settings), random, fits)
 
 
-def _has_variants(plan: Plan) -> bool:
+def _has_variants(plan: RunPlan) -> bool:
     return EACH_SETTING in plan.requires or any(step.verb == "aim" for step in plan.steps)
 
 
-def _one_pass(plans: list[Plan], seed: int) -> list[Plan]:
+def _one_pass(plans: list[RunPlan], seed: int) -> list[RunPlan]:
     """Return one pass over *plans*, with their topics mixed, from a start that depends on *seed*.
 
     Seeds 0, 1, 2, 3 start at 0, 1/2, 1/4, 3/4 of the list. So workers with consecutive seeds divide it among them,
@@ -153,6 +153,6 @@ def _sampled_plan(guide: RaftHints, run: SampledRun) -> PlanRunner:
     return _perturbed_plan(guide, run, plan=sample_plan(run.random, len(run.states), len(voters)))
 
 
-def _perturbed_plan(guide: RaftHints, run: SampledRun, *, plan: Plan) -> PlanRunner:
+def _perturbed_plan(guide: RaftHints, run: SampledRun, *, plan: RunPlan) -> PlanRunner:
     budgets = [name for name, kinds in guide.budgets.items() if run.may_spend(kinds[0].budget)]
     return PlanRunner(guide, run, plan=perturb(plan, run.random, budgets), is_randomized=True)

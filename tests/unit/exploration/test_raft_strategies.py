@@ -7,7 +7,7 @@ import pytest
 
 from checker import Bounds, RaftAdapter, Unbounded, check, find_mutant
 from checker.raft.adapter import builtin
-from checker.raft.plans.plan import Plan, PlanStep, conformance_plans
+from checker.raft.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.plans.runner import PlanRunner
 from checker.raft.unbounded.portfolio import PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
 from checker.raft.unbounded.recovery import FaultEnding
@@ -112,7 +112,7 @@ def test_the_plan_of_figure_8_loses_an_entry_that_was_committed_by_counting():
 )
 def test_recovery_goes_without_the_server_that_a_scenario_leaves_absent(step, gone):
     variant = open_variant(small_raft.raft)
-    runner = PlanRunner(variant.guide, new_run(variant, 0), plan=Plan("", 3, 0, (), [step]), is_randomized=False)
+    runner = PlanRunner(variant.guide, new_run(variant, 0), plan=RunPlan("", 3, 0, (), [step]), is_randomized=False)
     runner.take_phases(1)
 
     ending = runner.adjust_ending(FaultEnding(loses_messages=True, gone=0, seed=0, demands=1))
