@@ -12,7 +12,7 @@ import (
 
 func main() {
 	newMachine := func() hashicorp.Application { return NewMachine() }
-	hashicorp.Main(newMachine, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply)
+	hashicorp.MainWith(newMachine, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply)
 }
 
 // Machine is the application: a list of numbers.

@@ -43,7 +43,7 @@ TESTS_OF = {
     "scenarios/explorer": "unit/explorer browser",
     "scenarios/language": f"{_SCENARIOS} unit/editor",
     "scenarios/library": "library scenario quality",
-    "scenarios/library/portable": "library unit/adapter differential/test_plans.py",
+    "scenarios/library/portable": "library unit/adapter",
     "scenarios/raft": f"{_SCENARIOS} unit/adapter",
     "scenarios/runner": f"{_SCENARIOS} unit/adapter",
     "scenarios/templates": "unit/authoring",

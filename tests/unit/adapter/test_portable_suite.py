@@ -256,7 +256,8 @@ def test_each_file_that_repeats_only_responses_or_holds_a_disk_requires_that():
         resent = re.findall(r"resend (\w+)", text)
 
         assert "repeated_responses" in text or not resent or not all("Response" in kind for kind in resent), path
-        assert re.search("slow_disks|disk_faults", text) or not re.search(r"disk \w+ hold", text), path
+        assert re.search("slow_disks|disk_faults", text) or not re.search(r"disk \w+ hold(?! apply)", text), path
+        assert "slow_apply" in text or "hold apply" not in text, path
 
 
 def test_the_language_knows_the_opposite_of_each_habit():
