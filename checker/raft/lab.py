@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import textwrap
+from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 from typing import Any, Final
@@ -32,17 +33,20 @@ class Solution:
     features: tuple[str, ...]
 
 
-def lab_adapter(folder: str | Path, *, fields: str | Path | None = None, trial: bool = True) -> RaftAdapter:
+def lab_adapter(
+    folder: str | Path, *, fields: str | Path | None = None, trial: bool = True, features: Sequence[str] = ()
+) -> RaftAdapter:
     """Return the adapter of a solution of MIT's lab 6.5840, whose package `raft` is in *folder*.
 
     *fields* is a file with lines such as `commit = rf.log.committed`, for fields without a usual name. *trial* is that
-    of `RaftAdapter`. Raise UsageError if the solution cannot be built, or a field is not found.
+    of `RaftAdapter`, and *features* are opt-in checks such as `clock`.
+    Raise UsageError if the solution cannot be built, or a field is not found.
     """
     solution = build_solution(folder, fields)
     return RaftAdapter(
         lambda names: PipeSystem(solution.command, nodes=names),
         reply=lambda output: output,
-        features=(*solution.features, "guarded_commands", "strict_recovery", "clock"),
+        features=(*solution.features, "guarded_commands", *features),
         habits=["calls", "no_single_server"],  # labrpc repeats no reply, and no test of the course has one server
         trial=trial,
     )

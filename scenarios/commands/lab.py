@@ -18,8 +18,9 @@ _ADAPTER: Final = '''"""A solution of the lab, for --system of any command. `raf
 
 from checker import lab_adapter
 
-raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial})
+raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial}, features={features})
 '''
+_STRICT: Final = ("strict_recovery", "clock")
 
 
 @click.command("lab")
@@ -37,6 +38,7 @@ raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial})
     metavar="N",
     help="Seconds of random simulation if the suite passes (default 30); 0 skips it.",
 )
+@click.option("--strict", is_flag=True, help="Turn on the opt-in checks strict_recovery and clock.")
 @click.option("--no-trial", is_flag=True, help="Continue even if the fault-free smoke test fails.")
 @click.option(
     "--reports",
@@ -44,7 +46,9 @@ raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial})
     metavar="FOLDER",
     help="Folder for the adapter and HTML traces of failures (default reports).",
 )
-def command(folder: Path, fields: Path | None, seconds: int, no_trial: bool, reports: Path | None) -> None:
+def command(
+    folder: Path, fields: Path | None, seconds: int, strict: bool, no_trial: bool, reports: Path | None
+) -> None:
     """Test a solution to the MIT 6.5840 (6.824) Raft lab. FOLDER contains raft.go, and is not modified.
 
     \b
@@ -59,11 +63,13 @@ def command(folder: Path, fields: Path | None, seconds: int, no_trial: bool, rep
     click.echo(textwrap.indent("\n".join(solution.lines), "  "))
     if "snapshots" not in solution.features:
         click.echo("snapshots are not checked: Raft has no method Snapshot(index int, snapshot []byte) with a body")
+    if not strict:
+        click.echo(f"--strict turns on the opt-in checks {' and '.join(_STRICT)}")
     if not no_trial:
         _validate(folder, fields)
     adapter = reports / "lab_solution.py"
     paths = {"folder": str(folder.resolve()), "fields": fields and str(fields.resolve())}
-    write_file(adapter, _ADAPTER.format(**paths, trial=not no_trial))
+    write_file(adapter, _ADAPTER.format(**paths, trial=not no_trial, features=list(_STRICT) if strict else []))
     click.echo(f"{adapter}:raft runs the solution in {folder}; a crash keeps only what it has saved with its Persister")
     system = ["--system", f"{adapter}:raft"]
     search = [*system, "--limit", f"time={seconds or 30}", "--html", str(reports / "search.html")]

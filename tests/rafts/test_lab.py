@@ -1,5 +1,6 @@
 """`raftframe lab` runs a package in the layout of each year. `copier.go.txt` stands for it, and is no Raft."""
 
+import runpy
 import sys
 from pathlib import Path
 
@@ -64,6 +65,13 @@ func (rf *Raft) shown() []Entry {
 	return append([]Entry{{}}, rf.diskState.Log...)
 }
 """
+WITH_TIMEOUT = """
+func callWithin(ms time.Duration, peer *labrpc.ClientEnd, method string, args, reply any) bool {
+	time.Sleep(time.Millisecond) // so that the RPC begins early in a tick
+	began := time.Now()
+	return peer.Call(method, args, reply) && time.Since(began) < ms*time.Millisecond
+}
+"""
 under_test = None
 
 
@@ -94,9 +102,9 @@ def contents(folder):
 def solution(tmp_path):
     """Return a function that writes the copier with changes and with lines for its fields, and returns its adapter."""
 
-    def adapter(*pairs, lines="", more="", trial=True):
+    def adapter(*pairs, lines="", more="", **options):
         write(tmp_path, {"raft1/raft.go": changed(COPIER, *pairs) + more, "fields.txt": lines})
-        return lab_adapter(tmp_path / "raft1", fields=tmp_path / "fields.txt", trial=trial)
+        return lab_adapter(tmp_path / "raft1", fields=tmp_path / "fields.txt", **options)
 
     return adapter
 
@@ -124,6 +132,33 @@ def test_a_heartbeat_must_reset_the_election_timer(heard, verdict, solution, mon
     (result,) = run_file(file, system=f"{__name__}:under_test").instances
 
     assert (result.verdict, "election timer of s2" in repr(result.failures)) == (verdict, verdict == "fail")
+
+
+@pytest.mark.parametrize(
+    ("timeout", "features", "verdict"), [(5, [], "skip"), (5, ["clock"], "fail"), (30, ["clock"], "pass")]
+)
+def test_only_the_opt_in_clock_fails_an_rpc_timeout_below_one_tick(timeout, features, verdict, solution, monkeypatch):
+    call = 'peer.Call("Raft.RequestVote"', f'callWithin({timeout}, peer, "Raft.RequestVote"'
+    polling = "10 * time.Millisecond", "25 * time.Millisecond"
+    adapter = solution(call, polling, more=WITH_TIMEOUT, features=features)
+    monkeypatch.setattr(sys.modules[__name__], "under_test", adapter)
+
+    (result,) = run_file(
+        FOLDER / "timing" / "crashed_leader_is_replaced.scenario", system=f"{__name__}:under_test"
+    ).instances
+
+    assert result.verdict == verdict
+
+
+@pytest.mark.parametrize(("flags", "features"), [([], set()), (["--strict"], {"strict_recovery", "clock"})])
+def test_strict_turns_the_opt_in_checks_on(flags, features, tmp_path, monkeypatch):
+    monkeypatch.setattr(lab, "_call", lambda *_: 0)
+    write(tmp_path, {"raft1/raft.go": COPIER})
+    monkeypatch.chdir(tmp_path)
+
+    lab.command.main(["raft1", "--no-trial", *flags], standalone_mode=False)
+
+    assert runpy.run_path("reports/lab_solution.py")["raft"].features & {"strict_recovery", "clock"} == features
 
 
 LAYOUTS = {
