@@ -44,6 +44,7 @@ class RaftPortfolio(RunPortfolio):
         is_fresh = question.space.start is None  # a scenario assumes a new cluster
         self.plans = _one_pass([*filter(self._can_run, conformance_plans())], seed) if is_fresh else []
         self._plans_begun = 0
+        self._sampled_sizes: set[int] = set()  # a new size is always kept, or a short search would miss the small ones
         self._spent = {name: 0.0 for name in USUAL_EVENTS if name != SCENARIOS or self.plans}
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
@@ -88,9 +89,11 @@ class RaftPortfolio(RunPortfolio):
 
     def _sample_variation(self, random: Random) -> Variation:
         variation = self.choices.draw(random)
-        if (variation.servers or self._size) < USUAL_VOTERS and random.random() >= SMALL_CLUSTER_RATE:
+        size = variation.servers or self._size
+        if size < USUAL_VOTERS and size in self._sampled_sizes and random.random() >= SMALL_CLUSTER_RATE:
             variation = self.choices.draw(random)
         size, settings = variation.servers or self._size, dict(variation.settings)
+        self._sampled_sizes.add(size)
         if OUTSIDERS in settings and random.random() >= FEW_VOTERS_RATE:
             settings[OUTSIDERS] = max(0, min(settings[OUTSIDERS], size - USUAL_VOTERS))
         return self.recent_or(self._variation(size, settings), random)
