@@ -17,7 +17,8 @@ def space_after(path, system):
     """Return the space of an `explore` after the last instance of *path*, or None if that is skipped or fails."""
     with patch.object(Run, "__init__", autospec=True, side_effect=Run.__init__) as made:
         result = run_file(path, system=system)
-    if result.instances[-1].verdict != "pass":
+    assert not result.errors, result.errors
+    if path.parent.name == "lib" or result.instances[-1].verdict != "pass":  # a library has no instances
         return None
     given = open_arguments(plan_of(made.call_args.args[0], (), ()))
     bounds = without_bounds(given["system"], given["network"], given["bounds"], has_temporal=False)
