@@ -24,6 +24,9 @@ MUTABLE: Final = 1  # bit of a number: a step could change the value in place
 UNHASHABLE: Final = 2  # bit of a number: the value, or a part that `==` compares, cannot be hashed
 _BITS: Final = 2
 MOST_RECENT: Final = 32  # values that are kept only because their number may be asked for again
+ADDED_FIELD: Final = "raftframe.added_field"
+"""Metadata key for the last field of a class. While that field is None, a value keeps the number that it had before
+the field was added. So the checkpoints of an earlier release can be resumed."""
 
 Key: TypeAlias = tuple[Any, ...]
 Parts: TypeAlias = Callable[[Any], tuple[Any, ...]]
@@ -289,6 +292,8 @@ def _kind_of_fields(kind: Any, bits: int) -> _Kind:
     others = [field.name for field in fields if field not in compared]
     keys = [(place, field.eq_key) for place, field in enumerate(compared) if getattr(field, "eq_key", None)]
     read = _reader([field.name for field in compared])
+    if compared and ADDED_FIELD in compared[-1].metadata and not keys:
+        read = _without_last_none(read)
     bits |= 0 if _is_frozen(kind) else MUTABLE
     if not keys and not others:
         return _Kind(bits, split=read)
@@ -324,6 +329,14 @@ def _reader(names: list[str]) -> Parts:
     if len(names) > 1:
         return attrgetter(*names)
     return lambda thing: tuple([getattr(thing, name) for name in names])
+
+
+def _without_last_none(read: Parts) -> Parts:
+    def split(thing: Any) -> tuple[Any, ...]:
+        parts = read(thing)
+        return parts[:-1] if parts[-1] is None else parts
+
+    return split
 
 
 _KINDS: Final[dict[type, _Kind]] = {

@@ -12,8 +12,9 @@ from collections.abc import Collection, Hashable, Mapping
 from functools import lru_cache
 from typing import Any, Final
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
+from checker.model.identity import ADDED_FIELD
 from checker.model.system import Message, State
 from raftframe import Configuration, Log
 from raftframe.old_pickles import fills_missing_fields
@@ -52,7 +53,7 @@ class ServerView:
     learners: tuple[str, ...] = ()
     outgoing: tuple[str, ...] = ()
     executed: tuple[int, ...] | None = None
-    open_requests: tuple[str, ...] | None = None
+    open_requests: tuple[str, ...] | None = field(default=None, metadata={ADDED_FIELD: True})
 
     @property
     def is_up(self) -> bool:

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from attrs import define, field, frozen
 
-from checker.model.identity import MUTABLE, Interner, is_same
+from checker.model.identity import ADDED_FIELD, MUTABLE, Interner, is_same
 from checker.objects.ground.values import FrozenDict
 
 
@@ -147,3 +147,14 @@ def test_another_process_need_not_know_the_types_of_inner_parts() -> None:
     printed = subprocess.check_output([sys.executable, "-c", program], input=pickle.dumps((interner, part)))
 
     assert int(printed) == interner.number((1, part))
+
+
+def test_an_added_field_tells_values_apart():
+    @frozen
+    class Extended:
+        old: object
+        new: object = field(default=None, metadata={ADDED_FIELD: True})
+
+    values = [Extended(1), Extended(None, 1), Extended(1, ()), Extended(1, ("read",))]
+
+    assert len(set(map(Interner().number, values))) == len(values)
