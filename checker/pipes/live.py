@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import lru_cache
+from itertools import compress
 from typing import Any, Final, TypeAlias
 
 from attrs import evolve
@@ -99,7 +100,11 @@ class PipeNodes(LiveNodes):
         """Return the answer to each request, from one line if all of them are for the program."""
         if len(requests) == 1 or any(event == Local(START) for _, _, event, _ in requests):
             return super().take(requests)
-        return self._answers([(self._runs[run][actor], self._encode(event)) for run, actor, event, _ in requests])
+        pairs = [(self._runs[run][actor], event) for run, actor, event, _ in requests]
+        is_asked = [not self._connection.announcement.rules_out(event, node.state) for node, event in pairs]
+        asked = [(node, self._encode(event)) for node, event in compress(pairs, is_asked)]
+        answers = iter(self._answers(asked) if asked else ())
+        return [next(answers) if was_asked else None for was_asked in is_asked]
 
     def replay(self, run: int, actor: ActorId, history: History) -> State:
         """Make only *actor*, and let it repeat *history* in one line. The program prints only its last state."""
