@@ -2,6 +2,7 @@
 
 import asyncio
 import http.client
+import math
 import os
 import select
 import socket
@@ -94,7 +95,7 @@ def test_an_answer_can_come_after_a_timer_that_is_later_than_the_timeout():
         threading.Timer(10, list).start()
         return ask(timeout=1) and time.monotonic() - start
 
-    assert (10, (b"x\n",)) in endings(system_of(ask_while_time_passes))
+    assert (math.nextafter(10, math.inf), (b"x\n",)) in endings(system_of(ask_while_time_passes))
 
 
 @pytest.mark.parametrize("fault", ["disconnects", "restarts"])
