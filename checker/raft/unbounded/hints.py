@@ -42,6 +42,7 @@ class RaftHints(Guide, ABC):
     demands: Sequence[str] = ("command",)
     turns = 6
     has_strict_recovery = True
+    slow_disks_rate = 0.0  # such a run would hardly elect a leader
     spares = 0
     followers_answer_reads = False
 

@@ -16,6 +16,7 @@ class Hints(Histories):
     weights: how often the events of each budget begin a phase, compared with 1 for all others.
     background: the names of events that happen by themselves soon, such as a deferred write.
     write_kinds: those of them that complete a write.
+    slow_disks_rate: the share of runs in which the writes of all actors lag behind, so that most crashes lose some.
     costly: the names of events that seldom matter, and for which a live node has to go back.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     """
@@ -23,6 +24,7 @@ class Hints(Histories):
     weights: Mapping[str, float] = {"crashes": 0.3}  # an actor that is down does nothing
     background: Sequence[str] = ()
     write_kinds: Sequence[str] = ()
+    slow_disks_rate = 0.5
     costly: Collection[str] = ()
     sampled_only: Collection[str] = ()
 

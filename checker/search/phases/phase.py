@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
-from itertools import accumulate
+from itertools import accumulate, product
 from typing import Any, Final, TypeAlias, TypeVar
 
 from checker.model.preemption import holds_thread
@@ -89,6 +89,8 @@ class Style:
         run.choice_rate = choice((0.05, 0.3, 1.0))  # a node that pauses or loses writes in every step gets nowhere
         self.closed: Links = ()
         self.ailing: Links = ()
+        has_slow_disks = guide.write_kinds and guide.slow_disks_rate and self.chance(guide.slow_disks_rate)
+        self._always_slow = set(product(self.actors, guide.write_kinds if has_slow_disks else ()))
         self.slow = self._draw_slow()
         self.write_faults = WriteFaults(guide, run)
         self.aim_rate = choice((0.0, 0.0, 0.1, 0.4)) if guide.write_kinds else 0.0
@@ -109,10 +111,10 @@ class Style:
         return weights
 
     def _draw_slow(self) -> set[tuple[int, str]]:
-        """Return the background events that lag behind: none, or some or all of one or two actors."""
+        """Return the background events that lag behind: those of the whole run, and some of up to two actors."""
         random, names = self.random, self.guide.background
         actors = random.choices(self.actors, k=random.choice((0, 1, 1, 2))) if names else ()
-        return {(actor, name) for actor in actors for name in names if self.chance(SLOW_RATE)}
+        return self._always_slow | {(actor, name) for actor in actors for name in names if self.chance(SLOW_RATE)}
 
     # Phases
 
