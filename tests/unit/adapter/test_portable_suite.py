@@ -27,6 +27,7 @@ from tests.unit.adapter.conftest import FILES
 
 ROOT = Path(__file__).parents[3]
 SHOWN_BY_THE_SYSTEM = {"slow_disks", "confirmed_reads", "ticks", "forgetting", "sent_snapshots"}
+OPT_IN_CLIENTS = 3  # files of the topic `clients` that require any_role, answers or slow_apply
 
 
 def failures_of(results):
@@ -110,7 +111,10 @@ def test_lint_knows_each_event_that_a_run_of_the_named_raft_knows():
         (Options(batch=1), ""),
         (Options(noop=False, announce_commit=False), ""),
         (Options(noop=False, batch=1), ""),
-        (Options(async_storage=True, snapshots=True, progress=True), "slow_disks snapshots reports"),
+        (
+            Options(async_storage=True, snapshots=True, progress=True),
+            "slow_disks snapshots reports crash_points slow_apply",
+        ),
         (
             Options(check_quorum=True, linearizable_reads=True, lease_reads=True, pipelining=True, membership=True),
             "check_quorum forgetting reads membership learners joint",
@@ -122,7 +126,7 @@ def test_the_built_in_raft_passes(run, options, features):
     results = run(adapt(options))
 
     assert failures_of(results) == {}
-    assert skipped_in(results) == files_that_need_more(f"persistence reordering {features}")
+    assert skipped_in(results) == files_that_need_more(f"persistence reordering any_role {features}")
 
 
 class Unhurried(small_raft.Server):
@@ -156,11 +160,12 @@ def test_a_raft_with_other_habits_passes(run, program, network):
 SKIPPED_FOR_A_HABIT = {
     **dict.fromkeys(("repeats_its_vote", "asks_before_it_stores", "sticks", "expires_by_standing", "asks_in_turn"), ()),
     **dict.fromkeys(("waits_for_its_no_op", "asks_before_it_votes", "repeats_itself_freely"), ()),
-    "leads_after_restart": ("leader_restarts_as_follower",),
+    "leads_after_restart": ("leader_restarts_as_follower", "appends_from_before_a_restart"),
     "own_commit_quorum": ("half_commits_nothing",),
     "no_single_server": ("single_server", "single_server_restarts"),
     "several_votes": (
         *("candidate_concedes", "candidates_refuse_each_other", "forgetting_the_leader_keeps_the_vote"),
+        "granted_vote_restarts_the_timer",
         *("late_vote_after_a_later_heartbeat", "one_vote_for_two_candidates", "split_vote"),
         *("own_vote_survives", "vote_in_a_known_term_survives", "vote_survives", "conceding_keeps_the_vote"),
     ),
@@ -373,7 +378,9 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
 
     assert done.returncode == 0, done.stderr
     clients, reads = files_in("clients"), files_in("reads")
-    assert re.search(rf"^clients +{clients} +0 +0$", done.stdout, re.M)
+    assert re.search(
+        rf"^clients +{clients - OPT_IN_CLIENTS} +0 +{OPT_IN_CLIENTS}  requires any_role", done.stdout, re.M
+    )
     assert re.search(rf"^reads +0 +0 +{reads}  requires reads, which this system lacks \({reads}\)$", done.stdout, re.M)
 
 
@@ -381,7 +388,9 @@ def test_the_command_prints_a_table_with_the_reason_for_each_skip(tmp_path):
 def test_pytest_runs_the_suite_by_its_name(tmp_path):
     done = command("pytest", "-q", "portable/clients", f"--scenario-system={small_raft.__file__}:raft", cwd=tmp_path)
 
-    assert f"{files_in('clients')} passed" in done.stdout, done.stdout + done.stderr
+    assert f"{files_in('clients') - OPT_IN_CLIENTS} passed, {OPT_IN_CLIENTS} skipped" in done.stdout, (
+        done.stdout + done.stderr
+    )
 
 
 @pytest.mark.slow
