@@ -6,7 +6,7 @@ Expectations are dropped. A statement or a condition without a translation is an
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from itertools import permutations, product
+from itertools import permutations, product, zip_longest
 from typing import Any, Final, TypeAlias
 
 from checker.errors import UsageError
@@ -76,11 +76,15 @@ class _Compiler:
         actions = [statement for statement in statements if not isinstance(statement, _WITHOUT_EFFECT)]
         if is_last and actions and isinstance(actions[-1], tree.Call) and actions[-1].name == "recover":
             actions[-1] = tree.Heal()
+        for action, following in zip_longest(actions, actions[1:]):
+            isolated = self._servers(*following.servers) if isinstance(following, tree.Isolate) else []
+            if isinstance(action, tree.Pause) and self._servers(*action.servers) != isolated:
+                raise _unknown(action)
         return [step for statement in actions for step in self._structure(statement)]
 
     def _structure(self, statement: tree.Statement) -> Steps:
         match statement:
-            case tree.Pause(point=None) | tree.Resume():  # the suite pauses only isolated servers, to stop their clocks
+            case tree.Pause(point=None) | tree.Resume():  # `block` admits only the pause of a server that is cut off
                 return []
             case tree.Try():
                 return self.block([statement.statement])
