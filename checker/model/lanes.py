@@ -13,6 +13,7 @@ from typing import Any, TypeAlias
 from greenlet import getcurrent, greenlet
 
 from checker.model.live import Answer, LiveNodes, Request, SteppedNodes, SupportsLiveNodes
+from checker.model.preemption import PREEMPTION
 from checker.model.system import ActorId, State, System
 
 AnswerAll: TypeAlias = Callable[[list[Any]], list[Any]]
@@ -21,8 +22,9 @@ AnswerAll: TypeAlias = Callable[[list[Any]], list[Any]]
 class _Lane(greenlet):  # type: ignore[misc]  # greenlet has no types
     """Waits for `answer_all` to answer its `request`."""
 
-    __slots__ = ("answer_all", "number", "request")
+    __slots__ = ("answer_all", "may_preempt", "number", "request")
     number: int
+    may_preempt: bool  # lanes leave `PREEMPTION.only_if` in any order, so a shared value could stay off for good
     answer_all: AnswerAll
     request: object
 
@@ -74,14 +76,19 @@ class Lanes:
         waiting, idle, self._waiting, self._idle = self._waiting, self._idle, defaultdict(list), []
         for number in idle:
             lane = _Lane(self._work)
-            lane.number = number
+            lane.number, lane.may_preempt = number, PREEMPTION.is_on
             self._resume([lane], [number])
         for lanes in waiting.values():
             self._resume(lanes, lanes[0].answer_all([lane.request for lane in lanes]))
 
     def _resume(self, lanes: list[_Lane], answers: list[Any]) -> None:
+        was_on = PREEMPTION.is_on
         for lane, answer in zip(lanes, answers, strict=True):
-            line = lane.switch(answer)
+            PREEMPTION.is_on = lane.may_preempt
+            try:
+                line = lane.switch(answer)
+            finally:
+                lane.may_preempt, PREEMPTION.is_on = PREEMPTION.is_on, was_on
             if line is True:
                 self._idle.append(lane.number)
             elif line is not False:
@@ -92,4 +99,5 @@ class Lanes:
         waiting, self._waiting, self._idle = self._waiting, {}, []
         for lanes in waiting.values():
             for lane in lanes:
-                lane.throw()
+                with PREEMPTION.only_if(lane.may_preempt):
+                    lane.throw()

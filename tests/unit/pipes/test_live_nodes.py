@@ -12,7 +12,8 @@ import pytest
 
 from checker import Bounds, check
 from checker.errors import UsageError
-from checker.model.lanes import Lanes, shared_nodes
+from checker.model.lanes import Lanes, ask, shared_nodes
+from checker.model.preemption import PREEMPTION
 from checker.model.system import Deliver, Local
 from checker.model.tracebacks import explain
 from checker.pipes import PipeSystem, ProgramError, connection, live
@@ -259,3 +260,23 @@ def test_an_event_is_impossible_while_the_field_of_its_condition_is_empty():
 def test_a_condition_on_a_missing_field_is_refused():
     with pytest.raises(ProgramError, match='an event has "if": "cuont", but the state has no such field'):
         _talker("cuont").initial("a")
+
+
+@pytest.mark.parametrize("rounds", [1, 2])
+def test_a_lane_turns_preemption_off_only_for_itself(rounds, monkeypatch):
+    monkeypatch.setattr(PREEMPTION, "is_on", True)
+    seen = []
+
+    def work(_number):
+        seen.append(PREEMPTION.is_on)
+        with PREEMPTION.only_if(False):
+            ask("line", list, None)
+            seen.append(PREEMPTION.is_on)
+        return False
+
+    lanes = Lanes(work, 2)
+    for _ in range(rounds):
+        lanes.advance()
+    lanes.close()
+
+    assert (PREEMPTION.is_on, seen) == (True, [True, True, False, False][: 2 * rounds])
