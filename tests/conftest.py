@@ -5,11 +5,13 @@ from __future__ import annotations
 import gc
 import os
 import signal
+from collections.abc import Iterator
 from contextlib import suppress
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from checker.model.preemption import PREEMPTION
 from checker.model.second_process import SWITCH
 from tests.selection.reports import FileTimes, StrictSkips
 from tests.selection.tiers import Tiers, read_list
@@ -35,6 +37,14 @@ with suppress(ImportError):  # old versions do not look for constants
 def pytest_runtest_setup() -> None:
     """Give each test the default for SIGTERM. Ray leaves a handler, and the order of files differs between runs."""
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+@pytest.fixture(autouse=True)
+def _preemption_stays_on() -> Iterator[None]:
+    """Fail the test that leaves preemption off, instead of later tests that then miss their race."""
+    yield
+    blocks, PREEMPTION.blocks = PREEMPTION.blocks, set()
+    assert not blocks
 
 
 def pytest_configure(config: pytest.Config) -> None:

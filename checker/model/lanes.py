@@ -22,9 +22,9 @@ AnswerAll: TypeAlias = Callable[[list[Any]], list[Any]]
 class _Lane(greenlet):  # type: ignore[misc]  # greenlet has no types
     """Waits for `answer_all` to answer its `request`."""
 
-    __slots__ = ("answer_all", "may_preempt", "number", "request")
+    __slots__ = ("answer_all", "blocks", "number", "request")
     number: int
-    may_preempt: bool  # lanes leave `PREEMPTION.only_if` in any order, so a shared value could stay off for good
+    blocks: set[object]  # its own `PREEMPTION.blocks`
     answer_all: AnswerAll
     request: object
 
@@ -69,6 +69,7 @@ class Lanes:
     def __init__(self, work: Callable[[int], bool], count: int) -> None:
         self._work = work
         self._idle = list(range(count))
+        self._lanes: dict[int, _Lane] = {}
         self._waiting: dict[Any, list[_Lane]] = {}  # by line
 
     def advance(self) -> None:
@@ -76,28 +77,27 @@ class Lanes:
         waiting, idle, self._waiting, self._idle = self._waiting, self._idle, defaultdict(list), []
         for number in idle:
             lane = _Lane(self._work)
-            lane.number, lane.may_preempt = number, PREEMPTION.is_on
+            lane.number, lane.blocks = number, set(PREEMPTION.blocks)
+            self._lanes[number] = lane
             self._resume([lane], [number])
         for lanes in waiting.values():
             self._resume(lanes, lanes[0].answer_all([lane.request for lane in lanes]))
 
     def _resume(self, lanes: list[_Lane], answers: list[Any]) -> None:
-        was_on = PREEMPTION.is_on
-        for lane, answer in zip(lanes, answers, strict=True):
-            PREEMPTION.is_on = lane.may_preempt
-            try:
+        blocks = PREEMPTION.blocks
+        try:
+            for lane, answer in zip(lanes, answers, strict=True):
+                PREEMPTION.blocks = lane.blocks
                 line = lane.switch(answer)
-            finally:
-                lane.may_preempt, PREEMPTION.is_on = PREEMPTION.is_on, was_on
-            if line is True:
-                self._idle.append(lane.number)
-            elif line is not False:
-                self._waiting[line].append(lane)
+                if line is True:
+                    self._idle.append(lane.number)
+                elif line is not False:
+                    self._waiting[line].append(lane)
+        finally:
+            PREEMPTION.blocks = blocks
 
     def close(self) -> None:
-        """End the work of all lanes where it stands."""
-        waiting, self._waiting, self._idle = self._waiting, {}, []
-        for lanes in waiting.values():
-            for lane in lanes:
-                with PREEMPTION.only_if(lane.may_preempt):
-                    lane.throw()
+        """End the work of all lanes where it stands, also of those that an exception has left without an answer."""
+        lanes, self._lanes, self._waiting, self._idle = self._lanes, {}, {}, []
+        for lane in lanes.values():
+            lane.throw()

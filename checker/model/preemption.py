@@ -13,21 +13,33 @@ HELD: Final = " is held "  # in the `choice` of such an outcome, behind the name
 
 
 class Preemption:
-    """Says whether steps have these outcomes now. The others, and their states, are the same either way."""
+    """Says whether steps have these outcomes now. The others, and their states, are the same either way.
+
+    `blocks` has a token for each open context that turns preemption off. A context must not restore the value that it
+    found: threads, greenlets and the garbage collector end contexts in any order. Preemption could then stay off, and
+    later searches would pass a race.
+    """
 
     IS_ENVIRONMENT = True  # a snapshot leaves it as it is
 
     def __init__(self) -> None:
-        self.is_on = True
+        self.blocks: set[object] = set()
+
+    @property
+    def is_on(self) -> bool:
+        """True unless a context has turned preemption off."""
+        return not self.blocks
 
     @contextmanager
     def only_if(self, is_wanted: bool) -> Iterator[None]:
         """Hold no thread within this context, unless that *is_wanted*."""
-        was_on, self.is_on = self.is_on, self.is_on and is_wanted
+        blocks, token = self.blocks, object()
         try:
+            if not is_wanted:
+                blocks.add(token)
             yield
         finally:
-            self.is_on = was_on
+            blocks.discard(token)
 
 
 PREEMPTION: Final = Preemption()

@@ -263,8 +263,7 @@ def test_a_condition_on_a_missing_field_is_refused():
 
 
 @pytest.mark.parametrize("rounds", [1, 2])
-def test_a_lane_turns_preemption_off_only_for_itself(rounds, monkeypatch):
-    monkeypatch.setattr(PREEMPTION, "is_on", True)
+def test_a_lane_turns_preemption_off_only_for_itself(rounds):
     seen = []
 
     def work(_number):
@@ -280,3 +279,34 @@ def test_a_lane_turns_preemption_off_only_for_itself(rounds, monkeypatch):
     lanes.close()
 
     assert (PREEMPTION.is_on, seen) == (True, [True, True, False, False][: 2 * rounds])
+
+
+def test_preemption_is_on_again_after_contexts_that_end_in_the_wrong_order():
+    outer, inner = PREEMPTION.only_if(False), PREEMPTION.only_if(False)
+    outer.__enter__()
+    inner.__enter__()
+
+    outer.__exit__(None, None, None)
+    between = PREEMPTION.is_on
+    inner.__exit__(None, None, None)
+
+    assert (between, PREEMPTION.is_on) == (False, True)
+
+
+def test_closing_ends_the_lanes_that_an_exception_has_left_waiting():
+    ended = []
+
+    def work(number):
+        try:
+            ask("line", list, None)
+            raise KeyError(number)
+        finally:
+            ended.append(number)
+
+    lanes = Lanes(work, 3)
+    lanes.advance()
+    with pytest.raises(KeyError) as _kept_traceback:
+        lanes.advance()
+    lanes.close()
+
+    assert ended == [0, 1, 2]
