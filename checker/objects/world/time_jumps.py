@@ -44,6 +44,7 @@ MAX_AMOUNTS: Final = 32
 MAX_FREE_SLEEPS: Final = 4  # of a node with a plain time: each later one would make new states for ever
 _SET_BACK_S: Final = 5 * DAY_S  # before the earliest time that a node has kept from before a power failure
 _FACTORS: Final = (10**3, 10**6, 10**9)  # between seconds and smaller units
+_ATOMS: Final = frozenset({str, bytes, int, float, bool, type(None)})
 _CLOCK_NAMES: Final = frozenset(
     {"time", "monotonic", "perf_counter", "time_ns", "monotonic_ns", "perf_counter_ns", "now", "utcnow"}
 )
@@ -135,11 +136,21 @@ def _reachable(things: list[Any]) -> Iterator[Any]:
     known = set(map(identity, things))
     for thing in things:
         yield thing
-        if type(thing).__module__ in ("builtins", "collections") or is_service_module(type(thing).__module__):
-            for _, part in parts(thing):
-                if identity(part) not in known and len(things) < MAX_OBJECTS:
-                    known.add(identity(part))
-                    things.append(part)
+        for part in () if type(thing) in _ATOMS else _data_of(thing):
+            if identity(part) not in known and len(things) < MAX_OBJECTS:
+                known.add(identity(part))
+                things.append(part)
+
+
+def _data_of(thing: Any) -> Iterable[Any]:
+    """Return the parts of *thing*. Every message is searched, and `parts` spends most of its time on their paths."""
+    kind = type(thing)
+    if kind is dict:
+        return (*thing.values(), *thing)
+    if kind is list or kind is tuple:
+        return tuple(thing)
+    is_data = kind.__module__ in ("builtins", "collections") or is_service_module(kind.__module__)
+    return (part for _, part in parts(thing)) if is_data else ()
 
 
 def _durations_of(thing: Any) -> Iterator[float]:
