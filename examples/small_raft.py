@@ -135,6 +135,10 @@ def server(s: Server) -> dict[str, Any]:
     return {"role": s.role, "term": s.term, "vote": s.vote, "commit": s.commit, "log": s.log}
 
 
+def ticks_left(s: Server) -> int:
+    return max(1, ELECTION_TICKS - s.ticks)
+
+
 OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
-raft = RaftAdapter(cluster, server=server, features=OPT_INS)
+raft = RaftAdapter(cluster, server=server, features=OPT_INS, ticks_left=ticks_left)
 careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=OPT_INS)

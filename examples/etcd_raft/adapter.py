@@ -18,7 +18,11 @@ def build() -> Path:
 def adapt(*flags: str) -> RaftAdapter:
     """Return servers that run with the *flags* of `main.go`."""
     features = (*FEATURES, "prevote") if "-prevote" in flags else FEATURES
-    return RaftAdapter(lambda names: PipeSystem([build(), *flags], nodes=names), features=(*features, *OPT_INS))
+    return RaftAdapter(
+        lambda names: PipeSystem([build(), *flags], nodes=names),
+        features=(*features, *OPT_INS),
+        ticks_left=lambda server: server["ticks_left"],
+    )
 
 
 raft = adapt("-prevote")

@@ -30,6 +30,7 @@ func (s *Server) Show(state *raftframe.State) {
 	state.Set("applied", s.applied)
 	state.Set("writes", len(s.writes))
 	state.Set("batches", len(s.batches))
+	state.Set("ticks_left", s.ticksLeft(status))
 	if state.Whole() || s.changed.log {
 		state.Set("log", pairs(s.entriesAfter(base.Index)))
 		state.Set("snapshot", [2]uint64{base.Index, base.Term})

@@ -1,6 +1,11 @@
 package main
 
-import "go.etcd.io/raft/v3"
+import (
+	"slices"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+)
 
 // electionTicks is the election timeout. It is so long that no run has enough heartbeats to make one.
 const electionTicks = 1000
@@ -32,6 +37,24 @@ func (s *Server) stand() bool {
 		*s.elapsed() = before
 	}
 	return s.node.HasReady()
+}
+
+// ticksLeft returns the number of events tick after which the server campaigns, or 0 if its timer has no effect.
+func (s *Server) ticksLeft(status raft.BasicStatus) int {
+	isVoter := slices.Contains(s.members.Voters, s.id) || slices.Contains(s.members.VotersOutgoing, s.id)
+	if status.RaftState == raft.StateLeader || !isVoter || s.SlowDisk && s.isBehindItsLog(status) {
+		return 0
+	}
+	return max(1, (electionTicks-*s.elapsed()+elapseTicks-1)/elapseTicks)
+}
+
+// isBehindItsLog tells whether a snapshot or a committed membership change waits. The library does not campaign then.
+func (s *Server) isBehindItsLog(status raft.BasicStatus) bool {
+	if *privateAs[*raftpb.Snapshot](s.node, "raft", "raftLog", "unstable", "snapshot") != nil {
+		return true
+	}
+	isWaiting := func(entry raftpb.Entry) bool { return entry.Type != raftpb.EntryNormal && entry.Index <= status.Commit }
+	return status.Applied < status.Commit && slices.ContainsFunc(s.entriesAfter(status.Applied), isWaiting)
 }
 
 // elapsed returns the library's election timer.

@@ -136,8 +136,8 @@ class AdaptedCluster(RaftCluster):
 
     def can(self, name: str, kind: str) -> bool:
         """Check whether *name* is running, and an event of *kind* would do something there."""
-        if kind == "timeout" and self.is_running(name) and self._has_election_timer(name):
-            return True
+        if kind == "timeout" and self.is_running(name) and (told := self._is_election_pending(name)) is not None:
+            return told
         steps = (
             self.outcomes(name, self.local_event(kind)) if self.is_running(name) and kind in self.setup.kinds else ()
         )
@@ -146,9 +146,9 @@ class AdaptedCluster(RaftCluster):
             for one in steps
         )
 
-    def _has_election_timer(self, name: str) -> bool:
+    def _is_election_pending(self, name: str) -> bool | None:
         with OUTPUT.discarded():
-            return self.system.stepper.has_election_timer(server_of(self.servers[name]))
+            return self.system.stepper.is_election_pending(server_of(self.servers[name]))
 
     def peers_of(self, name: str, group: Collection[str]) -> list[str]:
         """Return the running voters and learners of *name* in *group* with which it can talk in both directions."""

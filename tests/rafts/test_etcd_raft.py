@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from operator import itemgetter
+
 import pytest
 
-from checker import Bounds, PipeSystem, check
+from checker import Bounds, PipeSystem, RaftAdapter, check
 from checker.model.system import Deliver, Local
 from examples.etcd_raft import cluster
 from examples.etcd_raft.adapter import build
 from scenarios.adapted.portable import FOLDER
 from scenarios.runner.files import run_file
+from tests.unit.adapter.test_countdown import compare_with_look_ahead
 from tests.unit.pipes.walks import compare_runs
 
 
@@ -287,3 +290,14 @@ def test_a_file_that_needs_leases_turns_the_setting_check_quorum_on(name):
     (result,) = run_file(FOLDER / f"{name}.scenario", system="examples.etcd_raft.adapter:raft").instances
 
     assert result.verdict == "pass"
+
+
+@pytest.mark.parametrize("slow_disk", [False, True])
+def test_the_countdown_agrees_with_the_timer_of_the_library(slow_disk):
+    system = PipeSystem([build()], nodes=("s1", "s2", "s3")).with_settings({"slow_disk": slow_disk})
+    features = ["membership", "learners", "snapshots"]
+    told, asked = (RaftAdapter(system, features=features, ticks_left=one) for one in (itemgetter("ticks_left"), None))
+    kinds = ["timeout", "tick", "elapse", "compact", "remove s3", "add s3", "learner s2", "add s2"]
+    kinds += ["heartbeat", "write", "write", "write", "apply"] * 4
+
+    assert compare_with_look_ahead(told, asked, kinds, seed=0, steps=500) == {True, False}

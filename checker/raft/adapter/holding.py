@@ -63,10 +63,12 @@ class HoldingStepper(Stepper):
             return (*super().step(name, server, event), *steps)
 
     def _timeout(self, name: str, server: AdaptedServer) -> Steps:
-        """Give up early if a thread is held: it may be the one that would stand, and the other timers never end."""
+        """Give up early if a thread is held: it may be the one that would campaign, and other timers never end."""
         system: Any = self.system
         if LOOP_TURN in system.idle_kinds(server.state):
             return super()._timeout(name, server)
+        if self.election_timer is not None and self.election_timer not in system.pending_timers(server.state):
+            return ()
         return self._until(name, server.state, self.events["timeout"], self.campaigns)
 
     def _until_appended(self, name: str, server: AdaptedServer, step: Step) -> Steps:

@@ -186,6 +186,9 @@ class _MomentReader:
     def server(self, moment: Moment) -> ServerView:
         return moment._view
 
+    def ask(self, moment: Moment, question: Callable[[Any], Any]) -> Any:
+        return self._reader.ask(moment._state() if moment._printed is None else moment._printed, question)
+
     def __getattr__(self, name: str) -> Any:
         value = vars(self)[name] = getattr(self._reader, name)
         return value

@@ -30,6 +30,7 @@ from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import ServerClock
+from checker.raft.adapter.countdown import Countdown
 from checker.raft.adapter.events import adapted_events, adapted_kinds, find_timer, number_of, replaced_events
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED, MISDIRECTED_COMMAND
@@ -84,7 +85,8 @@ class Stepper:
     ) -> None:
         self.system, self.reader, self.events = system, reader, events
         self.timer = find_timer(system, events)
-        self.clock: ServerClock | None = None  # the adapter sets it
+        self.clock: ServerClock | None = None  # the adapter sets these two
+        self.countdown: Countdown | None = None
         self.features, self.has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
@@ -277,33 +279,49 @@ class Stepper:
             return None
         if "membership" in self.features or self.fails_calls:
             return None
-        name = self.names[1]
+        name, plain = self.names[1], copy.copy(self)
+        plain.election_timer = None  # its first election must not ask for the result
         with suppress(Exception):  # a run will show it
-            servers = self.initial(name), first_leader(self).server(name)
+            servers = self.initial(name), first_leader(plain).server(name)
             first, second = (callback_behind(system, self._actors[name], s.state, self.campaigns) for s in servers)
             return first if first == second and not system.runner.driver.has_read_clock else None
         return None
 
-    def has_election_timer(self, server: AdaptedServer) -> bool:
-        """Check whether *server* is a follower that reports its `election_timer` as pending, with no thread held."""
-        if server.role != FOLLOWER or self.election_timer is None:
+    def is_election_pending(self, server: AdaptedServer) -> bool | None:
+        """Check whether a timeout would make *server* campaign. Return None if only firing its timer tells that."""
+        if server.role == LEADER:
             return False
+        if self.countdown is not None:
+            return self.countdown.ticks_left(self.reader, server.state) > 0
+        if server.role != FOLLOWER or self.election_timer is None:
+            return None
         system = cast(ObjectSystem, self.system)
         is_pending = system.pending_timers(server.state).count(self.election_timer) == 1
-        return is_pending and LOOP_TURN in system.idle_kinds(server.state)
+        return (is_pending and LOOP_TURN in system.idle_kinds(server.state)) or None
 
-    def _until_election_timer(self, name: str, state: State) -> Steps:
-        """Fire the timers that are due before the election timer."""
+    def until_last_tick(self, name: str, server: AdaptedServer, kind: str) -> Steps | None:
+        """Fire the events *kind* of a follower until the next one would start an election.
+
+        Return None if the server does not tell which one that is.
+        """
+        countdown, system = self.countdown, cast(ObjectSystem, self.system)
+        if countdown is not None and countdown.kind != kind:
+            return None
+        is_pending = self.is_election_pending(server)
+        if not is_pending or (countdown is None and kind != TIMER):
+            return () if is_pending is False else None
 
         def is_next(state: State) -> bool:
-            return cast(ObjectSystem, self.system).pending_timers(state)[:1] == (self.election_timer,)
+            if countdown is not None:
+                return countdown.ticks_left(self.reader, state) == 1
+            return system.pending_timers(state)[:1] == (self.election_timer,)
 
         def ends(before: State, step: Step) -> bool:
             return self.campaigns(before, step) or is_next(step.state)
 
-        found = [] if is_next(state) else self._sequences(name, state, TIMER, ends, self.most_ticks)
+        found = [] if is_next(server.state) else self._sequences(name, server.state, kind, ends, self.most_ticks)
         steps = (idle if self.campaigns(idle.state, last) else joined(idle, last) for idle, last in found)
-        return tuple(step for step in steps if step.state != state)[:1]
+        return tuple(step for step in steps if step.state != server.state)
 
     def _sequences(self, name: str, state: State, kind: str, happens: Test, most: Limit = 0) -> list[tuple[Step, Step]]:
         found = sequences(self.system, self._actors[name], state, kind, happens, most or (lambda: self.patience))
@@ -448,9 +466,9 @@ class Stepper:
         assert self.timer is not None  # otherwise the adapter has no such event
         if (EXPIRE_QUORUM if server.role == LEADER else EXPIRE_LEADER) in self.events:
             return ()
-        if self.has_election_timer(server):
-            return self._until_election_timer(name, server.state)
         if server.role == FOLLOWER:
+            if (told := self.until_last_tick(name, server, self.timer)) is not None:
+                return told[:1]
             found = self._sequences(name, server.state, self.timer, self.campaigns, self.most_ticks)
             return tuple(idle for idle, _ in found if idle.state != server.state)[:1]
         if server.role != LEADER or "check_quorum" not in self.features:

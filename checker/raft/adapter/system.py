@@ -40,6 +40,7 @@ from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
+from checker.raft.adapter.countdown import Countdown
 from checker.raft.adapter.events import events_left_out, find_events
 from checker.raft.adapter.faults import fault_features, fault_kinds
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
@@ -48,7 +49,7 @@ from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.settings import OUTSIDERS, check_outsiders, check_settings, chosen_values
 from checker.raft.adapter.steps import Stepper
-from checker.raft.adapter.ticks import PASS_TIME, Ticker, election_timeout_s, find_ticker
+from checker.raft.adapter.ticks import PASS_TIME, Ticker, check_countdown, election_timeout_s, find_ticker
 from checker.raft.adapter.trial import TrialResult, run_trial
 from checker.raft.adapter.views import (
     FEATURE_FIELDS,
@@ -107,7 +108,7 @@ class RaftAdapter:
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
     check_quorum, snapshots, reads, transfer, membership, learners, joint, reports, sessions and forwarding, and the
     opt-in checks guarded_commands and ticks. *network* is the worst one that the implementation is made for.
-    *first_index* is the index of the first entry of a log.
+    *first_index* is the index of the first entry of a log. *ticks_left* reads the election timer; see `Countdown`.
     *habits* are departures from the paper that are on purpose; `checker.raft.habits` lists them.
     *deadlines* limit `election`, `contact`, `repair` and `step_down`, in election timeouts. They need the opt-in clock.
 
@@ -137,11 +138,12 @@ class RaftAdapter:
         habits: Iterable[str] = (),
         trial: bool = True,
         deadlines: Mapping[str, float] | None = None,
+        ticks_left: ReadFields | None = None,
     ) -> None:
         self._given, self._events, self._servers = system, events or {}, 3 if servers is None else servers
         self._has_named_size, self._own_settings = servers is not None, {} if settings is None else settings
         self.chosen_settings: Mapping[str, Any] = {}  # that differ from the defaults
-        self._readers, self._first_index = (server, message, reply), first_index
+        self._readers, self._first_index, self._ticks_left = (server, message, reply), first_index, ticks_left
         self._declared, self.network = frozenset(as_tuple("features", features)), network
         self._habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
         self._check_arguments()
@@ -242,6 +244,7 @@ class RaftAdapter:
         has_replies = self._readers[2] is not None or "reads" in self._declared
         kind: Any = HoldingStepper if self.has_threads else Stepper
         stepper: Stepper = kind(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
+        stepper.countdown = Countdown.of(self._ticks_left, self.system, events["timeout"])
         if "clock" in self._declared:
             if (tick := find_clock_event(self.system, events)) is None:
                 raise AdapterError(f"features has 'clock', but {NO_CLOCK}")
@@ -403,6 +406,8 @@ class RaftAdapter:
         """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
         if self.trial.error is not None and self._heeds_trial:
             raise self.trial.error
+        if self._ticks_left is not None and self.trial.error is None:
+            self._original.shows(check_countdown)
 
     @property
     def trial(self) -> TrialResult:

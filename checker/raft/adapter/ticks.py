@@ -11,7 +11,7 @@ for timers, a tick is a fraction of the time that a follower takes to stand:
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from attrs import evolve, frozen
 
@@ -21,7 +21,7 @@ from checker.objects.system import ObjectSystem
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.timers import MOST_TICKS, sequences
-from checker.raft.adapter.views import AdaptedServer
+from checker.raft.adapter.views import AdaptedServer, AdapterError
 from checker.raft.view import FOLLOWER
 
 PASS_TIME: Final = "pass time"  # an event of scenarios only
@@ -66,8 +66,12 @@ class Ticker:
 
     def pass_time(self, name: str, server: AdaptedServer) -> Steps:
         """Return the step in which the follower *name* ticks until its next tick would start an election."""
-        found = self.until_election(name, server) if server.role == FOLLOWER else ()
-        return tuple(self.stepper.checked(server, Local(PASS_TIME), idle) for ticks, idle, _ in found if ticks > 1)
+        if server.role != FOLLOWER:
+            return ()
+        steps = self.stepper.until_last_tick(name, server, self.kind) if self.length_s is None else None
+        if steps is None:
+            steps = tuple(idle for ticks, idle, _ in self.until_election(name, server) if ticks > 1)
+        return tuple(self.stepper.checked(server, Local(PASS_TIME), step) for step in steps)
 
 
 def find_ticker(stepper: Stepper) -> Ticker | None:
@@ -81,6 +85,23 @@ def find_ticker(stepper: Stepper) -> Ticker | None:
         if ticks >= (1 if is_only_a_tick else LEAST_TICKS_TO_STAND):
             return ticker
     return None
+
+
+def check_countdown(stepper: Stepper) -> bool:
+    """Compare `ticks_left` with the ticks of a follower of a first leader. Raise AdapterError if they differ.
+
+    A number that is too small would end `pass_time` early, and a timer that is never reset could then pass.
+    """
+    if (countdown := stepper.countdown) is None:
+        return True
+    name, follower = _first_follower(stepper)
+    ticker, state = Ticker(stepper, countdown.kind), follower.state
+    for ticks in range(next((ticks for ticks, _, _ in ticker.until_election(name, follower)), 0), 0, -1):
+        if (told := countdown.ticks_left(stepper.reader, state)) != ticks:
+            fact = f"the follower {name} campaigns after {ticks} more of its events {countdown.kind!r}"
+            raise AdapterError(f"the adapter's ticks_left= returned {told}, but {fact}; count these, or leave it out")
+        state = cast(Step, ticker.step(stepper.actor_of(name), state, Local(countdown.kind))).state
+    return True
 
 
 def election_timeout_s(stepper: Stepper) -> float:

@@ -1,0 +1,100 @@
+"""A server can tell how far its election timer has run. Firing the timer ahead is the slow twin."""
+
+from random import Random
+
+import pytest
+
+from checker import RaftAdapter, UsageError
+from checker.model.lanes import shared_nodes
+from checker.model.preemption import HELD
+from checker.model.system import Local, as_steps
+from checker.objects.steps.driver import NodeDriver
+from checker.raft.adapter.ticks import PASS_TIME
+from checker.runs.run import SampledRun
+from examples import small_raft, threaded_raft
+
+
+def adapt(ticks_left):
+    return RaftAdapter(small_raft.cluster, server=small_raft.server, ticks_left=ticks_left)
+
+
+def compare_with_look_ahead(told, asked, kinds, *, seed, steps):
+    """Walk at random, and compare both adapters in each state. Return the answers about pending elections."""
+    random, run, answers = Random(seed), SampledRun.of(asked, live=False), set()
+    for _ in range(steps):
+        place = random.randrange(len(run.states))
+        if run.flight and random.random() < 0.7:
+            packet = random.choice([*run.flight][:4])
+            place = packet.target
+            run.deliver(packet)
+        else:
+            run.happen(place, random.choice(kinds))
+        name, server = asked.actors[place], run.states[place]
+        if server.is_up:
+            answers.add(is_pending := told.stepper.is_election_pending(server))
+            assert is_pending == bool(as_steps(asked.step(name, server, Local("timeout"))))
+            assert told.ticker.pass_time(name, server) == asked.ticker.pass_time(name, server)
+            if asked.stepper.timer is not None:
+                assert told.stepper.step(name, server, Local("expire")) == asked.stepper.step(
+                    name, server, Local("expire")
+                )
+    return answers
+
+
+@pytest.fixture
+def handled(monkeypatch):
+    events, handle = [], NodeDriver.handle
+    monkeypatch.setattr(NodeDriver, "handle", lambda *given: events.append(given[2]) or handle(*given))
+    return events
+
+
+def test_a_countdown_gives_the_steps_of_looking_ahead():
+    system = small_raft.cluster(("s1", "s2", "s3"))
+    told, asked = (
+        RaftAdapter(system, server=small_raft.server, ticks_left=one) for one in (small_raft.ticks_left, None)
+    )
+    kinds = ["timeout", "heartbeat", "heartbeat", "expire", "restart"]
+
+    assert compare_with_look_ahead(told, asked, kinds, seed=1, steps=60) == {True, False}
+
+
+@pytest.mark.parametrize("kind", ["expire", PASS_TIME])
+def test_a_live_server_with_a_countdown_takes_each_tick_once(kind, handled):
+    raft = adapt(small_raft.ticks_left)
+    raft.validate()
+    assert raft.ticker
+    assert raft.stepper.patience
+    run = SampledRun.of(raft)
+    handled.clear()
+
+    assert run.happen(0, kind)
+
+    assert len(handled) == run.states[0].ticks == small_raft.ELECTION_TICKS - 1
+    run.nodes.close()
+
+
+@pytest.mark.parametrize(
+    ("ticks_left", "error"),
+    [
+        (lambda s: small_raft.ticks_left(s) - 1, r"returned \d+, but the follower s2 campaigns after \d+ more"),
+        (lambda _: small_raft.ELECTION_TICKS, r"returned \d+, but the follower s2 campaigns after \d+ more"),
+        (lambda _: 0.5, "returned 0.5; return a whole number"),
+        (lambda s: s.tick_count, "raised AttributeError"),
+    ],
+)
+def test_validation_refuses_a_wrong_countdown(ticks_left, error):
+    with pytest.raises(UsageError, match=f"ticks_left= {error}"):
+        adapt(ticks_left).validate()
+
+
+@pytest.mark.extended
+def test_no_timer_is_tried_while_the_thread_of_the_election_timer_is_held(handled):
+    raft = threaded_raft.raft
+    assert raft.stepper.election_timer == "Server.stand"
+    held = next(step for step in raft.step("s1", raft.initial("s1"), Local("timeout")) if HELD in step.choice)
+    nodes = shared_nodes(raft)
+    server = nodes.step(0, "s1", nodes.begin(0)["s1"], Local("timeout"), held.choice).state
+    handled.clear()
+
+    assert (nodes.step(0, "s1", server, Local("timeout"), ""), handled) == (None, [])
+    nodes.close()
