@@ -33,7 +33,11 @@ def settle(
 
     Both callables return False if they have nothing to do. Return False if the cluster is busy after *limit* turns.
     """
-    return any(until() or not (deliver() or work()) for _ in range(limit))
+    while limit > 0:  # `any` would put a C frame on the stack, which each switch between concurrent runs has to copy
+        if until() or not (deliver() or work()):
+            return True
+        limit -= 1
+    return False
 
 
 def give_up_calls(servers: Iterable[Server], fail_call: Callable[[Server], bool], sent: Callable[[], int]) -> bool:
