@@ -42,6 +42,11 @@ class Move(NamedTuple):
         return self.verb <= DUPLICATE
 
     @property
+    def is_needed_to_replay(self) -> bool:
+        """False for a lost message, a cut and a hold: a replay only delivers what its moves name anyway."""
+        return self.verb <= DUPLICATE or self.verb == DISCONNECT
+
+    @property
     def has_message(self) -> bool:
         """True if the move is about a message, or the notice of a lost connection."""
         return self.event is not None and self.peer >= 0

@@ -161,7 +161,7 @@ class SampledRun:
         self.outputs: list[object] = []
         self.on_step: Callable[[int, State, Event, Step], None] | None = None
         self.choice_rate = 0.0
-        self._numbered = 0
+        self._numbered = self.step_count = 0
         for (source, target), content in () if rules.start is None else rules.start.channels:
             for message in content.messages():
                 event = message if isinstance(message, Disconnected) else Deliver(source, message)
@@ -326,7 +326,7 @@ class SampledRun:
         for source, target in sorted(self.cut):
             self.set_link(source, target, is_cut=False)
         events = sorted(subject for subject in self.held if isinstance(subject, tuple))
-        subjects: list[Packet | tuple[int, str]] = [*events, *self.flight, *self.arrived]
+        subjects: list[Packet | tuple[int, str]] = [*events, *self.flight, *self.arrived] if self.held else []
         for subject in subjects:
             self.set_hold(subject, is_held=False)
 
@@ -430,6 +430,7 @@ class SampledRun:
             self._spend(subject.budget)
             counts.events[subject.name] += 1
         counts.moves += 1
+        self.step_count += 1
         if number > self._numbered:
             self._numbered = number
         self.moves.append(move)

@@ -23,18 +23,16 @@ class PacketFilter(NamedTuple):
 
 
 class PlanNetwork:
-    """The partitions, held messages and stalled background work of one plan.
+    """Moves the messages and the background work of one plan. The run keeps the cut links and the held events.
 
     is_eager: a server does its background work after each message. Otherwise it waits until no message can move.
-    stalled: the background events that do not happen, each with its server.
+    holds: the filters of messages that the plan does not choose, also of those that are not sent yet.
     """
 
     def __init__(self, guide: RaftHints, run: SampledRun, *, is_eager: bool) -> None:
         self._guide, self._run, self._is_eager = guide, run, is_eager
         self.write_faults = WriteFaults(guide, run)
-        self.cut: set[tuple[int, int]] = set()
         self.holds: dict[str, PacketFilter] = {}
-        self.stalled: set[tuple[int, str]] = set()
         self._idle: dict[tuple[int, str], object] = {}  # the last state in which a background event was impossible
 
     def matches(self, packet: Packet, wanted: PacketFilter) -> bool:
@@ -52,8 +50,9 @@ class PlanNetwork:
 
     def set_cut(self, links: Links) -> None:
         """Cut exactly *links*. A link that heals has lost its messages, and with them its connection."""
-        run, healed = self._run, self.cut.difference(links)
-        self.cut = set(links)
+        run, healed = self._run, self._run.cut.difference(links)
+        for link in sorted(run.cut.symmetric_difference(links)):
+            run.set_link(*link, is_cut=link not in healed)
         self.lose(PacketFilter(healed))
         if run.rules.is_tcp:
             broken = healed.intersection((packet.source, packet.target) for packet in run.flight)
@@ -68,17 +67,30 @@ class PlanNetwork:
         """Deliver *packet*, for the first time or again. Messages ahead of it in a queue are lost, if they can be."""
         return self._run.deliver(packet) or self._run.deliver_in_turn(packet)
 
+    def deliver_late(self, packet: Packet) -> None:
+        """Deliver *packet* even if its link is cut: it has passed that link before."""
+        was_cut = self._run.set_link(packet.source, packet.target, is_cut=False)
+        self._run.deliver(packet)
+        self._run.set_link(packet.source, packet.target, is_cut=was_cut)
+
+    def force(self, server: int, kind: str) -> bool:
+        """Let the event *kind* happen at *server*, even if it is held. Return False if it is impossible."""
+        was_held = self._run.set_hold((server, kind), is_held=False)
+        has_happened = self._run.happen(server, kind)
+        self._run.set_hold((server, kind), is_held=was_held)
+        return has_happened
+
     def is_held(self, packet: Packet) -> bool:
         """Check whether a hold keeps *packet* back."""
         return any(self.matches(packet, hold) for hold in self.holds.values())
 
     def work(self, servers: Collection[int]) -> bool:
-        """Let each background event happen once at *servers*, unless it is stalled. Return False if none was due."""
+        """Let each background event happen once at *servers*, unless it is held. Return False if none was due."""
         run, guide, has_worked = self._run, self._guide, False
         for kind in guide.background:
             for server in servers:
                 key, state = (server, kind), run.states[server]
-                if key in self.stalled or self._idle.get(key) is state:
+                if key in run.held or self._idle.get(key) is state:
                     continue
                 if guide.is_worth_trying(kind, state, run.random) and self.write_faults.work(server, kind):
                     has_worked = True
@@ -111,7 +123,7 @@ class PlanNetwork:
             packet = sent[position]
             if self.holds and self.is_held(packet):
                 position += 1
-            elif packet not in flight or (packet.source, packet.target) in self.cut:
+            elif packet not in flight or (packet.source, packet.target) in self._run.cut:
                 del sent[position]
             elif self.matches(packet, wanted):
                 break

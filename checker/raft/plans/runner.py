@@ -48,7 +48,8 @@ class PlanRunner(RaftStyle):
         self._entries: dict[str, tuple[int, int]] = {}
         self._numbers: dict[str, int] = {}  # of the named commands
         self._conditions = PlanConditions(self.actors, self.view, self._network, self._entries)
-        self.slow, self.write_faults = self._network.stalled, self._network.write_faults
+        self.write_faults = self._network.write_faults
+        self.slow = set()  # only the plan holds background work
         if not is_randomized or self.chance(PLAIN_OUTCOMES_RATE):
             run.choice_rate = 0.0
 
@@ -76,7 +77,7 @@ class PlanRunner(RaftStyle):
         """End the faults and replicate a command, which brings diverged logs to light."""
         self._network.set_cut(())
         self._network.holds.clear()
-        self._network.stalled.clear()
+        self.run.heal()
         self.command(PlanStep("command"))
         self.exchange(PlanStep("exchange"))
 
@@ -100,7 +101,7 @@ class PlanRunner(RaftStyle):
     def _happen(self, server: int, meaning: str, about: int | None = None) -> bool:
         kinds = self.guide.kinds_of(meaning, about) or (meaning,)
         prefix = f"{MISDIRECTED} " * (meaning == "transfer" and self._is_misdirected(server))
-        return self.run.happen(server, prefix + self.random.choice(kinds))
+        return self._network.force(server, prefix + self.random.choice(kinds))
 
     def _is_misdirected(self, server: int) -> bool:
         return "any_role" in self._plan.requires and self.view(server).role != LEADER
@@ -125,7 +126,7 @@ class PlanRunner(RaftStyle):
 
     def _campaign(self, server: int, peers: Servers, types: Collection[str], roles: Collection[str]) -> None:
         network, term = self._network, self.view(server).term
-        voters = [peer for peer in self._group(peers) if peer != server and (server, peer) not in network.cut]
+        voters = [peer for peer in self._group(peers) if peer != server and (server, peer) not in self.run.cut]
         links = {*product([server], voters), *product(voters, [server])}
         if self.view(server).role == LEADER and self.run.happen(server, "heartbeat"):
             network.settle(PacketFilter(links), [server, *voters], lambda: self.view(server).role != LEADER)
@@ -170,7 +171,7 @@ class PlanRunner(RaftStyle):
                 self.exchange(step)
 
     def _reachable(self, server: int, group: Servers) -> list[int]:
-        cut = self._network.cut
+        cut = self.run.cut
         return [peer for peer in group if self.view(peer).is_up and cut.isdisjoint({(server, peer), (peer, server)})]
 
     def _reaches_majority(self, server: int) -> bool:
@@ -205,7 +206,7 @@ class PlanRunner(RaftStyle):
                 self.run.happen(leader, "heartbeat")
 
     def _is_heard(self, server: int, group: Servers) -> bool:
-        return any(peer != server and (server, peer) not in self._network.cut for peer in group)
+        return any(peer != server and (server, peer) not in self.run.cut for peer in group)
 
     def _is_ahead(self, leader: int, group: Servers) -> bool:
         """Check whether *leader* has something to tell a member in *group* that it reaches."""
@@ -235,7 +236,7 @@ class PlanRunner(RaftStyle):
 
     def _deliver_each(self, packets: Iterable[Packet]) -> None:
         for packet in packets:
-            if (packet.source, packet.target) not in self._network.cut:
+            if (packet.source, packet.target) not in self.run.cut:
                 self._network.deliver(packet)
 
     def drop(self, step: PlanStep) -> None:
@@ -256,15 +257,15 @@ class PlanRunner(RaftStyle):
     def cut(self, step: PlanStep) -> None:
         """Cut the links from the servers to the peers."""
         links = {(source, target) for source, target in self._filter(step).links if source != target}
-        self._network.set_cut(self._network.cut | links)
+        self._network.set_cut(self.run.cut | links)
 
     def heal(self, step: PlanStep) -> None:
         """Restore the links from the servers to the peers."""
-        self._network.set_cut(self._network.cut.difference(self._filter(step).links))
+        self._network.set_cut(self.run.cut.difference(self._filter(step).links))
 
     def isolate(self, step: PlanStep) -> None:
         """Cut the links between the servers and all others."""
-        self._network.set_cut({*self._network.cut, *self.links_around(self._group(step.servers))})
+        self._network.set_cut({*self.run.cut, *self.links_around(self._group(step.servers))})
 
     def partition(self, step: PlanStep) -> None:
         """Cut exactly the links between the groups in the argument."""
@@ -286,16 +287,18 @@ class PlanRunner(RaftStyle):
 
     def stall(self, step: PlanStep) -> None:
         """Stop the background work of the servers."""
-        self._network.stalled.update(self._background_work(step))
+        for work in self._background_work(step):
+            self.run.set_hold(work, is_held=True)
 
     def resume(self, step: PlanStep) -> None:
         """Let the background work of the servers continue."""
-        self._network.stalled.difference_update(self._background_work(step))
+        for work in self._background_work(step):
+            self.run.set_hold(work, is_held=False)
 
     def work_once(self, step: PlanStep) -> None:
         """Let each kind of background work happen once at the servers, even if it is stalled."""
         for server, kind in self._background_work(step):
-            self.run.happen(server, kind)
+            self._network.force(server, kind)
 
     def _background_work(self, step: PlanStep) -> list[tuple[int, str]]:
         kinds = [kind for kind in self.guide.background if kind != "timer" and step.argument in (None, kind)]
@@ -383,7 +386,7 @@ class PlanRunner(RaftStyle):
             if self.chance(LATE_ONLY_RATE):
                 packets = [packet for packet in packets if packet in self.run.flight]
             for packet in packets[self.random.randint(0, max(0, len(packets) - MOST_OLD // 2)) :][:MOST_OLD]:
-                self.run.deliver(packet)
+                self._network.deliver_late(packet)
 
     def read_at_deposed(self, _step: PlanStep) -> None:
         """Read at each leader that has missed a commit, and deliver old messages that might confirm the read."""
@@ -392,7 +395,7 @@ class PlanRunner(RaftStyle):
             if self.view(leader).commit < commit and self._happen(leader, "read"):
                 for packet in self._stale_messages(leader)[-2 * MOST_OLD :]:
                     self._network.work([leader])
-                    self.run.deliver(packet)
+                    self._network.deliver_late(packet)
 
     def _stale_messages(self, server: int) -> list[Packet]:
         """Return the late and the delivered messages that would not tell *server* of a later term."""

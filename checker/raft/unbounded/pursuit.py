@@ -43,6 +43,7 @@ class BrokenPrefix:
         for move in self.moves:
             run.sent.clear()
             run.apply(move)
+        run.heal()
         return _Pursuit(guide, run, offender=self.moves[-1].actor)
 
 

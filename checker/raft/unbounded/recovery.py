@@ -143,6 +143,7 @@ class Calm:
 
     def _end_faults(self) -> None:
         run = self._run
+        run.heal()
         # A leader never takes back what a follower has acknowledged, so only its successor refills a lost disk.
         has_lost_a_disk = any(run.used.get(budget) for budget in self._guide.sampled_only)
         for server in (*self._gone, *(self._fair.leaders() if has_lost_a_disk else ())):

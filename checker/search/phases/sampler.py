@@ -273,10 +273,10 @@ class Sampler:
         finally:
             variant.users -= 1
             self._note_tolerated(blank, run)
-        own.runs, own.longest = own.runs + 1, max(own.longest, len(run.moves))
-        self._portfolio.on_end(recipe, len(run.moves), has_failed=has_failed or bool(run.checks.violations))
+        own.runs, own.longest = own.runs + 1, max(own.longest, run.step_count)
+        self._portfolio.on_end(recipe, run.step_count, has_failed=has_failed or bool(run.checks.violations))
         own.strategy_runs[recipe.strategy] += 1
-        own.strategy_moves[recipe.strategy] += sum([move.is_step for move in run.moves])
+        own.strategy_moves[recipe.strategy] += run.step_count
         own.progressed += variant.guide.has_progress(run)
         own.sizes[len(run.states)] += 1
         own.values.update(self.choices.places(variant.variation))
@@ -307,12 +307,12 @@ class Sampler:
             if style.is_brief:
                 self._test_recovery(blank, style, is_last=style.chance(FULL_RECOVERY_RATE))
             elif self._recovery_moves <= RECOVERY_SHARE * (self._counts.moves - self._brief_moves):
-                before = len(style.run.moves)
+                before = style.run.step_count
                 try:
                     self._test_recovery(blank, style, is_last=number == len(storms))
                 finally:
-                    self._recovery_moves += len(style.run.moves) - before
-        self._brief_moves += len(style.run.moves) if style.is_brief else 0
+                    self._recovery_moves += style.run.step_count - before
+        self._brief_moves += style.run.step_count if style.is_brief else 0
 
     def _note_network(self, run: SampledRun, *, has_types: bool) -> None:
         events = self._own.events

@@ -17,7 +17,7 @@ from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
 from checker.model.system import Event, Local, State, Step
 from checker.model.tracebacks import exception_of
 from checker.runs.checks import Sightings
-from checker.runs.moves import DROP, LOCAL, Move
+from checker.runs.moves import LOCAL, Move
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
 from checker.runs.shrink import SHORT, MoveShrinker
 from checker.search.phases import RECOVERS
@@ -254,7 +254,7 @@ class Shrinker:
             return
         before, ending = self._best, self._ending
         self._ending, self._most_moves = self._variant.guide.plainest(ending), MOST_MOVES
-        whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.verb != DROP)
+        whole = tuple(move for move in failure.run.moves[: failure.stuck.loop[0]] if move.is_needed_to_replay)
         # A request of the recovery test may change the unmet demand once it is among the faults, so try without.
         ends = [len(whole), *(at for at in reversed(range(len(before) + 1, len(whole))) if whole[at].verb == LOCAL)]
         if fails := any(not self._is_over() and self._attempt(whole[:end], may_grow=True) for end in ends):
@@ -313,7 +313,7 @@ class Shrinker:
             return None
         if failure.stuck is not None and self._most_moves < math.inf:
             self._most_moves = failure.stuck.loop[1]
-        taken = tuple(move for move in failure.run.moves[: failure.length] if move.verb != DROP)
+        taken = tuple(move for move in failure.run.moves[: failure.length] if move.is_needed_to_replay)
         if may_grow or len(taken) <= len(self._best):
             self._best = taken
         return taken

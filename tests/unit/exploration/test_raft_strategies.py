@@ -96,6 +96,19 @@ def test_all_strategies_honour_the_bounds_and_the_number_of_runs():
     assert 0 < report.events["command"] <= 30
 
 
+def test_the_cuts_of_a_plan_are_moves_and_recovery_heals_them():
+    variant = open_variant(small_raft.raft, small_raft.raft.properties)
+    replay, run = new_run(variant, 1), new_run(variant, 0)
+    runner = PlanRunner(variant.guide, run, plan=RunPlan("isolated", 3, 0, (), ()), is_randomized=False)
+
+    runner.isolate(PlanStep("isolate", [0]))
+
+    assert all(map(replay.apply, run.moves))
+    assert replay.cut == run.cut == {(0, 1), (0, 2), (1, 0), (2, 0)}
+    assert variant.guide.recovery_problem(run, FaultEnding(loses_messages=False, gone=None, seed=0)) is None
+    assert not run.cut
+
+
 def test_the_plan_of_figure_8_loses_an_entry_that_was_committed_by_counting():
     mutant = find_mutant("commits_old_term_by_counting")
     raft = builtin.adapt(mutant.options, mixin=mutant.rules).with_servers(5)
