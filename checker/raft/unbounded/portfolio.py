@@ -15,16 +15,18 @@ from checker.raft.plans.plan import EACH_SETTING, RunPlan, conformance_plans
 from checker.raft.plans.runner import PlanRunner
 from checker.raft.plans.sampling import perturb, sample_plan
 from checker.raft.unbounded.hints import RaftHints
-from checker.raft.unbounded.plain import PlainStyle
+from checker.raft.unbounded.plain import OverlapStyle, PlainStyle
 from checker.raft.unbounded.pursuit import Pursuits
 from checker.runs.run import SampledRun
 from checker.search.phases.portfolio import Recipe, RunPortfolio
 from checker.search.phases.variants import Question, Variation
 
 SCENARIOS, TERMS, PLAIN, PLANS, PURSUIT = "scenarios", "leader terms", "plain random", "sampled plans", "pursuit"
+OVERLAPS = "overlapping requests"
 FIRST_PASS_WEIGHT: Final = 6  # of the scenarios until each has run once; any other strategy has 1
-USUAL_EVENTS: Final = {SCENARIOS: 100, TERMS: 400, PLAIN: 400, PLANS: 150, PURSUIT: 150}
+USUAL_EVENTS: Final = {SCENARIOS: 100, TERMS: 400, PLAIN: 400, PLANS: 150, PURSUIT: 150, OVERLAPS: 100}
 """A run is charged so much until it ends. Otherwise all runs that begin together would have the same strategy."""
+RUNS_BEFORE_OVERLAPS: Final = 200  # their runs have few faults, so a short search gains more from the other strategies
 USUAL_VOTERS: Final = 3  # with fewer, a majority leaves no server behind
 SMALL_CLUSTER_RATE: Final = 0.35  # a size below that is kept, and not sampled a second time
 FEW_VOTERS_RATE: Final = 0.15  # the setting `outsiders` may leave fewer voters than that
@@ -49,16 +51,22 @@ class RaftPortfolio(RunPortfolio):
 
     def next(self, number: int, *, is_audited: bool) -> Recipe:
         """Return the recipe of run *number*."""
-        ready = [name for name in self._spent if name != PURSUIT or self._pursuits]
-        strategy = min(ready, key=self._spent.__getitem__)
-        self._spent[PURSUIT] = max(self._spent[PURSUIT], self._spent[strategy])  # it saves no turns while it waits
+        is_waiting = {PURSUIT: not self._pursuits, OVERLAPS: number < RUNS_BEFORE_OVERLAPS}
+        strategy = min((name for name in self._spent if not is_waiting.get(name)), key=self._spent.__getitem__)
+        for name in is_waiting:  # a strategy saves no turns while it waits
+            self._spent[name] = max(self._spent[name], self._spent[strategy])
         recipe = Recipe(TERMS, Variation()) if is_audited else self.recipe(strategy, Random(f"{self.seed} {number}"))
         self._charge(recipe, USUAL_EVENTS[recipe.strategy])
         return recipe
 
-    def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun) -> None:
-        """Keep the moves of *run* for a pursuit."""
-        self._pursuits.add(rule, variation, run.moves, [*map(self.guide.view, run.states)])
+    def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun, *, is_alone: bool) -> None:
+        """Keep the moves of *run* for a pursuit.
+
+        Runs that have broken other rules too are kept apart. They often fail through those, which would end the
+        pursuit of this rule before it has shown its own bug.
+        """
+        subject = rule if is_alone else f"{rule} after other rules"
+        self._pursuits.add(subject, variation, run.moves, [*map(self.guide.view, run.states)])
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Charge the strategy for its run."""
@@ -81,6 +89,8 @@ class RaftPortfolio(RunPortfolio):
             return Recipe(PURSUIT, prefix.variation, prefix.pursue, rule, is_pursuit=True)
         if strategy == PLAIN:
             return Recipe(PLAIN, self._sample_variation(random), PlainStyle)
+        if strategy == OVERLAPS:
+            return Recipe(OVERLAPS, self._sample_variation(random), OverlapStyle)
         if strategy == PLANS:
             return Recipe(PLANS, self._sample_variation(random), _sampled_plan)
         return Recipe(TERMS, self._sample_variation(random))

@@ -47,6 +47,7 @@ OLD_MESSAGES_RATE: Final = 0.6  # in a disturbed election, a voter gets old mess
 FORGET_LEADER_RATE: Final = 0.5  # in a disturbed election, a voter forgets its leader
 VOTER_RESTART_RATE, CANDIDATE_RESTART_RATE = 0.3, 0.1  # in a disturbed election
 HAS_CHORE_RATE: Final = 0.12  # a run has a chore, for each one that the Raft offers
+LATE_OLD_MESSAGES_FACTOR: Final = 0.5  # of `old_rate`, for old messages after the leader's event and not before
 CRASH_CHORE_FACTOR: Final = 0.3  # crashes as frequent as other chores would prevent all progress
 
 
@@ -146,7 +147,7 @@ class Reigns(RaftStyle):
         self._event_at(leader, is_alone=False)
         while random.random() < self.burst_rate and self._event_at(leader, is_alone=False):
             self.flow({*self.closed, *self.ailing}, random.choice((0, 0, 1, 2)))
-        if random.random() < self.old_rate / 2:
+        if random.random() < self.old_rate * LATE_OLD_MESSAGES_FACTOR:
             self.old_messages(leader)
         self.spread()
 

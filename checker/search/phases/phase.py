@@ -46,6 +46,7 @@ PARTIAL_CUT_RATE: Final = 0.5  # a link of a partial partition is closed
 BACKLOG_RATE: Final = 0.4  # the messages on links that open arrive
 DUPLICATE_RATE: Final = 0.6  # old messages include those that have arrived before
 ONE_SOURCE_RATE: Final = 0.5  # old messages have the same sender
+EARLIER_LIFE_FACTOR: Final = 0.5  # of `old_rate`, for the messages from before a restart
 HANG_RATE: Final = 0.15  # a background event hangs between two recovery checks
 QUEUE_LOSS_RATE: Final = 0.5  # the messages ahead of one in its queue are lost
 
@@ -307,7 +308,8 @@ class Style:
     def _deliver_from_before_restart(self) -> None:
         """Sometimes deliver what the last actor to restart has sent in its earlier life, and the responses."""
         run = self.run
-        if not (run.used.get("restarts") or run.used.get("power_failures")) or not self.chance(self.old_rate / 2):
+        has_restarted = run.used.get("restarts") or run.used.get("power_failures")
+        if not has_restarted or not self.chance(self.old_rate * EARLIER_LIFE_FACTOR):
             return
         restarts = (move for move in reversed(run.moves) if move.verb == LOCAL and move.kind in _RESTARTS)
         if (restart := next(restarts, None)) is None:  # it was part of the prefix

@@ -70,8 +70,8 @@ class RunPortfolio:
         self._recent.append(new)
         return new
 
-    def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun) -> None:
-        """Note that the last move of *run* breaks one of the guide's `warnings`."""
+    def on_broken_rule(self, rule: str, variation: Variation, run: SampledRun, *, is_alone: bool) -> None:
+        """Note that the last move of *run* breaks one of the guide's `warnings`, which *is_alone* or follows others."""
 
     def on_end(self, recipe: Recipe, events: int, *, has_failed: bool) -> None:
         """Note that a run has ended after so many *events*, and whether it has violated a safety property."""

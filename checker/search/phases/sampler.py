@@ -335,7 +335,8 @@ class Sampler:
                 blank.broken_rules.append(rule.name)
             if is_pursuit:
                 return
-            self._portfolio.on_broken_rule(rule.name, variant.variation, run)
+            is_alone = {*blank.broken_rules} <= {rule.name}
+            self._portfolio.on_broken_rule(rule.name, variant.variation, run, is_alone=is_alone)
             self._suspects.append(evolve(blank, name=rule.name, reason=reason, moves=moves, rule=rule))
 
         watch_rules(blank.variant, run, on_broken, may_look_ahead=may_look_ahead)

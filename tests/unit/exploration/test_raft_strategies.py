@@ -2,14 +2,18 @@
 
 from collections import Counter
 from functools import partial
+from random import Random
 
 import pytest
 
+from benchmarks.planted_bugs import open_arguments
 from checker import Bounds, RaftAdapter, Unbounded, check, find_mutant
 from checker.raft.adapter import builtin
 from checker.raft.plans.plan import PlanStep, RunPlan, conformance_plans
 from checker.raft.plans.runner import PlanRunner
-from checker.raft.unbounded.portfolio import PLAIN, PLANS, PURSUIT, SCENARIOS, TERMS
+from checker.raft.unbounded.guide import RaftGuide
+from checker.raft.unbounded.plain import OverlapStyle
+from checker.raft.unbounded.portfolio import OVERLAPS, PLAIN, PLANS, PURSUIT, RUNS_BEFORE_OVERLAPS, SCENARIOS, TERMS
 from checker.raft.unbounded.recovery import FaultEnding
 from checker.runs.run import Found
 from checker.search.phases.portfolio import portfolio_of
@@ -25,10 +29,10 @@ def portfolio(raft, seed=0):
     return portfolio_of(variant.question, variant.guide, seed)
 
 
-def take(chooser, count):
+def take(chooser, count, first=0):
     """Return the next recipes, as if each run had 100 events."""
     recipes = []
-    for number in range(count):
+    for number in range(first, first + count):
         recipes.append(chooser.next(number, is_audited=False))
         chooser.on_end(recipes[-1], 100, has_failed=False)
     return recipes
@@ -45,12 +49,14 @@ def adapted(program, **arguments):
 def test_the_scenarios_come_first_and_then_the_strategies_take_turns():
     chooser = portfolio(small_raft.raft)
 
-    first, later = take(chooser, len(chooser.plans) * 3 // 2 + 5), take(chooser, 400)
+    first = take(chooser, len(chooser.plans) * 5 // 3 + 5)
+    later = take(chooser, 500, first=max(len(first), RUNS_BEFORE_OVERLAPS))
 
     assert first[0].strategy == SCENARIOS
+    assert OVERLAPS not in {recipe.strategy for recipe in first[:RUNS_BEFORE_OVERLAPS]}
     assert {*scenarios_of(first)} == {f"portable/{plan.name}" for plan in chooser.plans}
     turns = Counter(recipe.strategy for recipe in later)
-    assert turns == pytest.approx(dict.fromkeys((SCENARIOS, TERMS, PLAIN, PLANS), 100), abs=3)
+    assert turns == pytest.approx(dict.fromkeys((SCENARIOS, TERMS, PLAIN, PLANS, OVERLAPS), 100), abs=3)
 
 
 def test_a_raft_gets_the_scenarios_of_its_features():
@@ -154,11 +160,31 @@ def test_a_broken_rule_is_pursued_until_a_property_fails(monkeypatch):
 def test_a_pursuit_without_success_gets_ever_fewer_runs():
     chooser = portfolio(small_raft.raft)
     take(chooser, 400)
-    chooser.on_broken_rule("truncation", Variation(), new_run(open_variant(small_raft.raft), 0))
+    chooser.on_broken_rule("truncation", Variation(), new_run(open_variant(small_raft.raft), 0), is_alone=True)
 
     early, _, late = ([recipe.strategy for recipe in take(chooser, count)].count(PURSUIT) for count in (200, 2000, 200))
 
     assert 200 / 5 >= early > 2 * late > 0
+
+
+def test_a_failure_through_another_rule_does_not_end_the_pursuit_of_a_rule_alone():
+    chooser, run = portfolio(small_raft.raft), new_run(open_variant(small_raft.raft), 0)
+    for is_alone in (False, True):
+        chooser.on_broken_rule("truncation", Variation(), run, is_alone=is_alone)
+
+    chooser.on_end(chooser.recipe(PURSUIT, Random(0)), 100, has_failed=True)
+
+    assert {recipe.subject for recipe in take(chooser, 100) if recipe.strategy == PURSUIT} == {"truncation"}
+
+
+def test_overlapping_requests_let_a_snapshot_meet_entries_that_are_partly_replicated(monkeypatch):
+    monkeypatch.setattr(RaftGuide, "portfolio", "")
+    monkeypatch.setattr(RaftGuide, "style", lambda guide, run: OverlapStyle(guide, run))
+    arguments = open_arguments(find_mutant("discards_a_longer_log"), is_planted=True)
+
+    report = check(**arguments, strategy=Unbounded(runs=200, recovery=False))
+
+    assert report.violations[0].property in ("match_index_is_true", "commit_on_majority")
 
 
 class CommitsWhenElected(small_raft.Server):
