@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing, nullcontext
 from functools import partial
 from itertools import cycle
+from pathlib import Path
 from typing import Any
 
 from attrs import evolve, fields, frozen
@@ -54,6 +55,7 @@ from checker.reductions.symmetry import may_derive_images
 from checker.search.alone import after_application
 from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
+from checker.search.known import entry_of, without_known
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.phases.search import explore_unbounded, report_if_too_slow, without_bounds
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
@@ -64,6 +66,7 @@ from checker.search.scope import warn_in_tests, with_scope
 from checker.search.step_comparison import compared
 from checker.search.stored_steps import StoredSteps, SystemCache
 from checker.search.strategy import Distributed, EveryTransition, ExactStates, Full, Reduced, Strategy, Unbounded
+from checker.traces.baseline import Baseline
 from checker.traces.replay import Properties
 
 NO_LIMITS = Limits()
@@ -86,6 +89,7 @@ def check(
     sometimes: Iterable[AnyPredicate] = (),
     prune: Iterable[AnyPredicate] = (),
     stop_at_first: bool = True,
+    known_failures: Path | str | None = None,
     limits: Limits = NO_LIMITS,
     strategy: Strategy = ALL_REDUCTIONS,
     test_every_step: bool = False,
@@ -103,7 +107,8 @@ def check(
 
     A state in which *goal* holds ends the search. *sometimes* predicates are counted. The search does not continue from
     states in which a *prune* predicate holds. Unless *stop_at_first*, it continues after a violation. It always
-    finishes a level before a violation or a goal ends it.
+    finishes a level before a violation or a goal ends it. *known_failures* names a baseline (docs/ci.md). Its findings
+    never end the search, and the report has them as `known` and not as `violations`.
 
     *limits* stop the search early. The limit on time does not count the time without machine code. *strategy*
     is `Reduced(...)`, `Full(...)`, `RandomWalks(...)`, `Distributed(...)`, or `Unbounded(...)`, for which a budget that
@@ -115,7 +120,8 @@ def check(
     """
     _validate_limits(limits)
     _validate_strategy(strategy)
-    predicates = Predicates.of(goal, sometimes, prune)
+    known = _known_findings(known_failures)
+    predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(properties, fairness, predicates)
     if isinstance(strategy, Unbounded):
         bounds = without_bounds(system, network, bounds, has_temporal=liveness is not None)
@@ -133,11 +139,17 @@ def check(
         space = observed(system=system, bounds=bounds or Bounds(), network=network, start=initial)
         sample, workers = _sample_of(system, test_every_step=test_every_step), strategy.workers or 1
         problem = SearchProblem(space, checked, predicates, watchdog, stop_at_first, workers, sample, liveness=liveness)
-        report = with_scope(
-            _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step), problem
-        )
+        report = _solve(problem, strategy, reuse_steps=reuse_steps, test_every_step=test_every_step)
+        report = with_scope(report, problem)
+    report = without_known(report, known, has_goal=goal is not None, is_interrupted=bool(known) and stop())
     warn_in_tests(report)
     return report
+
+
+def _known_findings(path: Path | str | None) -> Mapping[str, str]:
+    if path is not None and not isinstance(path, str | os.PathLike):
+        raise UsageError(f'known_failures is {path!r}; write the path of a baseline, such as "known.json"')
+    return {} if path is None else Baseline.read(Path(path)).findings
 
 
 def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, test_every_step: bool) -> Report:
@@ -418,7 +430,7 @@ def check_deepening(
 
 
 def _has_news(report: Report, known: Collection[str]) -> bool:
-    return report.reached is not None or any(str(found.signature()) not in known for found in report.violations)
+    return report.reached is not None or any(entry_of(found, known) is None for found in report.violations)
 
 
 def _larger_bounds(bounds: Bounds) -> Iterator[Bounds]:

@@ -54,6 +54,9 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
         report = _report_without_runs(strategy, problem.watch.clock.wall() - begin_s, coverage)
         report = evolve(report, happened=tuple(sorted(kinds)))
     else:
+        if strategy.on_finding is not None:
+            for found in violations:
+                strategy.on_finding(found.signature(), found.reason)
         report = search()
     if violations:
         report = evolve(report, verdict="fail", violations=distinct((*violations, *report.violations)), shortest=False)

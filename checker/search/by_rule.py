@@ -1,13 +1,13 @@
-"""Tells apart the violations of one property in an exhaustive search, by the first rule that each run has broken.
+"""Tells apart the violations of one property in an exhaustive search, by the rules that each run has broken.
 
-The engine keeps one violation for each property. So the search is repeated with a monitor that remembers the first
-broken rule, and that excuses the property after the rules that have a counterexample already.
+The engine keeps one violation for each property. So the search is repeated with a monitor that remembers the broken
+rules, and that excuses the property after each set of rules that has a counterexample already.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 from attrs import evolve, frozen
 
@@ -22,14 +22,16 @@ from checker.search.phases.variants import every_property
 from checker.search.problem import Predicates, SearchProblem
 from checker.search.report import Report
 from checker.traces.replay import Properties
+from checker.traces.signature import text_of_rules
 
 NO_RULE: Final = "no rule"
 _SUFFIX: Final = " by rule"  # a start state has the memory of the plain monitor under the plain name
+_History: TypeAlias = tuple[tuple[str, ...], Hashable]  # the broken rules, and the state of the property's monitor
 
 
 @frozen
 class _ExcusedProperty:
-    """The property `checked`, except after the `excused` rules. The reason of a violation is the first broken rule."""
+    """The property `checked`, except after the `excused` sets of rules. The reason of a violation is its set."""
 
     checked: Property
     rules: Sequence[StepRule]
@@ -42,7 +44,7 @@ class _ExcusedProperty:
 
     def as_property(self, space: StateSpace) -> Property:
         name, memory = self.checked.name + _SUFFIX, dict(space.initial().monitors)
-        monitor = Monitor(name, (NO_RULE, self._inner and memory[self._inner.name]), self._observe, self._advance)
+        monitor = Monitor(name, ((), self._inner and memory[self._inner.name]), self._observe, self._advance)
         if isinstance(self.checked, Invariant):
             return Invariant(name, self._check, self.checked.view, evolve(monitor, name=f"memory of {name}"))
         return monitor
@@ -53,27 +55,35 @@ class _ExcusedProperty:
         fails = isinstance(self.checked, StepRule) and self.checked.check(actor, before, event, step) is not None
         return (broken, seen, fails) if fails or seen is not None or broken != NO_RULE else None
 
-    def _advance(self, state: tuple[str, Hashable], observation: tuple[str, Hashable, bool]) -> MonitorMove:
-        (first, memory), (broken, seen, fails) = state, observation
-        first = broken if first == NO_RULE else first
+    def _advance(self, state: _History, observation: tuple[str, Hashable, bool]) -> MonitorMove:
+        (rules, memory), (broken, seen, fails) = state, observation
+        rules = rules if broken == NO_RULE else tuple(sorted({*rules, broken}))
         if self._inner is not None and seen is not None:
             move = self._inner.advance(memory, seen)
             memory, fails = move.state, move.broken is not None and self._inner is self.checked
-        return MonitorMove((first, memory), first if fails and first not in self.excused else None)
+        return MonitorMove((rules, memory), self._reason(rules) if fails else None)
 
-    def _check(self, views: Mapping[ActorId, Any], state: tuple[str, Hashable]) -> Reason:
+    def _check(self, views: Mapping[ActorId, Any], state: _History) -> Reason:
         assert isinstance(self.checked, Invariant), "only an invariant has views"
-        first, memory = state
-        return first if first not in self.excused and self.checked.check(views, memory) is not None else None
+        reason = self._reason(state[0])
+        return reason if reason is not None and self.checked.check(views, state[1]) is not None else None
+
+    def _reason(self, rules: Sequence[str]) -> str | None:
+        text = text_of_rules(rules) or NO_RULE
+        return None if text in self.excused else text
 
 
 def with_every_rule(report: Report, problem: SearchProblem, explore: Callable[[SearchProblem], Report]) -> Report:
-    """Return *report* with a counterexample for each pair of a violated property and a first broken rule."""
+    """Return *report* with a counterexample for each pair of a violated property and a set of broken rules."""
     if problem.stop_at_first or not report.violations or not (rules := guide_of(problem.space.system).warnings):
         return report
     excused = {found.property: frozenset({found.signature().rule or NO_RULE}) for found in report.violations}
     replay = CounterexampleReplay(problem.space, problem.properties)
     properties = every_property(problem.properties)
+
+    def is_late() -> bool:
+        return problem.watch.check_time() is not None
+
     while report.complete and (violated := [checked for checked in properties if checked.name in excused]):
         rest = [
             _ExcusedProperty(checked, rules, excused[checked.name]).as_property(problem.space) for checked in violated
@@ -83,6 +93,8 @@ def with_every_rule(report: Report, problem: SearchProblem, explore: Callable[[S
         more = [
             replay.failure(Discovery(name, 0, None, found.reason, 1), found.schedule) for name, found in new.items()
         ]
+        # The shortest run with a set of rules may break some of them needlessly.
+        more = [replay.shorter(found, is_late) if len(found.signature().rules) > 1 else found for found in more]
         report = evolve(report, violations=distinct((*report.violations, *more)))
         report = evolve(report, complete=again.complete, limits_hit=again.limits_hit)
         excused = {

@@ -97,13 +97,20 @@ class Counterexample:
 
 
 def distinct(counterexamples: Iterable[Counterexample]) -> tuple[Counterexample, ...]:
-    """Return the shortest of *counterexamples* for each signature, with the sum of their counts."""
+    """Return the shortest of *counterexamples* for each signature, with the sum of their counts.
+
+    A run that only combines the bugs of simpler signatures is counted for the first of them.
+    """
     groups: dict[Signature, list[Counterexample]] = {}
     for found in counterexamples:
         groups.setdefault(found.signature(), []).append(found)
+    counts = {signature: sum(found.count for found in group) for signature, group in groups.items()}
+    texts = {*map(str, groups)}
+    for mixture in [signature for signature in groups if signature.is_mixture_of(texts)]:
+        counts[mixture.parts_among(texts)[0]] += counts.pop(mixture)  # the simplest part is no mixture
     return tuple(
-        evolve(min(group, key=lambda found: len(found.schedule)), count=sum(found.count for found in group))
-        for group in groups.values()
+        evolve(min(groups[signature], key=lambda found: len(found.schedule)), count=count)
+        for signature, count in counts.items()
     )
 
 

@@ -177,6 +177,15 @@ class SometimesResult:
     depth: int | None
 
 
+@frozen
+class KnownFinding:
+    """A violation that a baseline accepts, with the `signature` and the `why` of its entry."""
+
+    counterexample: Counterexample
+    signature: str
+    why: str
+
+
 @frozen(kw_only=True)
 class ReportFacts:
     """The fields of a `Report`."""
@@ -231,6 +240,7 @@ class ReportFacts:
     shortest: bool = True  # no shorter run to what was found exists
     sampling: Sampling | None = None  # of a search without bounds
     departures: tuple[Counterexample, ...] = ()  # runs that are only warnings, such as a broken rule of figure 2
+    known: tuple[KnownFinding, ...] = ()  # the violations that a baseline accepts; the verdict is about the others
 
     @property
     def system_info(self) -> SystemInfo:

@@ -28,6 +28,7 @@ class Report(ReportFacts):
         shown = next((one.trace for one in (*self.violations, self.reached, *self.departures) if one is not None), None)
         lines = [render_text(shown, width=PRINTED_WIDTH)] if shown is not None else []
         lines += [f"also violated: {other.trace.title}" for other in self.violations[1:]]
+        lines += [f"known: {known.signature}  ({known.why})" for known in self.known]
         lines += [f"{self.verdict}: {self.summary()}"]
         return "\n".join([*lines, *self.notes()])
 
@@ -42,6 +43,7 @@ class Report(ReportFacts):
             entries.append(
                 IndexEntry(found.trace, {"html": f"{name}.html"}, "new" if found in self.violations else "warning")
             )
+        entries += [IndexEntry(known.counterexample.trace, {}, "known") for known in self.known]
         write_file(index, render_index(entries, {self.verdict: self.summary(), **self.system_info.labelled()}))
         return index
 

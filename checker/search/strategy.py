@@ -110,7 +110,8 @@ class Unbounded:
     workers: processes. None takes one for each core, or only this one if the system cannot be sent to others.
     ray: True or the HOST:PORT of a Ray cluster, if the workers are to run there. True is as in `Distributed`.
     on_finding: is called with the signature and the reason of each new violation, before it is shrunk. Shrinking may
-        still change the `rule` of the signature.
+        still remove `rules` from the signature.
+    writes_files: the caller will write files for each finding, so the search leaves time for that within its limit.
     """
 
     seed: int = field(default=0, validator=_is_seed)
@@ -119,6 +120,7 @@ class Unbounded:
     workers: int | None = field(default=1, validator=_is_positive_or_none)
     ray: bool | str = False
     on_finding: Callable[[Signature, str], object] | None = field(default=None, validator=_is_callback, repr=False)
+    writes_files: bool = field(default=False, repr=False)
 
 
 Strategy: TypeAlias = "Reduced | Full | RandomWalks | Distributed | Unbounded"

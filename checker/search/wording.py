@@ -78,7 +78,7 @@ _WHY: Final = {
 
 def summary(report: ReportFacts, bounds: str) -> str:
     """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
-    if report.application is not None and report.application.has_found:
+    if report.application is not None and report.application.has_found and report.violations:
         return "found by trying sequences of the commands on the application alone, and repeated on the cluster"
     sampling = report.sampling
     if sampling is not None and len(report.violations) > 1:
@@ -88,7 +88,8 @@ def summary(report: ReportFacts, bounds: str) -> str:
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
-        return f"nothing was found in {report.seconds:.0f} s of random simulation{ending}; {doubt}"
+        nothing = "nothing new" if report.known else "nothing"
+        return f"{nothing} was found in {report.seconds:.0f} s of random simulation{ending}; {doubt}"
     bounds = bounds or "its bounds"
     if report.decided_by is not None:
         how = f"{report.decided_by}, {report.states:,} abstract states"

@@ -6,15 +6,18 @@ store its text: changing that text is a change of their format.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable, Iterator
+from itertools import combinations
 from typing import Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.model.tracebacks import exception_of
 from checker.traces.trace import Trace, Violation
 
 FIGURE_2: Final = "figure 2"
 """The reference of a departure whose differences name broken rules. Other departures name fields."""
+_AND: Final = " and "
 
 
 @frozen
@@ -22,7 +25,8 @@ class Signature:
     """The parts that identify a failure. Those that do not apply are empty.
 
     check: the name of a property, or the text of a scenario's line.
-    rule: the first rule that the run broke, unless that is the check.
+    rule: the rules that the run broke, apart from the check. With only the first one, a rule that is broken in every
+        run would give all bugs the same signature.
     exception: the type and the function, as in `KeyError in Leader.on_response`.
     waits_for: the demand that a stuck cluster does not meet, such as `leader` or `commit`.
     """
@@ -33,15 +37,37 @@ class Signature:
     waits_for: str = ""
 
     @classmethod
-    def of(cls, violation: Violation, trace: Trace | None) -> Signature:
-        """Return the signature of *violation*, which has happened in *trace*."""
-        rules = [] if trace is None else _first_broken_rules(trace, violation.step)
+    def of(cls, violation: Violation, trace: Trace | None, *, is_shrunk: bool = True) -> Signature:
+        """Return the signature of *violation*, which has happened in *trace*.
+
+        Unless the trace *is_shrunk*, only its first offending step counts, since later ones are often consequences.
+        """
+        steps = [] if trace is None else [*_broken_rules(trace, violation.step)][: None if is_shrunk else 1]
         return cls(
             check=violation.property,
-            rule="" if violation.property in rules else next(iter(rules), ""),
+            rule=text_of_rules(rules[0] for rules in steps if violation.property not in rules),
             exception=exception_of(violation.reason),
             waits_for="" if trace is None else trace.about.get("demand", ""),
         )
+
+    @property
+    def rules(self) -> tuple[str, ...]:
+        """The names in `rule`."""
+        return tuple(self.rule.split(_AND)) if self.rule else ()
+
+    def parts_among(self, others: Collection[str]) -> list[Signature]:
+        """Return the signatures in *others* that have some of these rules, but not all, and are otherwise equal."""
+        subsets = (subset for size in range(1, len(self.rules)) for subset in combinations(self.rules, size))
+        parts = (evolve(self, rule=text_of_rules(subset)) for subset in subsets)
+        return [part for part in parts if str(part) in others]
+
+    def is_mixture_of(self, others: Collection[str]) -> bool:
+        """Check whether each rule has a simpler signature in *others*. The run then only combines their bugs."""
+        return bool(self.rules) and {rule for part in self.parts_among(others) for rule in part.rules} == {*self.rules}
+
+    def is_among(self, others: Collection[str]) -> bool:
+        """Check whether *others* have this signature, or the simpler ones that it combines."""
+        return str(self) in others or self.is_mixture_of(others)
 
     def __str__(self) -> str:
         parts = [self.exception, self.waits_for and f"waits for {self.waits_for}", self.rule and f"after {self.rule}"]
@@ -49,9 +75,13 @@ class Signature:
         return f"{self.check} [{details}]" if details else self.check
 
 
-def _first_broken_rules(trace: Trace, last_step: int) -> list[str]:
-    """Return the rules that the first offending step has broken."""
+def text_of_rules(names: Iterable[str]) -> str:
+    """Return the field `rule` for *names*. Their order depends on the schedule, so they are sorted."""
+    return _AND.join(sorted({*names}))
+
+
+def _broken_rules(trace: Trace, last_step: int) -> Iterator[list[str]]:
+    """Yield the rules that each offending step has broken."""
     for step in trace.steps[:last_step]:
-        if step.departure is not None and step.departure.reference == FIGURE_2:
-            return [difference.name for difference in step.departure.differences]
-    return []
+        if step.departure is not None and step.departure.reference == FIGURE_2 and step.departure.differences:
+            yield [difference.name for difference in step.departure.differences]

@@ -15,8 +15,8 @@ import pytest
 
 from checker.pipes.build import work_folder
 from checker.raft.habits import HABITS
+from checker.traces.baseline import Baseline
 from scenarios.adapted.portable import short_name
-from scenarios.baseline import Baseline
 from tests.rafts.tools import BIN, run
 from tests.tidy.repository import ROOT, shown
 

@@ -15,7 +15,7 @@ import pytest
 from checker import Bounds, Checkpoint, Full, check
 from checker.engine.store import checkpoints
 from checker.pipes import protocol
-from checker.traces import json_format
+from checker.traces import baseline, json_format
 from examples.two_phase_commit import TwoPhaseCommit
 from raftframe import Codec, Command, Configuration, Entry, SqliteLogStore, event_log
 from raftframe.client import requests, stream
@@ -24,7 +24,6 @@ from raftframe.effects import Done
 from raftframe.server_state import Snapshot
 from raftframe.sessions import NO_SESSIONS
 from raftframe.storage import sqlite_file
-from scenarios import baseline
 from scenarios.language.header import NEWEST_FORMAT
 
 from .interface import PACKAGES

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import Final
 
 from attrs import evolve
 
@@ -29,12 +30,16 @@ from checker.search.report import Counterexample, Witness
 from checker.traces.replay import Properties, replay_in_space
 from checker.traces.trace import FAILING_RUNS, FAULTS_END, STRATEGY, Violation
 
+WRITING_S: Final = 0.5  # for each finding, and once more for imports
+WRITING_REPLAYS: Final = 2  # one checks the scenario, and one collects the output of the steps for the page
+
 
 class Confirmations:
-    """The counterexamples of findings. Each is made once, since that replays its run."""
+    """The counterexamples of findings. Each is made once, since that replays its run. The clock *now* times that."""
 
-    def __init__(self, question: Question) -> None:
-        self._question = question
+    def __init__(self, question: Question, now: Callable[[], float]) -> None:
+        self._question, self._now = question, now
+        self._seconds: dict[int, float] = {}  # by the `id` of a schedule in `_known`
         self._known: dict[Symptom | None, dict[tuple[int, int], Counterexample]] = {}
 
     def of(self, findings: Sequence[Finding], *, is_late: bool) -> Iterator[Counterexample]:
@@ -46,8 +51,20 @@ class Confirmations:
             known, key = self._known.setdefault(finding.symptom, {}), (finding.seed, finding.number)
             if key not in known:
                 is_needless = known and is_late and finding.is_cut_short
-                known[key] = next(iter(known.values())) if is_needless else counterexample_of(self._question, finding)
+                known[key] = next(iter(known.values())) if is_needless else self._confirm(finding)
             yield evolve(known[key], count=finding.count)
+
+    def _confirm(self, finding: Finding) -> Counterexample:
+        begin_s = self._now()
+        found = counterexample_of(self._question, finding)
+        self._seconds[id(found.schedule)] = self._now() - begin_s
+        return found
+
+    def writing_s(self, findings: Iterable[Counterexample], waiting: int) -> float:
+        """Estimate the time to write the files of *findings*, and of so many that are still *waiting* to be shrunk."""
+        replays_s = [self._seconds.get(id(found.schedule), 0.0) for found in findings]
+        replays_s += [max(replays_s, default=0.0)] * waiting
+        return sum(WRITING_S + WRITING_REPLAYS * replay_s for replay_s in replays_s) + WRITING_S * bool(replays_s)
 
 
 def counterexample_of(question: Question, finding: Finding) -> Counterexample:

@@ -37,13 +37,13 @@ from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample, Report, SometimesResult, Verdict
 from checker.search.step_comparison import rule_against
 from checker.search.strategy import Unbounded
-from checker.traces.signature import Signature
 
 DEFAULT_TIME_S: Final = 30.0
 COMPLETE_SHARE: Final = 0.1  # of the time of the first worker; it buys the part of the answer that is certain
 COMPARE_AFTER_S: Final = 10.0  # the other process takes seconds to start, and most bugs are found earlier
 WORKERS_AFTER_S: Final = 1.0  # unless they were asked for; they take a second to start, and many searches less
 TURN_S: Final = 0.1
+MOST_WRITING_SHARE: Final = 0.3  # of the time limit
 MEMORY_SLACK_BYTES: Final = 64 << 20  # beyond the limit on memory, for modules that are loaded on the way
 
 
@@ -109,9 +109,11 @@ class _UnboundedSearch:
         )
         self._clock = problem.watch.clock
         self._sampler = Sampler(self._task, strategy.seed, self._clock)
-        self._confirmations = Confirmations(self._question)
+        self._confirmations = Confirmations(self._question, self._clock.wall)
+        self._confirmed_so_far: tuple[Counterexample, ...] = ()
+        self._writing_s = 0.0  # of the time limit, left to the caller
         self._collected = 0  # findings
-        self._announced: set[Signature] = set()
+        self._announced: set[str] = set()
         self._guide = self._sampler.guide
         self._rounds = Rounds(problem, self._guide, explore)
         self._workers = SamplerPool(self._task, strategy.ray)
@@ -161,9 +163,9 @@ class _UnboundedSearch:
         """Tell the caller of each new violation."""
         complete = [(found.signature(), found.reason) for found in self._complete]
         for signature, reason in (*complete, *tally.notices):
-            is_needless = signature in self._announced or (self._problem.stop_at_first and self._announced)
+            is_needless = signature.is_among(self._announced) or (self._problem.stop_at_first and self._announced)
             if self._strategy.on_finding is not None and not is_needless:
-                self._announced.add(signature)
+                self._announced.add(str(signature))
                 self._strategy.on_finding(signature, reason)
 
     def _start_workers(self) -> None:
@@ -181,7 +183,7 @@ class _UnboundedSearch:
 
     @property
     def _end_s(self) -> float:
-        return self._begin_s + self._time_s
+        return self._begin_s + self._time_s - self._writing_s
 
     def _set_alarm(self) -> None:
         self._alarm.end_s = self._end_s + OVERTIME_SHARE * self._time_s
@@ -270,9 +272,20 @@ class _UnboundedSearch:
         self._announce(tally)
         if len(tally.findings) > self._collected and self._wants_more():
             self._collected = len(tally.findings)
-            self._warnings(tally, self._confirmed(self._violations_in(tally)))
+            violations = self._confirmed(self._violations_in(tally))
+            self._confirmed_so_far = (*violations, *self._warnings(tally, violations))
+        if self._strategy.writes_files:
+            self._leave_time_for_files(tally)
         self._problem.watch.check_limits(tally.moves, tally.longest, 0, lambda: 0)
         self._set_alarm()
+
+    def _leave_time_for_files(self, tally: Tally) -> None:
+        """End the search earlier by the time that the caller needs for the files of the findings."""
+        waiting = min(1, tally.suspects) if self._problem.stop_at_first else tally.suspects
+        needed_s = self._confirmations.writing_s((*self._complete, *self._confirmed_so_far), waiting)
+        self._writing_s = max(self._writing_s, min(needed_s, MOST_WRITING_SHARE * self._time_s))
+        self._sampler.budget.end_s = self._end_s
+        self._workers.hurry(self._end_s - self._clock.wall())
 
     def _compare(self) -> None:
         """Let a process with another hash seed repeat some recent steps. If one differs, find a run to it."""
@@ -362,7 +375,7 @@ class _UnboundedSearch:
         """Return the warnings that none of *violations* shows already."""
         if violations and self._problem.stop_at_first:
             return ()
-        shown = {name for found in violations for name in (found.property, found.signature().rule)}
+        shown = {name for found in violations for name in (found.property, *found.signature().rules)}
         warnings = (finding for finding in tally.findings if finding.is_warning)
         return self._confirmed([finding for finding in warnings if finding.stuck or finding.name not in shown])
 

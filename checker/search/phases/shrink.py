@@ -23,7 +23,7 @@ from checker.runs.shrink import SHORT, MoveShrinker
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
-from checker.traces.signature import Signature
+from checker.traces.signature import Signature, text_of_rules
 
 MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
 WARNING_SHARE: Final = 0.2  # of these moves for a warning, since the search has to go on
@@ -62,9 +62,9 @@ class Suspect:
 
     @property
     def signature(self) -> Signature:
-        """The provisional signature. Shrinking may show that its rule has nothing to do with the failure."""
+        """The provisional signature. Shrinking may show that some rules have nothing to do with the failure."""
         demand = "" if self.stuck is None else self.stuck.demand
-        return Signature(self.name, next(iter(self.broken_rules), ""), exception_of(self.reason), demand)
+        return Signature(self.name, text_of_rules(self.broken_rules), exception_of(self.reason), demand)
 
     @property
     def symptom(self) -> Symptom:

@@ -204,6 +204,10 @@ class SamplerPool:
             self.tallies[seed], has_more, machine = answer
             self.machines.add(machine)
 
+    def hurry(self, time_s: float) -> None:
+        """Let the search of the workers end in *time_s* at the latest."""
+        self._end_s = min(self._end_s, REAL_CLOCK.wall() + time_s)
+
     @property
     def are_busy(self) -> bool:
         """True while a worker has more to do."""
@@ -217,7 +221,7 @@ class SamplerPool:
     def finish(self, patience_s: float) -> None:
         """Ask for no more work, and wait so long for the slices that have begun. Wait for each suspect."""
         self._is_over, end_s = True, REAL_CLOCK.wall() + patience_s
-        self._end_s = min(self._end_s, REAL_CLOCK.wall())
+        self.hurry(0.0)
         for thread in self._threads:
             thread.join(max(0.0, end_s - REAL_CLOCK.wall()))
         while self.are_busy and not self._failure and any(tally.suspects for tally in self.tallies.values()):

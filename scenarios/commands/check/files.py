@@ -77,7 +77,7 @@ def write_files(options: CheckOptions, subject: Subject, result: BaselineResult)
             own = evolve(own, **paths)
         written.append(_write_failure(own, subject, failure))
     named = dict(written[0]) if written else {}
-    if (index := _beside(options, options.html_file, "index")) and (findings or result.accepted):
+    if (index := _beside(options, options.html_file, "index")) and (findings or report.known):
         about = {"command": options.command_line(), **info}
         write_file(index, render_index(_index_entries(result, written, index.parent), about))
         named["index"] = str(index)
@@ -99,7 +99,7 @@ def _index_entries(result: BaselineResult, written: Sequence[Mapping[str, str]],
     for found, files in zip((*report.violations, *report.departures), written, strict=True):
         links = {kind: os.path.relpath(path, folder) for kind, path in files.items()}
         entries.append(IndexEntry(found.trace, links, "new" if found in report.violations else "warning"))
-    return [*entries, *(IndexEntry(found.trace, {}, "known") for found in result.accepted)]
+    return [*entries, *(IndexEntry(known.counterexample.trace, {}, "known") for known in report.known)]
 
 
 def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexample) -> dict[str, str]:

@@ -77,13 +77,20 @@ def report_as_json(result: BaselineResult, files: WrittenFiles) -> dict[str, Any
         "warnings": list(report.warnings),
         "next_step": report.next_step or (result.summary if result.verdict == "unknown" else None),
         "violations": findings[: len(report.violations)],
-        "known_findings": dict(result.known),
-        "known_counts": {str(found.signature()): found.count for found in result.accepted},
+        "known_findings": {known.signature: known.why for known in report.known},
+        "known_counts": _known_counts(report),
         "departures": findings[len(report.violations) :],
         "sampling": None if report.sampling is None else asdict(report.sampling, value_serializer=_plain),
         "application": None if report.application is None else asdict(report.application),
         "files": dict(files.named),
     }
+
+
+def _known_counts(report: Report) -> dict[str, int]:
+    counts = dict.fromkeys((known.signature for known in report.known), 0)
+    for known in report.known:
+        counts[known.signature] += known.counterexample.count
+    return counts
 
 
 def _plain(_owner: object, _field: object, value: object) -> object:
@@ -109,7 +116,7 @@ def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -
 
 def announce(known: Collection[str], signature: Signature, reason: str) -> None:
     """Print a violation that a random simulation has just found, unless it is *known*."""
-    if str(signature) not in known:
+    if not signature.is_among(known):
         # Unlike `err=True`, this follows the progress line's redirection.
         click.echo(shorten(one_line(f"found {signature}: {reason}"), 240), file=sys.stderr)
 
@@ -118,7 +125,7 @@ def print_report(result: BaselineResult, options: CheckOptions, system: System) 
     """Print the counterexamples, the verdict, what it covers, and what to do next."""
     report = result.report
     _print_runs(report)
-    _print_known(result)
+    _print_known(report)
     click.echo(f"{result.verdict}: {result.summary or report.summary(' '.join(options.bounds))}")
     pace = f"{report.seconds:.2f} s, {report.states_per_second:,.0f} states/s;"
     if report.search_reused:
@@ -141,7 +148,7 @@ def print_report(result: BaselineResult, options: CheckOptions, system: System) 
     _print_goal(report, options.goal)
     for line in report.notes():
         click.echo(f"  {line}")
-    if report.verdict != "fail" and not result.known and not options.eventually:
+    if report.verdict != "fail" and not report.known and not options.eventually:
         _print_mutant_hint(options.state_map)
     if report.violations and options.seed is not None:
         _print_repetition(report, options)
@@ -166,13 +173,12 @@ def _print_runs(report: Report) -> None:
         click.echo("")
 
 
-def _print_known(result: BaselineResult) -> None:
-    for found in result.accepted:
-        signature, runs = str(found.signature()), found.trace.about.get(FAILING_RUNS)
-        click.echo(one_line(f"known: {signature}  ({result.known[signature]})"))
-        if runs is not None:
+def _print_known(report: Report) -> None:
+    for known in report.known:
+        click.echo(one_line(f"known: {known.counterexample.signature()}  ({known.why})"))
+        if (runs := known.counterexample.trace.about.get(FAILING_RUNS)) is not None:
             click.echo(f"  in {runs} runs")
-    if result.known:
+    if report.known:
         click.echo("  to see or write a known finding, search with --no-known-failures instead")
 
 

@@ -68,7 +68,8 @@ def search(
         return options, _search_recovery(options, subject, bounds, sizes, limits, stop)
     strategy, spent_s = _strategy(options, kind), 0.0
     if isinstance(strategy, Unbounded):
-        strategy = evolve(strategy, on_finding=on_finding)
+        writes_files = any((options.scenario_file, options.html_file, options.trace_file))
+        strategy = evolve(strategy, on_finding=on_finding, writes_files=writes_files)
         total_s = time_limit_s(limits, strategy)
         spent_s = min(loading_s, MOST_LOADING_SHARE * total_s)
         limits = limits if limits.time_s == 0 or total_s == math.inf else evolve(limits, time_s=total_s - spent_s)

@@ -50,11 +50,12 @@ def stays_shut(states):
     return all(state["right"] < len(CODE) for state in states.values())
 
 
-def search(app, *invariants, commands="abc", runs=100, options=None, servers=3, **arguments):
+def search(app, *invariants, commands="abc", runs=100, options=None, servers=3, on_finding=None, **arguments):
     states = StandardStateMap(app, options or Options())
     system = open_cluster(states, servers=servers, operations={one: one for one in commands})
     own = [application_property(one, one.__name__) for one in invariants]
-    return check(system, properties=[*RAFT_PROPERTIES, *own], strategy=Unbounded(runs=runs), **arguments)
+    strategy = Unbounded(runs=runs, on_finding=on_finding)
+    return check(system, properties=[*RAFT_PROPERTIES, *own], strategy=strategy, **arguments)
 
 
 def slow(arguments):
@@ -135,8 +136,12 @@ def test_a_pass_says_that_the_application_has_no_further_state():
 
 
 def test_the_search_goes_on_if_all_violations_are_wanted():
-    report = search(Lock(), stays_shut, commands=[*"abc", "look"], runs=4, servers=1, stop_at_first=False)
+    announced = []
+    keep_going = {"stop_at_first": False, "on_finding": lambda signature, _: announced.append(signature.check)}
 
+    report = search(Lock(), stays_shut, commands=[*"abc", "look"], runs=4, servers=1, **keep_going)
+
+    assert announced[:2] == ["stays_shut", "no_handler_error"]
     assert [one.property for one in report.violations] == ["stays_shut", "no_handler_error"]
     assert report.sampling.runs == 4
 

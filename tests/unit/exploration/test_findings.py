@@ -1,18 +1,24 @@
 """A search that keeps going reports each signature once, and no limit loses a finding."""
 
+import json
 import pickle
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+from attrs import evolve
 
-from checker import Bounds, Full, Limits, RandomWalks, Reduced, Step, Unbounded, check
+from checker import Bounds, Counterexample, Full, Limits, RandomWalks, Reduced, Step, Unbounded, check
 from checker.errors import UsageError
+from checker.search.counterexample import distinct
+from checker.search.known import entry_of
+from checker.search.phases.findings import WRITING_S
 from checker.search.phases.shrink import Shrinker
 from checker.search.phases.workers import RemoteSampler, pack
 from tests.clocks import ticking_clock
 
-from .two_bugs import ELECTIONS, EXCEPTIONS, Counter, live, plain, raft
+from .test_signature import trace_that_breaks
+from .two_bugs import BOASTFUL_ELECTIONS, ELECTIONS, EXCEPTIONS, Counter, boastful, live, plain, raft
 
 
 def signatures(report):
@@ -135,6 +141,94 @@ def test_two_bugs_of_a_raft_behind_one_property_are_two_findings(search):
     report = check(raft, properties=properties, stop_at_first=False, **search)
 
     assert {*signatures(report)} == ELECTIONS
+
+
+@pytest.mark.extended
+def test_a_rule_that_every_run_breaks_first_absorbs_no_bug():
+    properties = [checked for checked in boastful.properties if checked.name == "election_safety"]
+
+    report = check(boastful, properties=properties, stop_at_first=False, strategy=Unbounded(runs=80, recovery=False))
+
+    assert {*signatures(report)} == BOASTFUL_ELECTIONS
+
+
+def breaking(rules, **fields):
+    """Return a counterexample of the property `p` that breaks *rules*, each of which is a letter."""
+    return Counterexample("p", "", (), trace_that_breaks(*rules), None, None, count=1, **fields)
+
+
+def test_a_run_that_only_combines_two_findings_is_no_third():
+    found = distinct(map(breaking, ["ba", "a", "b", "ac", "ab"]))
+
+    assert {str(one.signature()): one.count for one in found} == {
+        "p [after a]": 3,
+        "p [after b]": 1,
+        "p [after a and c]": 1,
+    }
+
+
+@pytest.mark.parametrize(
+    ("found", "entry"),
+    [
+        (breaking("a"), "p [after a]"),
+        (breaking("ab"), "p [after b]"),
+        (breaking("ac"), None),
+        (breaking("ac", is_cut_short=True), "p [after a]"),
+        (breaking("c", is_cut_short=True), None),
+        (evolve(breaking("ab"), property="q"), None),
+    ],
+)
+def test_a_further_rule_is_a_new_finding_unless_it_is_known_or_shrinking_was_cut_short(found, entry):
+    assert entry_of(found, ["p", "p [after a]", "p [after b]"]) == entry
+
+
+def baseline(folder, findings):
+    path = folder / "known.json"
+    path.write_text(json.dumps({"format": 2, "failures": {}, "findings": dict.fromkeys(findings, "ticket 7")}))
+    return path
+
+
+@pytest.mark.parametrize(
+    "search", [{"strategy": Unbounded(runs=20)}, {"bounds": Bounds({"add": 3, "withdraw": 1, "share": 1})}]
+)
+@pytest.mark.parametrize(("count", "verdict"), [(1, "fail"), (2, "pass")])
+def test_a_known_finding_neither_ends_nor_fails_a_check(search, count, verdict, tmp_path):
+    report = check(plain, known_failures=baseline(tmp_path, EXCEPTIONS[:count]), **search)
+
+    assert (report.verdict, signatures(report)) == (verdict, EXCEPTIONS[count:])
+    assert [known.signature for known in report.known] == EXCEPTIONS[:count]
+    assert f"known: {EXCEPTIONS[0]}  (ticket 7)" in str(report)
+
+
+def test_a_check_with_only_known_findings_has_no_verdict_if_it_is_cut_short(tmp_path):
+    bounds, path = Bounds({"add": 3, "withdraw": 1, "share": 1}), baseline(tmp_path, EXCEPTIONS)
+
+    report = check(plain, bounds=bounds, limits=Limits(depth=2), known_failures=path)
+
+    assert (report.verdict, len(report.known)) == ("unknown", 1)
+
+
+@pytest.mark.parametrize(("given", "message"), [(EXCEPTIONS, "write the path of a baseline"), ("no.json", "no file")])
+def test_a_wrong_baseline_is_refused(given, message):
+    with pytest.raises(UsageError, match=message):
+        check(plain, known_failures=given)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("writes_files", "left_s"), [(False, 0), (True, 3 * WRITING_S)])
+def test_the_time_limit_leaves_time_for_the_files_of_each_finding(writes_files, left_s):
+    steps = []
+
+    class Timed(Counter):
+        def step(self, actor, count, event):
+            steps.append(event)
+            return super().step(actor, count, event)
+
+    strategy, limits = Unbounded(runs=10**9, writes_files=writes_files), Limits(time_s=10)
+    report = check(Timed(), strategy=strategy, stop_at_first=False, limits=limits, clock=lambda: len(steps) / 500)
+
+    assert signatures(report) == EXCEPTIONS
+    assert report.seconds == pytest.approx(10 - left_s, abs=0.3)
 
 
 def test_the_index_links_a_page_for_each_finding_and_escapes_reasons(tmp_path):

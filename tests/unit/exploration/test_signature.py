@@ -96,12 +96,19 @@ def trace_that_breaks(*rules, reference=FIGURE_2, **about):
 @pytest.mark.parametrize(
     ("check", "trace", "expected"),
     [
-        ("log_matching", trace_that_breaks("truncation", "voting"), "log_matching [after truncation]"),
+        ("log_matching", trace_that_breaks("truncation", "voting"), "log_matching [after truncation and voting]"),
+        ("log_matching", trace_that_breaks("voting", "truncation"), "log_matching [after truncation and voting]"),
         ("truncation", trace_that_breaks(None, "truncation"), "truncation"),
         ("log_matching", trace_that_breaks(None, None, "truncation"), "log_matching"),
         ("log_matching", trace_that_breaks("term", reference="standard Raft"), "log_matching"),
         ("recovers", trace_that_breaks("voting", demand="leader"), "recovers [waits for leader, after voting]"),
     ],
 )
-def test_a_signature_has_the_first_rule_before_the_violation_and_the_unmet_demand(check, trace, expected):
+def test_a_signature_has_the_rules_before_the_violation_and_the_unmet_demand(check, trace, expected):
     assert str(Signature.of(Violation(check, "in term 3", 2), trace)) == expected
+
+
+def test_the_signature_of_a_run_that_is_not_shrunk_has_only_its_first_rule():
+    violation, trace = Violation("log_matching", "in term 3", 2), trace_that_breaks("voting", "truncation")
+
+    assert str(Signature.of(violation, trace, is_shrunk=False)) == "log_matching [after voting]"

@@ -53,10 +53,29 @@ class TwoLeaders(Server):
         super().on_request_vote(sender, index, log_term)
 
 
+class Boastful(Server):
+    """Every campaign breaks a rule, but does no harm: candidates claim one entry too many, and voters subtract it.
+
+    Two bugs come later in a run: s2 takes a rival's request for a vote, and the others vote twice.
+    """
+
+    def tell(self, peer, kind, **fields):
+        super().tell(peer, kind, **fields | ({"index": fields["index"] + 1} if kind == "request_vote" else {}))
+
+    def on_request_vote(self, sender, index, log_term):
+        if self.name == "s2":
+            self.on_vote_reply(sender, grant=True)
+        elif self.is_up_to_date(index - 1, log_term):
+            self.vote = None
+        super().on_request_vote(sender, index - 1, log_term)
+
+
 EXCEPTIONS = ["no_handler_error [KeyError in withdraw]", "no_handler_error [ZeroDivisionError in share]"]
 ELECTIONS = {"election_safety [after majority_of_votes]", "election_safety [after one_vote]"}
+BOASTFUL_ELECTIONS = {signature.replace("after", "after election_restriction and") for signature in ELECTIONS}
 plain = Counter()
 live = ObjectSystem(
     ["a"], LiveCounter, events={kind.name: getattr(LiveCounter, kind.name) for kind in plain.local_kinds}
 )
 raft = RaftAdapter(lambda names: cluster(names, TwoLeaders), server=server, servers=3)
+boastful = RaftAdapter(lambda names: cluster(names, Boastful), server=server, servers=3)

@@ -1,0 +1,47 @@
+"""Sets the findings of a search aside that a baseline lists."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from attrs import evolve
+
+from checker.model.properties import PropertyMistake
+from checker.search.confirm import FOUND_BY_COMPARING
+from checker.search.facts import KnownFinding, Verdict
+from checker.search.report import Counterexample, Report
+
+
+def may_be_known(found: Counterexample) -> bool:
+    """Check whether a baseline may accept *found*. A broken property or an impure step makes a search worthless."""
+    return found.property not in FOUND_BY_COMPARING and not isinstance(found.reason, PropertyMistake)
+
+
+def entry_of(found: Counterexample, known: Collection[str]) -> str | None:
+    """Return the signature in *known* that accepts *found*, or None if the finding is new."""
+    signature = found.signature()
+    if not may_be_known(found):
+        return None
+    if str(signature) in known:
+        return str(signature)
+    # A run that is not fully shrunk may break further rules by chance.
+    is_explained = found.is_cut_short or signature.is_mixture_of(known)
+    return next((str(part) for part in reversed(signature.parts_among(known)) if is_explained), None)
+
+
+def without_known(report: Report, known: Mapping[str, str], *, has_goal: bool, is_interrupted: bool) -> Report:
+    """Return *report* with the verdict on its new violations. *known* has a reason for each accepted signature."""
+    entries = [(found, entry_of(found, known)) for found in report.violations]
+    accepted = tuple(KnownFinding(found, entry, known[entry]) for found, entry in entries if entry is not None)
+    if not accepted:
+        return report
+    new = tuple(found for found, entry in entries if entry is None)
+    verdict = "fail" if new else _verdict(report, has_goal=has_goal, is_interrupted=is_interrupted)
+    return evolve(report, verdict=verdict, violations=new, known=accepted)
+
+
+def _verdict(report: Report, *, has_goal: bool, is_interrupted: bool) -> Verdict:
+    if has_goal and report.reached is None:
+        return "fail" if report.complete else "unknown"
+    has_enough_runs = report.sampling is not None and report.sampling.shortfall is None
+    return "pass" if not is_interrupted and (has_goal or report.complete or has_enough_runs) else "unknown"
