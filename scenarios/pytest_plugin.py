@@ -84,37 +84,38 @@ class ScenarioItem(pytest.Item):
         from scenarios.adapted.portable import is_in_suite
         from scenarios.runner.files import run_in_pytest, with_output
 
-        result = run_in_pytest(lambda: self._judge(self._run()), self.instance, self._state_map)
+        result = run_in_pytest(self._run_and_judge, self.instance, self._state_map)
         conclude(result if is_in_suite(result.id) else with_output(result, self.instance, self._run))
 
-    def _judge(self, result: InstanceResult) -> InstanceResult:
-        """Return *result* with the verdict that the project's baseline gives it."""
+    def _run_and_judge(self) -> InstanceResult:
+        """Return the result of a run, with the verdict that the project's baseline gives it."""
         from checker.errors import UsageError
+        from checker.traces.baseline import Baseline
         from scenarios.adapted.portable import is_in_suite
-        from scenarios.baseline import Baseline, project_baseline
+        from scenarios.baseline import project_baseline
         from scenarios.commands.known_failures import KnownFailures
 
-        folder = Path.cwd() if is_in_suite(result.id) else self.path.parent
+        folder = Path.cwd() if is_in_suite(self.instance.id) else self.path.parent
         try:
             path = project_baseline(
                 folder, system=self.config.getoption("--scenario-system"), state_map=self._state_map
             )
-            if path is None:
-                return result
-            known = KnownFailures(Baseline.read(path))
+            known = None if path is None else KnownFailures(Baseline.read(path))
         except UsageError as error:
             raise ScenarioFailure(str(error)) from None
-        result = known.judge_instance(result)
+        if known is None:
+            return self._run()
+        result = known.judge_instance(self._run(keep_going=known.keeps_going(self.instance)))
         for note in known.finish():
             warnings.simplefilter("always", BaselineWarning)  # the filter `error` must not fail a fixed scenario
             warnings.warn(note, BaselineWarning, stacklevel=1)
         return result
 
-    def _run(self) -> InstanceResult:
+    def _run(self, *, keep_going: bool = False) -> InstanceResult:
         from scenarios.runner.files import run_instance
 
-        seed = self.config.getoption("--scenario-seed")
-        return run_instance(self.instance, seed=seed, state_map=self._state_map, text=self.loaded.text)
+        seed, text = self.config.getoption("--scenario-seed"), self.loaded.text
+        return run_instance(self.instance, seed=seed, state_map=self._state_map, text=text, keep_going=keep_going)
 
     @property
     def _state_map(self) -> str | None:

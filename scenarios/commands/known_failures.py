@@ -13,10 +13,11 @@ from pathlib import Path
 
 from attrs import evolve
 
+from checker.traces.baseline import Baseline, KnownFailure
 from scenarios.adapted.portable import is_in_suite, short_name
-from scenarios.baseline import Baseline, KnownFailure
 from scenarios.commands.common import counted
 from scenarios.language.diagnostics import Diagnostic, Severity
+from scenarios.language.loaded import Instance
 from scenarios.language.project import split_instance_id
 from scenarios.language.settings import settings_of
 from scenarios.language.terms import Span
@@ -33,6 +34,16 @@ class KnownFailures:
         self._is_outdated = False
         if records and baseline.not_exercised is None:
             baseline.not_exercised = {}
+
+    def keeps_going(self, instance: Instance) -> bool:
+        """Check whether the searches of *instance* must go on after a violation, which may be a known one.
+
+        An entry without signatures was recorded from a search that stopped, so it would reject the later violations.
+        """
+        if instance.header.known_bug is not None:  # it names the one check that may fail
+            return False
+        known = self._baseline.failures.get(_name_in_project(instance.id))
+        return self._records or (known is not None and known.signatures is not None)
 
     def judge(self, result: FileResult) -> FileResult:
         """Return *result* with the verdicts that the baseline gives its instances."""

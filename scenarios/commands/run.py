@@ -167,7 +167,7 @@ def command(
     choice = _RunOptions(tags, seed, state_map, to_line, update, check_determinism, named, event_logs, form.is_text)
     choice.refuse_unused_tags(selections)
     begun = time.perf_counter()
-    files = _Files(choice, reports if form.is_text or index_file else None, write_folder)
+    files = _Files(evolve(choice, known=known), reports if form.is_text or index_file else None, write_folder)
     printer = SuitePrinter(total=len(selections), is_text=form.is_text, is_verbose=verbose)
     with closing(_run_files(selections, files, workers, needs_all_traces=form.is_json)) as running:
         results, is_interrupted = _report_all(running, selections, known, files, printer, system)
@@ -358,6 +358,7 @@ class _RunOptions:
     named: frozenset[str]  # the files on the command line, without those found in folders
     event_logs: Path | None
     shows_progress: bool
+    known: KnownFailures | None = None
 
     def state_map_of(self, instance: Instance) -> str | None:
         """Return the state map that replaces the one of the file, or None to keep the file's own.
@@ -418,6 +419,7 @@ class _RunOptions:
                 update=self.update,
                 event_logs=self.event_logs,
                 progress=partial(search_progress, self.shows_progress),
+                keep_going=None if self.known is None else self.known.keeps_going,
             )
         except RunInterrupt as interrupt:
             yield FileResult(file.path, interrupt.results, file.diagnostics)

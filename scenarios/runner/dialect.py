@@ -45,6 +45,7 @@ class Overrides:
     state_map: str | None = None
     event_logs: Path | None = None
     progress: Progress = nullcontext
+    keep_going: bool = False  # searches go on after a violation
 
 
 class Dialect(Setup):

@@ -112,7 +112,7 @@ def begin_run(
     options += tuple(word for pair in header.replaced_settings for word in ("--setting", "=".join(pair)))
     reporter = Reporter(sources, cluster, instance.binding, dialect.name_in_commands(instance.id), options)
     handlers = with_matcher(instance, {**handlers, **dialect.handlers})
-    run = Run(instance, dialect, cluster, reporter, handlers, to_line=to_line)
+    run = Run(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
     dialect.begin(run)
     record_for_pytest(dialect.system_info(cluster.mode))
     return run

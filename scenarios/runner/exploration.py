@@ -29,6 +29,7 @@ from checker.search.facts import Missed, Why
 from checker.traces.files import write_file
 from checker.traces.lines import event_line, fold_text, folded_steps, loop_text
 from checker.traces.trace import FAULTS_END
+from checker.views.index_page import file_names
 from scenarios.language import terms, tree
 from scenarios.language.project import project_of
 from scenarios.language.text import name_in_line
@@ -194,6 +195,7 @@ class Plan:
             "allow": EventFilter(local, *(kind in self.kinds for kind in ("deliver", "drop", "duplicate"))),
             "sometimes": self.sometimes,
             "prune": self.prune,
+            "stop_at_first": not self.run.keep_going,
         }
 
     def runs(self) -> int | None:
@@ -333,11 +335,16 @@ def reach(run: AnyRun, statement: tree.Reach) -> None:
         fail_with(run, statement, plan, violated)
     if report.reached is None:
         note_search(run, statement, name, plan, report, complete=report.complete)
-        if report.complete and not report.violations:
+        if report.complete and not has_stopped(run, report):
             raise NotReached(f"not reachable: all {report.states:,} states within the bounds were searched")
         raise StopRun
     note_search(run, statement, name, plan, report, complete=True)
     run.setup.replayer_class(run.cluster).perform_all(report.reached.schedule)
+
+
+def has_stopped(run: AnyRun, report: Report) -> bool:
+    """Check whether a violation has ended the search of *report*."""
+    return bool(report.violations) and not run.keep_going
 
 
 def note_search(
@@ -356,7 +363,7 @@ def note_search(
             cut_by=None if complete else cut,
             sometimes={condition: result.count > 0 for condition, result in report.sometimes.items()},
             notes=(*plan.notes, *wording.left_out((*report.missed, *plan.held()))),
-            has_failed=bool(report.violations),
+            has_failed=has_stopped(run, report),
         )
     )
     for line, reason in plan.left_out:
@@ -450,7 +457,8 @@ def _discovery(run: AnyRun, plan: Plan, violated: Violated) -> ExploredRun:
 def _written(run: AnyRun, plan: Plan, folder: str, violated: Violated, statement: tree.Statement) -> str:
     """Write the minimised run as a scenario file. Return its path, or the reason why there is none."""
     headers = {"from": f"{run.instance.id}:{statement.span.line}"}
-    path = Path(folder) / f"{report_name(run.instance.id)}_{violated.property}.scenario"
+    name = file_names([violated.signature()])[0] if run.keep_going else violated.property
+    path = Path(folder) / f"{report_name(run.instance.id)}_{name}.scenario"
     project = project_of(Path(run.instance.path))
     if not path.resolve().is_relative_to(project):  # a scenario from elsewhere must not write outside of the project
         return f"nothing ({folder} is outside the project: write below {project})"
@@ -524,8 +532,9 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
         raise ActionError(
             "`eventually` is about whole runs, and `reach` and `prune` cut them: write an `explore` for it"
         )
+    muted = {*cluster.ignored, *(found.property for found in cluster.violations if run.keep_going)}
     plan.properties += [
-        each for each in (*run.setup.searched_properties, *run.setup.own_properties) if each.name not in cluster.ignored
+        each for each in (*run.setup.searched_properties, *run.setup.own_properties) if each.name not in muted
     ]
     plan.temporal += [each for each in run.setup.temporal_properties if not is_cut and each.name not in cluster.ignored]
     plan.blocked |= {link for link in cluster.cut if set(link) <= cluster.servers.keys()}

@@ -95,9 +95,11 @@ def run_loaded(
     update: bool = False,
     event_logs: Path | None = None,
     progress: Progress = nullcontext,
+    keep_going: Select | None = None,
 ) -> FileResult:
-    """Run a loaded file. Real servers write their events below *event_logs*, to a folder for each instance. The other
-    arguments are those of `run_file`.
+    """Run a loaded file. Real servers write their events below *event_logs*, to a folder for each instance.
+
+    The searches of instances that *keep_going* accepts go on after a violation. `run_file` has the other arguments.
     """
     if any(instance.vocabulary.is_open for instance in loaded.instances):
         loaded = _with_its_system(loaded.instances[0], loaded.text)
@@ -107,10 +109,9 @@ def run_loaded(
     recordings: list[Recording] = []
     for instance in chosen:
         folder = None if event_logs is None else event_logs / report_name(instance.id)
+        overrides = Overrides(seed, state_map, folder, progress, keep_going is not None and keep_going(instance))
         try:
-            result, run = execute_guarded(
-                instance, sources, HANDLERS, Overrides(seed, state_map, folder, progress), to_line=to_line
-            )
+            result, run = execute_guarded(instance, sources, HANDLERS, overrides, to_line=to_line)
         except KeyboardInterrupt as interrupt:
             raise RunInterrupt(*results, *(interrupt.results if isinstance(interrupt, RunInterrupt) else ())) from None
         results.append(result)
@@ -128,6 +129,7 @@ def run_instance(
     state_map: str | None = None,
     to_line: int | None = None,
     text: str | None = None,
+    keep_going: bool = False,
 ) -> InstanceResult:
     """Run one instance. *text* is the content of its file, for messages (None: read it)."""
     if instance.vocabulary.is_open:
@@ -137,8 +139,8 @@ def run_instance(
             return InstanceResult(id=instance.id, verdict=Verdict.FAIL, failures=failures)
         instance = next(each for each in loaded.instances if each.id == instance.id)
     sources = Sources({} if text is None else {instance.path: split_lines(text)})
-    result, _ = execute_guarded(instance, sources, HANDLERS, Overrides(seed, state_map), to_line=to_line)
-    return result
+    overrides = Overrides(seed, state_map, keep_going=keep_going)
+    return execute_guarded(instance, sources, HANDLERS, overrides, to_line=to_line)[0]
 
 
 def execute_guarded(

@@ -198,7 +198,7 @@ class InstanceResult:
     def signature_of(self, failure: Failure) -> Signature:
         """Return the signature of one of the `failures`."""
         violation = Violation(_text_of_check(failure), failure.diagnostic.label, failure.step)
-        return failure.signature or Signature.of(violation, self.trace)
+        return failure.signature or Signature.of(violation, self.trace, is_shrunk=False)
 
     @cached_property
     def origins(self) -> tuple[str, ...]:

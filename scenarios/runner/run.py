@@ -88,6 +88,7 @@ class Run(Generic[ClusterT]):
     reporter: Reporter
     handlers: Handlers
     to_line: int | None = None
+    keep_going: bool = False  # searches go on after a violation
     variables: dict[str, Plain] = field(factory=dict)
     failures: list[Failure] = field(factory=list)
     warnings: list[Diagnostic] = field(factory=list)

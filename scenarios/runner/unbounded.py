@@ -88,7 +88,8 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     limits = evolve(plan.cuts(), states=plan.limits.get("states"), time_s=milliseconds and milliseconds / 1000)
     if plan.runs() == 0:
         raise ActionError("`limit runs 0` would check nothing: write a number above 0")
-    strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs())
+    writes_files = plan.on_violation is not None and plan.on_violation.write is not None
+    strategy = Unbounded(seed=run.setup.header.seed or 0, runs=plan.runs(), writes_files=writes_files)
     try:
         report = check(**open_arguments(plan), limits=limits, strategy=strategy)
     except UsageError as error:
@@ -96,9 +97,10 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     assert isinstance(report, SampledReport), "its strategy decides the kind of a report"
     plan.notes += [f"seed {report.sampling.seed}"] if report.violations else report.coverage_lines()
     exploration.note_search(run, statement, statement.name or "explore", plan, report, complete=report.complete)
-    if report.verdict != "unknown":
+    has_stopped, is_short = exploration.has_stopped(run, report), report.sampling.shortfall is not None
+    if report.verdict != "unknown" and (has_stopped or not is_short):
         run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)
-    elif report.sampling.shortfall is not None:
+    elif is_short:
         step = wording.next_without_bounds(report, report.sampling, "`limit time` or `limit runs`")
         doubt = f"has not passed: {wording.shortfall(report.sampling)}; {step}"
         run.explorations[-1] = evolve(run.explorations[-1], doubt=doubt)
@@ -106,5 +108,5 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
         exploration.fail_with(run, statement, plan, violated, *_ways_to_leave_out(plan, violated))
     for text in exploration.warnings_of(report):
         run.warn(text, statement)
-    for condition in report.unmet_sometimes if not report.violations else ():
+    for condition in report.unmet_sometimes if not has_stopped else ():
         run.fail("vacuous", f"this never held in {report.sampling.runs:,} sampled runs: {condition}", statement)

@@ -168,6 +168,43 @@ def test_a_known_failure_does_not_excuse_a_search_without_a_verdict():
     assert run_project(RECORD).exit_code == 3
 
 
+CLOSING = "\n  vary deposit a, close a\n  limit deposit 3, close 1\n  always a.balance < 20"
+
+
+@pytest.mark.parametrize(
+    "search",
+    [
+        f"explore{CLOSING}",
+        f"reach a.balance > 14{CLOSING}",
+        "explore\n  limit runs 20, deposit 3\n  always a.balance < 20",
+    ],
+)
+def test_a_known_failure_does_not_end_a_search(search):
+    project(search)
+    run_project(RECORD)
+
+    known = run_project()
+    project(search, amount="7 + self.balance")
+    broken = run_project()
+
+    assert (known.exit_code, broken.exit_code) == (0, 1), known.output
+    assert "(not in known.json: always a.balance < 20)" in broken.output
+
+
+@pytest.mark.parametrize(("limit", "exit_code"), [("depth 2", 3), ("depth 9", 0)])
+def test_a_search_with_a_known_failure_must_still_be_finished(limit, exit_code):
+    project(f"explore{CLOSING}\n  limit {limit}")
+
+    assert run_project(RECORD).exit_code == exit_code
+
+
+def test_a_search_stops_at_its_first_violation_with_a_baseline_that_has_no_signatures():
+    project(f"explore{CLOSING}", amount="7")
+    write({"tests/a.scenario": {"checks": ["no_handler_error"], "why": "ticket 7"}})
+
+    assert run_project().exit_code == 0
+
+
 def test_an_old_baseline_is_accepted_with_a_hint_and_keeps_its_reasons_when_recorded_again():
     project("close a")
     write({"tests/a.scenario": {"checks": ["no_handler_error"], "why": "ticket 7"}})
@@ -234,12 +271,14 @@ def test_pytest_reads_the_baseline_of_the_project():
     for name, line in ("fixed", "expect a.balance < 0"), ("new", "close a"), ("unexercised", "premise a.balance > 0"):
         check = "expect a.balance > 0" if name == "new" else "expect a.fees == 0"
         Path(f"tests/{name}.scenario").write_text(f"scenario: {name}\ndeposit a\n{line}\n{check}\n")
+    Path("tests/search.scenario").write_text(f"scenario: search\nexplore{CLOSING}, a.balance > -9\n")
     run_project(RECORD)
     project("close a", amount="-5")
 
     words = [sys.executable, "-m", "pytest", "-q", "-Werror::UserWarning"]
     output = subprocess.run(words, cwd="tests", capture_output=True, text=True, check=False).stdout
 
-    assert "2 failed, 1 passed, 1 xfailed, 1 warning" in output
+    assert "3 failed, 1 passed, 1 xfailed, 1 warning" in output
+    assert "known.json: always a.balance > -9" in output
     assert "known.json: expect a.balance > 0" in output
     assert "tests/fixed.scenario passes now" in output
