@@ -2,10 +2,13 @@
 
     python -m benchmarks.public_rafts
     python -m benchmarks.public_rafts examples/etcd_raft/adapter.py:raft --seconds 120 --seeds 5 --methods search -v
+    python -m benchmarks.public_rafts examples/microraft/adapter.py:raft --seconds 60 --methods findings -v
 
 * search: the search without bounds, with one worker. Its cell has the time until a run violates any property, the
   time until that run is minimised and confirmed, and the number of seeds that find a violation.
 * plain: the same with the runs of `plain_simulator.py`.
+* findings: `check --keep-going` with a time limit. Its cell has the median number of signatures, and each seed's.
+  `-v` lists them. Two signatures may have one cause, so compare them with docs/bugs.md.
 * suite: the whole portable suite, with the files that pass, fail and are skipped.
 
 A time is the median of the seeds. It includes all processes, but no build and no import. It needs Linux, and what
@@ -22,6 +25,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 from unittest.mock import patch
@@ -29,7 +33,7 @@ from unittest.mock import patch
 from benchmarks.forward_runs import processor_s
 from benchmarks.plain_simulator import plain_simulator
 from benchmarks.running import machine
-from checker import Unbounded, check
+from checker import Limits, Unbounded, check
 from checker.objects.world.output import OUTPUT
 from checker.search.phases.shrink import Finding, Shrinker
 from scenarios.adapted.portable import FOLDER
@@ -37,7 +41,7 @@ from scenarios.runner.files import run_paths
 from scenarios.runner.importing import importing_from
 from scenarios.runner.user_code import folders_of_files, load_system
 
-METHODS: Final = ("search", "plain", "suite")
+METHODS: Final = ("search", "plain", "findings", "suite")
 _LOOK_EVERY_S: Final = 0.2  # at the time of other processes, which is slow to read
 
 
@@ -49,47 +53,88 @@ def _adapter(reference: str) -> Iterator[Any]:
         yield raft
 
 
+class ProcessorClock:
+    """The processor time of all processes since its creation. That of the others may lag by a moment."""
+
+    def __init__(self) -> None:
+        self._begin_s, self._others_s, self._next_look_s = processor_s(), 0.0, 0.0
+
+    def __call__(self) -> float:
+        if time.monotonic() >= self._next_look_s:
+            self._next_look_s = time.monotonic() + _LOOK_EVERY_S
+            self._others_s = max(self._others_s, processor_s() - time.process_time())
+        return time.process_time() + self._others_s - self._begin_s
+
+
 class BugTimes(NamedTuple):
-    """The time until a run violates a property, and until the report. Both are infinite without a violation."""
+    """The time until a run violates a property, and until the report. Each is infinite if that never happens."""
 
     found_s: float = math.inf
     reported_s: float = math.inf
     reason: str = "nothing"
 
 
-def time_to_a_bug(reference: str, method: str, seed: int, seconds: float) -> BugTimes:
-    """Search until the first violation, or for *seconds*. A run that was found in time is always minimised."""
+class _FirstViolation(Exception):
+    """Ends a search before it shrinks its first failing run."""
+
+
+def time_to_a_bug(reference: str, method: str, seed: int, seconds: float, *, shrinks: bool = True) -> BugTimes:
+    """Search until the first violation, or for *seconds*. If it *shrinks*, that has no time limit."""
     with _adapter(reference) as raft, plain_simulator() if method == "plain" else nullcontext():
-        begin_s, next_look_s, is_over, found_s = processor_s(), 0.0, False, math.inf
+        clock, found_s = ProcessorClock(), math.inf
         minimise = Shrinker.finding
 
         def timed_finding(shrinker: Shrinker) -> Finding:
             nonlocal found_s
             if not shrinker.suspect.is_warning:
-                found_s = min(found_s, processor_s() - begin_s)
+                found_s = min(found_s, clock())
+                if not shrinks:
+                    raise _FirstViolation(f"{shrinker.suspect.name}: {shrinker.suspect.reason.splitlines()[0]}")
             return minimise(shrinker)
 
         def stop() -> bool:
-            nonlocal next_look_s, is_over
-            if time.monotonic() >= next_look_s:
-                next_look_s, is_over = time.monotonic() + _LOOK_EVERY_S, processor_s() - begin_s > seconds
-            return is_over and found_s == math.inf
+            return clock() > seconds and found_s == math.inf
 
         strategy = Unbounded(seed=seed, runs=10**9, workers=1)
-        with patch.object(Shrinker, "finding", timed_finding):
-            report = check(raft, properties=raft.properties, network=raft.network, strategy=strategy, stop=stop)
+        try:
+            with patch.object(Shrinker, "finding", timed_finding):
+                report = check(raft, properties=raft.properties, network=raft.network, strategy=strategy, stop=stop)
+        except _FirstViolation as first:
+            return BugTimes(found_s, reason=str(first))
         if not report.violations:
             return BugTimes()
-        reported_s, violation = processor_s() - begin_s, report.violations[0]
+        reported_s, violation = clock(), report.violations[0]
         reason = f"{violation.property}: {violation.reason.splitlines()[0]}"
         return BugTimes(min(found_s, reported_s), reported_s, f"{len(violation.schedule)} steps, {reason}")
+
+
+def distinct_findings(reference: str, seed: int, seconds: float) -> list[str]:
+    """Return a line for each violation that a search of *seconds* reports if it keeps going."""
+    with _adapter(reference) as raft:
+        report = check(
+            raft,
+            properties=raft.properties,
+            network=raft.network,
+            stop_at_first=False,
+            limits=Limits(time_s=seconds),
+            strategy=Unbounded(seed=seed),
+            clock=ProcessorClock(),
+        )
+    return [
+        f"{found.signature()}, {found.count} runs, {len(found.schedule)} steps: {found.reason.splitlines()[0]}"
+        for found in report.violations
+    ]
+
+
+def _times(*times_s: float) -> str:
+    return ", ".join(f"{time_s:.1f} s" for time_s in times_s if time_s < math.inf)
 
 
 def summary(found: Sequence[BugTimes], seconds: float) -> str:
     """Return the medians of the seeds, and how many of them have found a violation."""
     found_s = statistics.median(one.found_s for one in found)
     reported_s = statistics.median(one.reported_s for one in found)
-    times = f"{found_s:.1f} s, {reported_s:.1f} s" if found_s < math.inf else f"over {seconds:g} s"
+    times = _times(found_s, reported_s) or f"over {seconds:g} s"
     return f"{times} ({sum(one.found_s < math.inf for one in found)} of {len(found)})"
 
 
@@ -109,10 +154,23 @@ def _cell(reference: str, method: str, given: argparse.Namespace) -> str:
         if method == "suite":
             return pool.submit(suite, reference).result()
         seeds = range(given.first_seed, given.first_seed + given.seeds)
-        found = [pool.submit(time_to_a_bug, reference, method, seed, given.seconds).result() for seed in seeds]
+        if method == "findings":
+            return _findings_cell(pool, reference, seeds, given)
+        measure = partial(time_to_a_bug, reference, method, seconds=given.seconds, shrinks=not given.no_shrinking)
+        found = [pool.submit(measure, seed).result() for seed in seeds]
     for seed, one in zip(seeds, found, strict=True) if given.verbose else ():
-        print(f"  {method}, seed {seed}, {one.found_s:.1f} s, {one.reported_s:.1f} s: {one.reason}", flush=True)
+        print(f"  {method}, seed {seed}, {_times(one.found_s, one.reported_s) or '-'}: {one.reason}", flush=True)
     return summary(found, given.seconds)
+
+
+def _findings_cell(pool: ProcessPoolExecutor, reference: str, seeds: range, given: argparse.Namespace) -> str:
+    counts = []
+    for seed in seeds:
+        findings = pool.submit(distinct_findings, reference, seed, given.seconds).result()
+        counts.append(len(findings))
+        for finding in findings if given.verbose else ():
+            print(f"  findings, seed {seed}: {finding}", flush=True)
+    return f"{statistics.median(counts):g} ({', '.join(map(str, counts))})"
 
 
 def public_adapters() -> list[str]:
@@ -127,7 +185,8 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=30.0, help="processor time for each search (default: 30)")
     parser.add_argument("--seeds", type=int, default=3, help="number of seeds (default: 3)")
     parser.add_argument("--first-seed", type=int, default=0)
-    parser.add_argument("--methods", nargs="+", choices=METHODS, default=list(METHODS))
+    parser.add_argument("--methods", nargs="+", choices=METHODS, default=["search", "plain", "suite"])
+    parser.add_argument("--no-shrinking", action="store_true", help="stop at the first violation, unconfirmed")
     parser.add_argument("-v", "--verbose", action="store_true", help="print what each seed has found")
     given = parser.parse_args()
     print(machine())

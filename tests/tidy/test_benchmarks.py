@@ -9,10 +9,11 @@ import pytest
 
 from benchmarks import stateright, tlc
 from benchmarks.planted_bugs import from_the_beginning
-from benchmarks.public_rafts import BugTimes, summary, time_to_a_bug
+from benchmarks.public_rafts import BugTimes, distinct_findings, summary, time_to_a_bug
 from benchmarks.running import ProcessResult, run
 from benchmarks.spaces import Counts, Measurement, TlaSpace, ToolUnavailable, known_counts
 from benchmarks.versus import verdict_on
+from checker import Unbounded
 from checker.raft.mutants import find_mutant
 
 PRINTED = """\
@@ -118,3 +119,13 @@ def test_the_time_to_a_bug_ends_before_the_run_is_minimised(method):
     times = time_to_a_bug("examples/small_raft.py:careless", method, seed=0, seconds=120)
 
     assert 0 < times.found_s < times.reported_s < float("inf")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="the time of other processes comes from /proc")
+def test_the_findings_of_one_search_are_listed_by_signature(monkeypatch):
+    monkeypatch.setattr("benchmarks.public_rafts.Unbounded", lambda seed: Unbounded(seed=seed, runs=25))
+
+    lines = distinct_findings("tests.unit.exploration.two_bugs:raft", seed=0, seconds=600)
+
+    assert {line.partition(", ")[0] for line in lines} >= {"one_vote_per_term [after one_vote]"}
