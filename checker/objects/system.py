@@ -184,6 +184,13 @@ class ObjectSystem:
         if self._started_runner is not None and self._started_runner.driver.has_threads:
             self._forget()
 
+    def with_commands(self, on_command: Callable[[Any, str], Any]) -> ObjectSystem:
+        """Return a system of the same objects that has another *on_command*. This one stays as it is."""
+        other = object.__new__(type(self))
+        vars(other).update(vars(self), takes_commands=True, _program=evolve(self._program, on_command=on_command))
+        other._forget()
+        return other
+
     def begin_connected(self, is_greeting: Callable[[Message], bool]) -> None:
         """Begin each run when the nodes have opened their connections, if all that they send meanwhile is_greeting."""
         with suppress(Exception):  # a run will show it

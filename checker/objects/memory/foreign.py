@@ -41,7 +41,7 @@ class CannotSnapshot(TypeError):
 def is_tool(kind: type) -> bool:
     """Check whether objects of a class may belong to the real process, as loggers and standard streams do."""
     package = kind.__module__.partition(".")[0]
-    if package == "checker":
+    if package == "checker" and not hasattr(kind, "IS_DATA"):  # such as a client's request, which a node may keep
         return not kind.__module__.startswith("checker.objects.") or hasattr(kind, "IS_TOOL")
     return issubclass(kind, logging.Filterer | io.TextIOWrapper) and package != "_pyio"
 
