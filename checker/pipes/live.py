@@ -122,7 +122,8 @@ class PipeNodes(LiveNodes):
 
     def _encode(self, event: Event) -> str:
         if type(event) is Deliver:
-            return f'{self._openings[event.source]}{encode_quickly(event.message)},"name":"message"}}'
+            opening = self._openings.get(event.source) or f'{{"from":{encode(event.source)},"message":'  # of a client
+            return f'{opening}{encode_quickly(event.message)},"name":"message"}}'
         return _encode_local(event.kind, event.number) if type(event) is Local else encode(event_fields(event))
 
     def _answers(self, pairs: list[_Request]) -> list[Answer]:
