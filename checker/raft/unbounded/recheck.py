@@ -82,7 +82,8 @@ class RecoveryCheck:
     def failure_after(self, run: SampledRun) -> FailedRun | None:
         """Continue *run*, and return how it is stuck, or None if it recovers. Raise Inconclusive or Found."""
         guide, length = cast(RaftHints, run.rules.guide), len(run.moves)
-        guide.followers_answer_reads |= self.reads_at_followers
+        if self.reads_at_followers:  # the guide of a `Service` has no such attribute
+            guide.followers_answer_reads = True
         gone = None if self.gone is None else run.rules.places.get(self.gone)
         try:
             stuck = guide.recovery_problem(run, FaultEnding(self.loses_messages, gone, self.seed))

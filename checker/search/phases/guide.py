@@ -45,12 +45,14 @@ class Guide(Hints):
     """Steers the search of a system, and judges its runs.
 
     tests_recovery: `recovery_problem` can tell whether the system recovers.
+    measures_times: a recovery check can measure how long it takes, so a report says if none has.
     warnings: rules whose violation is only a warning. Those in `looking_ahead` need states that stay valid.
     portfolio: names a subclass of `RunPortfolio` as `module:Class`, if the system has several strategies.
     shows_earlier_states: the state before a step can be read after it, also on live nodes.
     """
 
     tests_recovery = shows_earlier_states = False
+    measures_times = True
     warnings: Sequence[StepRule] = ()
     looking_ahead: Collection[str] = ()
     portfolio = ""

@@ -409,6 +409,8 @@ class _UnboundedSearch:
     def _unchecked(self, tally: Tally) -> Mapping[str, str]:
         if not self._guide.tests_recovery:
             return {}
+        if not self._guide.measures_times:
+            return self._guide.unchecked(self._problem.space)
         if not tally.recoveries and not tally.times:
             return {"time": "no recovery check has ended"}
         untimed = {} if tally.times else {"time": "no timed check has ended; search longer"}
