@@ -32,7 +32,7 @@ from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_st
 from checker.engine.workers import Workers
 from checker.errors import StaleCheckpointError, UsageError, expect
 from checker.model.exclusive import exclusive
-from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property
+from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property, properties_for
 from checker.model.sample import Sample
 from checker.model.second_process import SWITCH, begin
 from checker.model.source_digest import NoDigestError, digest_of_system
@@ -123,6 +123,7 @@ def check(
     known = _known_findings(known_failures)
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(properties, fairness, predicates)
+    plain = properties_for(system, plain, adds_own=initial is None)
     if isinstance(strategy, Unbounded):
         bounds = without_bounds(system, network, bounds, has_temporal=liveness is not None)
     strategy = strategy if liveness is None else strategy_for_liveness(strategy)

@@ -13,7 +13,7 @@ from attrs import evolve
 from checker.errors import NondeterminismError, UsageError, did_you_mean
 from checker.liveness.endless_run import EndlessRun
 from checker.model.debugging import DEBUGGING
-from checker.model.properties import AnyProperty
+from checker.model.properties import AnyProperty, properties_for
 from checker.model.state_space import GlobalState, StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import Bounds, System
@@ -59,6 +59,7 @@ def check_schedule(
     __tracebackhide__ = True  # pytest then shows the test, not this function
     record_for_pytest(SystemInfo(system_name(system), describe_fault_model(system, network)))
     properties, temporal = split_properties(properties)
+    properties = properties_for(system, properties, adds_own=not temporal)
     try:
         parsed = Schedule.parse(system, schedule)
     except UsageError as error:

@@ -190,6 +190,12 @@ def as_property(given: AnyProperty) -> Property:
     return Invariant(name, check=partial(_check_function, function))
 
 
+def properties_for(system: object, given: Iterable[AnyProperty], *, adds_own: bool) -> tuple[AnyProperty, ...]:
+    """Return the properties to check on *system*. A `Service` hides its clients from them, and *adds_own*."""
+    complete = getattr(system, "complete_properties", None)
+    return tuple(given if complete is None else complete(given, adds_own=adds_own))
+
+
 def _check_function(function: Callable[..., Any], views: Mapping[ActorId, Any], _history: object) -> Any:
     return reason_of(function(views), views)
 
