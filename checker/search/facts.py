@@ -32,6 +32,7 @@ class GapKind(Enum):
     LOOP_DOES_NOT_REPEAT = auto()  # subject: the property
     LONGER_LOGS = auto()  # count: the entries of the longest log that was checked
     HOLDS_INITIALLY = auto()  # subject: the property; detail: the name of its condition
+    NO_SUCCESS = auto()  # of an operation of a workload
 
 
 VACUOUS = frozenset(

@@ -41,14 +41,17 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     events = (one for one in _missed_events(report, space) if report.sampling or one.name not in named_by_features)
     no_property = () if names or problem.predicates.watched else (Gap(GapKind.NO_PROPERTY),)
     excluded = {event.name for event in _missed_events(report, space) if event.why in (Why.NO_BUDGET, Why.NOT_ALLOWED)}
+    nothing, no_success = tuple(_nothing_happened(report, space)), tuple(_no_success(report, problem, seen))
+    is_void = report.verdict == "pass" and bool(no_success or (nothing and temporal and space.start is None))
     return evolve(
         report,
+        verdict="unknown" if is_void else report.verdict,
         system=system_name(space.system),
         fault_model=describe_fault_model(space.system, space.network, excluded),
         properties=names,
         violations=_with_original(report.violations, space),
         departures=_with_original(report.departures, space),
-        gaps=(*_nothing_happened(report, space), *report.gaps, *no_property),
+        gaps=(*nothing, *no_success, *report.gaps, *no_property),
         exercised=tuple(feature.name for feature in features if feature not in unused),
         missed=(*events, *(_missed_feature(one, report, space) for one in unused), *_places_left_out(space)),
     )
@@ -64,6 +67,14 @@ def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
     kinds = [kind for kind in space.system.local_kinds if not space.bounds.allow(kind)]
     if kinds and report.complete and not report.transitions and not report.violations:
         yield Gap(GapKind.NOTHING_HAPPENED, detail=str(kinds[0].budget), names=tuple(kind.name for kind in kinds))
+
+
+def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Iterator[Gap]:
+    """Yield a gap if the system has a mark for a successful operation, as a `Service` does, and no step made it."""
+    mark = getattr(problem.space.system, "success_mark", None)
+    is_whole_story = problem.space.start is None and problem.predicates.goal is None  # a scenario has earlier calls
+    if mark is not None and report.verdict == "pass" and is_whole_story and mark not in {*seen, *report.unconfirmed}:
+        yield Gap(GapKind.NO_SUCCESS)
 
 
 def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:

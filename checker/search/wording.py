@@ -63,7 +63,15 @@ _GAPS: Final = {
     ),
     GapKind.LOOP_DOES_NOT_REPEAT: "a run that seems to violate {subject} does not repeat with its real terms",
     GapKind.LONGER_LOGS: "no run was checked beyond a log of {count} entries",
+    GapKind.NO_SUCCESS: "no operation has succeeded, so no history could be wrong",
 }
+_VOID_PASSES: Final = {
+    GapKind.NO_SUCCESS: "allow more calls and timers, or see why a call fails: run `client c1 ... => ok`",
+    GapKind.NOTHING_HAPPENED: (
+        "give events a --bound; or let random simulation check recovery, with Service(system, recovered=CONDITION)"
+    ),
+}
+"""The next step after each gap that turns a pass into `unknown`."""
 _WHY: Final = {
     Why.IMPOSSIBLE: "never possible",
     Why.NOT_FOUND: "found in no run",
@@ -88,6 +96,7 @@ def summary(report: ReportFacts, bounds: str) -> str:
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
+        doubt = "no operation has succeeded" if any(gap.kind is GapKind.NO_SUCCESS for gap in report.gaps) else doubt
         nothing = "nothing new" if report.known else "nothing"
         return f"{nothing} was found in {report.seconds:.0f} s of random simulation{ending}; {doubt}"
     bounds = bounds or "its bounds"
@@ -167,6 +176,8 @@ def next_step(report: ReportFacts) -> str | None:
     """Return what to try if the verdict is `unknown`."""
     if report.verdict != "unknown":
         return None
+    if void := [_VOID_PASSES[gap.kind] for gap in report.gaps if gap.kind in _VOID_PASSES]:
+        return void[-1]
     if report.sampling is not None:
         return next_without_bounds(report, report.sampling)
     return next(
