@@ -17,7 +17,8 @@ STANDARD_DIALECT: Final = "scenarios.raft.builtin.dialect:BuiltInRaft"
 """The dialect of a scenario without `system:`."""
 
 DIALECTS: Final[Mapping[str, str]] = {
-    "checker.raft.adapter.system:RaftAdapter": "scenarios.adapted.dialect:AdaptedRaft"
+    "checker.raft.adapter.system:RaftAdapter": "scenarios.adapted.dialect:AdaptedRaft",
+    "checker.workloads.service:Service": "scenarios.services.dialect:ServiceDialect",
 }
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 

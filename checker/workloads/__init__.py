@@ -1,0 +1,35 @@
+"""Tests any service from the outside: clients call it under faults, and their history gets a verdict.
+
+    store = Service(system, KeyValue(), start=start)
+
+`service.py` adds the clients of `clients.py` to a system. `workloads.py` says what they call and which results are
+right, and `history.py` keeps the calls. `guide.py` steers random simulation, and `recovery.py` ends the faults.
+"""
+
+from checker.workloads.clients import ClientRequest
+from checker.workloads.service import Service
+from checker.workloads.workloads import (
+    WORKLOADS,
+    Bank,
+    Counter,
+    GrowingSet,
+    KeyValue,
+    Linearizable,
+    Transfers,
+    UniqueIds,
+    Workload,
+)
+
+__all__ = [
+    "WORKLOADS",
+    "Bank",
+    "ClientRequest",
+    "Counter",
+    "GrowingSet",
+    "KeyValue",
+    "Linearizable",
+    "Service",
+    "Transfers",
+    "UniqueIds",
+    "Workload",
+]

@@ -1,0 +1,197 @@
+"""The clients of a service, and their messages.
+
+A client has one call at a time. If it calls again before the result has come, the earlier call has timed out: its
+outcome is unknown, and a late reply is ignored.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+from collections.abc import Callable, Mapping
+from typing import Any, ClassVar, Final
+
+from attrs import evolve, field, frozen
+
+from checker.errors import UsageError
+from checker.model.description import show
+from checker.model.system import ActorId, Send, Step
+from checker.objects.ground.redirects import RUNNING
+from checker.workloads.operations import NEW, OLD, Operation, frozen_result, operation_text, value_text
+from checker.workloads.workloads import Workload
+
+IDLE: Final = "idle"
+WAITING: Final = "waiting"
+OK: Final = "ok"
+FAILED: Final = "failed"
+UNKNOWN: Final = "unknown"
+
+CALL_MARK: Final = "client_call"
+RETRY_MARK: Final = "client_retry"
+OUTCOME_MARKS: Final = {OK: "client_ok", FAILED: "client_failed", UNKNOWN: "client_unknown"}
+
+_REPLY_FIELDS: Final = frozenset({"id", "result", FAILED, UNKNOWN})
+
+
+@frozen(repr=False)
+class ClientRequest:
+    """One call of a client. No other call has its `id`, which grows with each call of `client`. A retry keeps it.
+
+    In an `ObjectSystem`, any node may answer it in any step, and it may travel in a message.
+    """
+
+    IS_DATA: ClassVar[bool] = True  # a snapshot compares it by its fields
+
+    client: str
+    id: int
+    operation: Operation
+
+    @property
+    def name(self) -> str:
+        """The name of the operation, such as `put`."""
+        return str(self.operation[0])
+
+    @property
+    def args(self) -> tuple[Any, ...]:
+        """The arguments of the operation."""
+        return self.operation[1:]
+
+    def ok(self, result: object = None) -> None:
+        """Tell the client that the operation has taken effect, with *result*."""
+        self._reply("result", result)
+
+    def fail(self, reason: object = FAILED) -> None:
+        """Tell the client that this request has had no effect, and never will."""
+        self._reply(FAILED, str(reason) or FAILED)
+
+    def unknown(self, reason: object = UNKNOWN) -> None:
+        """Tell the client that the operation may have taken effect, or may do so later."""
+        self._reply(UNKNOWN, str(reason) or UNKNOWN)
+
+    def _reply(self, key: str, value: object) -> None:
+        if RUNNING.node is None:
+            raise UsageError("only the code of a node can answer a request")
+        RUNNING.node.send(self.client, {"id": self.id, key: value})
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the message that a node gets, unless the service has a function `start`."""
+        return {"type": self.name, "client": self.client, "id": self.id, "args": list(self.args)}
+
+    def __str__(self) -> str:
+        return f"{operation_text(self.operation)} id={self.id}"
+
+    def __repr__(self) -> str:
+        return f"<{self}>"
+
+
+def command_handler(start: Callable[[Any, ClientRequest], Any]) -> Callable[[Any, str], Any]:
+    """Return the `on_command` of an `ObjectSystem` that hands each request to *start*."""
+
+    def on_command(thing: Any, text: str) -> Any:
+        fields = json.loads(text)
+        return start(thing, ClientRequest(fields["client"], fields["id"], (fields["type"], *fields["args"])))
+
+    async def on_command_in_loop(thing: Any, text: str) -> None:  # such a function makes the nodes run on asyncio
+        await on_command(thing, text)
+
+    return on_command_in_loop if inspect.iscoroutinefunction(start) else on_command
+
+
+@frozen
+class ClientReply:
+    """The reply to the request with this `id`. `value` is the result if the `outcome` is OK, and else the reason."""
+
+    id: int
+    outcome: str
+    value: Any = None
+
+    @classmethod
+    def read(cls, client: ActorId, message: Any) -> ClientReply:
+        """Return the reply that a node has sent to *client*. Raise ValueError if *message* is none."""
+        if not isinstance(message, Mapping) or type(message.get("id")) is not int or message.keys() - _REPLY_FIELDS:
+            raise ValueError(
+                f"the message {show(message)} to the client {client} is no reply: send the `id` of the request, and "
+                f"one of `result`, `failed` and `unknown`"
+            )
+        for outcome in (UNKNOWN, FAILED):
+            if message.get(outcome):
+                return cls(message["id"], outcome, str(message[outcome]))
+        return cls(message["id"], OK, frozen_result(message.get("result")))
+
+    def __str__(self) -> str:
+        return f"reply {outcome_text(self.outcome, self.value)} id={self.id}"
+
+
+def outcome_text(outcome: str, value: object) -> str:
+    """Return for example `ok 5`, or `failed not the primary`."""
+    return outcome if value is None or value == outcome else f"{outcome} {value_text(value)}"
+
+
+@frozen
+class CallOutcome:
+    """The output of a client whose call has ended. `text` shows the outcome, with the value if that has a meaning."""
+
+    request: ClientRequest
+    outcome: str
+    value: Any
+    text: str
+
+    def __str__(self) -> str:
+        return f"{operation_text(self.request.operation)} => {self.text}"
+
+
+@frozen
+class ClientState:
+    """A client with its latest `request`. `seen` has the last value that it knows of each key."""
+
+    outcome: str = IDLE
+    result: Any = field(default=None, repr=False)
+    request: ClientRequest | None = field(default=None, repr=False)
+    seen: tuple[tuple[Any, Any], ...] = field(default=(), repr=False)
+
+
+@frozen
+class Client:
+    """The steps of the client *name*. Its ids are *first_id*, and then every *stride* numbers."""
+
+    name: str
+    first_id: int
+    stride: int
+    workload: Workload
+
+    def _next_id(self, state: ClientState) -> int:
+        return self.first_id if state.request is None else state.request.id + self.stride
+
+    def fill(self, state: ClientState, template: Operation) -> Operation | None:
+        """Return *template* with the client's values, or None if it needs one that the client has not seen."""
+        values = {NEW: self._next_id(state), OLD: dict(state.seen).get(self.workload.key_of(template))}
+        if OLD in template and values[OLD] is None:
+            return None
+        return tuple([values.get(word, word) for word in template])
+
+    def call(self, state: ClientState, operation: Operation, node: ActorId) -> Step:
+        """Send a new request to *node*."""
+        request = ClientRequest(self.name, self._next_id(state), operation)
+        return Step(ClientState(WAITING, None, request, state.seen), (Send(node, request),), (CALL_MARK,))
+
+    def retry(self, state: ClientState, node: ActorId) -> Step | None:
+        """Send the latest request again, unless the client knows its outcome."""
+        if state.outcome not in (WAITING, UNKNOWN):
+            return None
+        return Step(evolve(state, outcome=WAITING, result=None), (Send(node, state.request),), (RETRY_MARK,))
+
+    def receive(self, state: ClientState, reply: ClientReply) -> Step:
+        """End the latest call, if *reply* belongs to it. Raise ValueError if its result has the wrong type."""
+        request = state.request
+        if request is None or request.id != reply.id or state.outcome != WAITING:
+            return Step(state)
+        value, seen, text = reply.value, state.seen, outcome_text(reply.outcome, reply.value)
+        if reply.outcome == OK:
+            is_ignored = request.name in self.workload.without_result
+            value = None if is_ignored else self.workload.read_result(request.operation, value)
+            text = OK if is_ignored else f"{OK} {value_text(value)}"
+            key, known = self.workload.key_of(request.operation), self.workload.value_seen(request.operation, value)
+            if known is not None:
+                seen = tuple(sorted((dict(seen) | {key: known}).items(), key=repr))
+        ended = CallOutcome(request, reply.outcome, value, text)
+        return Step(ClientState(reply.outcome, value, request, seen), (), (OUTCOME_MARKS[reply.outcome],), (ended,))

@@ -1,0 +1,145 @@
+"""Steers the random simulation of a `Service`."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from random import Random
+from typing import Any, Final
+
+from checker.model.properties import Property
+from checker.model.state_space import StateSpace
+from checker.model.system import EventKind
+from checker.runs.run import Packet, SampledRun
+from checker.search.phases.guide import Guide, Stuck
+from checker.search.phases.phase import MOST_MESSAGES, Style
+from checker.workloads.clients import WAITING
+from checker.workloads.recovery import HASTY_ROUNDS, RecoveryEnding, ServiceRecovery, due_timers
+from checker.workloads.service import CALLS, RETRIES, Service
+
+CALL_WEIGHT, RETRY_WEIGHT, FAULT_WEIGHT = 5.0, 2.0, 0.4
+ROUNDS_OF_TIME: Final = (1, 1, 2, 4, 8)  # in one phase; a failure detector needs several in a row
+LATE_REQUEST_RATE: Final = 0.1  # of the requests that the service must apply once: they stay in flight for now
+IMPATIENCE_RATE: Final = 0.1  # of the calls: any client makes them, and not one without an open call
+
+
+class ServiceGuide(Guide):
+    """Knows the clients, the faults and the timers of *service*."""
+
+    measures_times = False
+
+    def __init__(self, service: Service) -> None:
+        super().__init__(service)
+        self.service = service
+        self.tests_recovery = service.workload is not None or service.recovered is not None
+        self.background = service.background
+        faults = {kind.budget or kind.name: FAULT_WEIGHT for kind in service.local_kinds if kind.name in service.faults}
+        self.weights = {**faults, CALLS: CALL_WEIGHT, RETRIES: RETRY_WEIGHT, **service.weights}
+
+    def style(self, run: SampledRun) -> Style:
+        """Draw the rates of *run*."""
+        return ServiceStyle(self, run)
+
+    def own_properties(self) -> Sequence[Property]:
+        """Return the property of the workload."""
+        return self.service.properties
+
+    def needed_to_recover(self) -> Collection[str]:
+        """Return the budgets of the events that the fair scheduler takes."""
+        service = self.service
+        has_crash = any(kind.name == "crash" for kind in service.local_kinds)
+        names = {*service.timers, *service.background, *["restart"] * has_crash}
+        budgets = [kind.budget for kind in service.local_kinds if kind.name in names and kind.budget is not None]
+        return [*budgets, *[CALLS] * bool(service.clients)]
+
+    def unchecked(self, space: StateSpace) -> Mapping[str, str]:
+        """Return the reason why *space* has no recovery check, if it has none."""
+        why = (
+            f"it needs every link, and no bound on {', '.join(dict.fromkeys(self.needed_to_recover())) or 'any event'}"
+        )
+        return {} if self.can_recover_in(space) else {"all": why}
+
+    def draw_ending(self, random: Random, *, is_last: bool) -> RecoveryEnding:
+        """Return a random end of the faults."""
+        return RecoveryEnding(loses_messages=random.random() < 0.5, seed=random.randrange(1_000))
+
+    def plainer_endings(self, ending: RecoveryEnding) -> Sequence[RecoveryEnding]:
+        """Return *ending* with the first seed."""
+        return [ending._replace(seed=0)]
+
+    def describe_ending(self, ending: RecoveryEnding, stuck: Stuck) -> Mapping[str, str]:
+        """Return the scenario line that repeats the check."""
+        return {"recovery check": f"recovers{' losing messages' * ending.loses_messages} seed {ending.seed}"}
+
+    def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
+        """End the faults of *run*, and continue it. Return how it is stuck then, or None."""
+        rounds = self.service.recovery_rounds
+        return ServiceRecovery(self.service, run, ending, min(rounds, HASTY_ROUNDS) if is_hasty else rounds).problem()
+
+
+class ServiceStyle(Style):
+    """Partitions only the nodes, so that clients reach both sides. Requests and replies mostly arrive at once.
+
+    time_rate: the chance that a phase fires the timers of all nodes, for some rounds.
+    lost_reply_rate: the chance that a reply never arrives. Without that, no client retries a finished operation.
+    """
+
+    def __init__(self, guide: ServiceGuide, run: SampledRun) -> None:
+        super().__init__(guide, run)
+        service = self._service = guide.service
+        self.actors = range(len(service.servers))
+        self._clients = range(len(service.servers), len(service.actors))
+        self._to_clients = {(node, client) for node in self.actors for client in self._clients}
+        self._lost_replies: set[Packet] = set()
+        self.time_rate = self.random.choice((0.05, 0.15, 0.3)) if service.timers else 0.0
+        self.lost_reply_rate = self.random.choice((0.0, 0.2, 0.5)) if service.has_retries else 0.0
+
+    def phase(self) -> None:
+        """Continue the run by one phase, or let time pass."""
+        if not self.chance(self.time_rate):
+            super().phase()
+            return
+        if self.chance(2 * self.link_rate):
+            self.change_links()
+        for _ in range(self.random.choice(ROUNDS_OF_TIME)):
+            for node, name in due_timers(self._service, self.random):
+                if self.run.happen(node, name):
+                    self.work(node)
+                    self._spread(MOST_MESSAGES * len(self.actors))
+
+    def places_for(self, kind: EventKind) -> Sequence[int]:
+        """Return the nodes, or for a call the clients. One that waits for a result comes last, and gives up on it."""
+        if kind.name not in self._service.client_events:
+            return super().places_for(kind)
+        clients = self.shuffled(self._clients)
+        states: Sequence[Any] = self.run.states
+        return (
+            clients if self.chance(IMPATIENCE_RATE) else sorted(clients, key=lambda one: states[one].outcome == WAITING)
+        )
+
+    def begin_at(self, actor: int, kind: EventKind, group: Iterable[int] | None = None) -> bool:
+        """Let an event of *kind* happen at *actor*. The request of a client arrives at once."""
+        run, has_retries = self.run, self._service.has_retries
+        if actor not in self._clients:
+            return super().begin_at(actor, kind, group)
+        if not run.happen(actor, kind.name):
+            return False
+        request = run.sent.pop()
+        if not (has_retries and self.chance(LATE_REQUEST_RATE)) and run.deliver_in_turn(request):
+            if not has_retries:
+                del run.arrived[request]  # see `forget_requests`
+            self.work(request.target)
+        return True
+
+    def spread(self) -> None:
+        """Deliver all that follows from the last events, or only a few messages between the nodes."""
+        count = len(self.actors)
+        self._spread(MOST_MESSAGES * count if self.chance(self.complete_rate) else self.random.randrange(3 * count))
+
+    def _spread(self, most: int) -> None:
+        run = self.run
+        self.flow({*self.closed, *self.ailing, *self._to_clients}, most)
+        for packet in [one for one in run.flight if one.target in self._clients and one not in self._lost_replies]:
+            if self.lost_reply_rate and self.chance(self.lost_reply_rate):
+                self._lost_replies.add(packet)
+            elif not run.deliver(packet):
+                run.deliver_in_turn(packet)

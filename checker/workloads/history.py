@@ -1,0 +1,110 @@
+"""The monitor that keeps the history of a service's clients, and lets the workload judge it after each result.
+
+A call begins when its request reaches a node, and ends when its client has the reply. A service that promises nothing
+about retries may apply a request once for each time that it arrives.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+from attrs import frozen
+
+from checker.linearizability.calls import ClientCall
+from checker.model.properties import Monitor, MonitorMove
+from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.workloads.clients import FAILED, OK, CallOutcome, ClientRequest
+from checker.workloads.operations import operation_text
+from checker.workloads.workloads import Workload
+
+MOST_LINES: Final = 20  # of a history in a reason
+
+
+class CallRecord(NamedTuple):
+    """A request that has first arrived at the time `called`. So many `arrivals` may have taken effect."""
+
+    request: ClientRequest
+    called: int
+    arrivals: int = 1
+    returned: int | None = None
+    result: Any = None
+
+
+class CallHistory(NamedTuple):
+    """The calls that may have taken effect. `time` counts the arrivals and the results."""
+
+    time: int = 0
+    records: tuple[CallRecord, ...] = ()
+
+
+@frozen
+class HistoryKeeper:
+    """The transitions of the monitor. With *applies_once*, all arrivals of a request are one call."""
+
+    workload: Workload
+    applies_once: bool
+
+    def as_monitor(self) -> Monitor:
+        """Return the property that the workload accepts every history."""
+        return Monitor(self.workload.name, CallHistory(), _observe, self.advance, _describe)
+
+    def calls(self, history: CallHistory) -> list[ClientCall]:
+        """Return the calls of *history* in the order of their beginnings."""
+        return [call for record in history.records for call in self._calls_of(record)]
+
+    def _calls_of(self, record: CallRecord) -> Iterator[ClientCall]:
+        # The reply may belong to any of the arrivals, so all of them begin with the first one.
+        client, operation = record.request.client, record.request.operation
+        yield ClientCall(client, operation, record.called, record.returned, record.result)
+        for _ in range(0 if self.applies_once else record.arrivals - 1):
+            yield ClientCall(client, operation, record.called)
+
+    def advance(self, history: CallHistory, seen: ClientRequest | CallOutcome) -> MonitorMove:
+        """Add the arrival of a request, or the end of a call."""
+        request = seen if isinstance(seen, ClientRequest) else seen.request
+        time, records = history.time + 1, list(history.records)
+        place = next((at for at in reversed(range(len(records))) if records[at].request.id == request.id), None)
+        if isinstance(seen, ClientRequest):
+            if place is None:
+                records.append(CallRecord(request, time))
+            else:
+                records[place] = records[place]._replace(arrivals=records[place].arrivals + 1)
+            return MonitorMove(CallHistory(time, tuple(records)))
+        if seen.outcome not in (OK, FAILED):
+            return MonitorMove(history)
+        if place is None:
+            return MonitorMove(history, f"{request.client} gets `{seen}`, but no node has received this request")
+        record = records[place]
+        if seen.outcome == OK:
+            records[place] = record._replace(returned=time, result=seen.value)
+        else:
+            records[place : place + 1] = [record._replace(arrivals=record.arrivals - 1)] * (record.arrivals > 1)
+        after = CallHistory(time, tuple(records))
+        # A failed call matters only if it was the explanation of another result.
+        may_matter = any(other.returned is not None and other.returned > record.called for other in records)
+        problem = self.workload.problem_with(self.calls(after), request.operation) if may_matter else None
+        return MonitorMove(after, problem and f"{request.client} gets `{seen}`, but {problem}")
+
+
+def _observe(_actor: ActorId, _before: State, event: Event, step: Step) -> ClientRequest | CallOutcome | None:
+    if type(event) is not Deliver:
+        return None
+    if type(event.message) is ClientRequest:
+        return event.message
+    return step.outputs[0] if step.outputs and type(step.outputs[0]) is CallOutcome else None
+
+
+def _describe(observations: Sequence[ClientRequest | CallOutcome]) -> str:
+    """Return a line for each arrival and each result. A call that nothing overlaps has one line."""
+    lines: list[str] = []
+    arrived: set[ClientRequest] = set()
+    for before, seen in zip((None, *observations), observations, strict=False):
+        if isinstance(seen, ClientRequest):
+            lines.append(f"{seen.client} {'repeats' if seen in arrived else 'calls'} {operation_text(seen.operation)}")
+            arrived.add(seen)
+        elif before == seen.request:
+            lines[-1] += f" => {seen.text}"
+        else:
+            lines.append(f"{seen.request.client} gets {seen}")
+    return ";\n".join(["..."] * (len(lines) > MOST_LINES) + lines[-MOST_LINES:])

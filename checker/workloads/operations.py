@@ -1,0 +1,54 @@
+"""Operations and results as values, and as the words of a scenario: `("put", "x", 5)` is `put x 5`."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping
+from typing import Any, Final, TypeAlias
+
+from checker.objects.ground.values import freeze, thaw
+from raftframe.values import text_of
+
+Operation: TypeAlias = tuple[Any, ...]
+"""The name of an operation, and then its arguments."""
+
+NEW: Final = "{new}"
+"""In a template: a number that no other call of the run has."""
+OLD: Final = "{old}"
+"""In a template: the value that the client has last read or written."""
+
+_CONSTANTS: Final = {"none": None, "null": None, "true": True, "false": False}
+
+
+def value_of(word: str) -> object:
+    """Return the number or the constant that *word* stands for, or else *word*."""
+    return int(word) if re.fullmatch(r"0|-?[1-9][0-9]{0,17}", word) else _CONSTANTS.get(word, word)
+
+
+def parse_operation(text: str) -> Operation:
+    """Return the operation with the words of *text*."""
+    name, *words = text.split() or [""]
+    return (name, *map(value_of, words))
+
+
+def value_text(value: Any) -> str:
+    """Return an argument or a result as a scenario writes it."""
+    if value is None or isinstance(value, bool):
+        return str(value).lower()
+    if isinstance(value, Mapping):
+        return f"{{{', '.join(sorted(f'{value_text(key)}: {value_text(one)}' for key, one in value.items()))}}}"
+    if isinstance(value, list | tuple | frozenset):
+        texts = list(map(value_text, value))
+        return f"[{', '.join(sorted(texts) if isinstance(value, frozenset) else texts)}]"
+    return str(value) or json.dumps(value)
+
+
+def operation_text(operation: Operation) -> str:
+    """Return *operation* as a scenario writes it."""
+    return " ".join(map(value_text, operation))
+
+
+def frozen_result(result: object) -> Any:
+    """Return an immutable copy of *result*. An object of the user's own class becomes its text."""
+    return freeze(thaw(result), text_of)

@@ -1,0 +1,200 @@
+"""Checks that a service works again when the faults have ended.
+
+All links heal, and crashed nodes restart. A fair scheduler then runs in *rounds*. In each round, every timer fires at
+every node in a random order, and each one waits until all messages have arrived. Between the rounds, clients try the
+workload's probes at one node after the other.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import count
+from operator import ne
+from random import Random
+from typing import Any, Final, NamedTuple
+
+from checker.errors import UsageError
+from checker.model.system import ActorId
+from checker.model.write_faults import REPAIR_DISK
+from checker.runs.run import SampledRun
+from checker.search.phases.guide import Inconclusive, Stuck
+from checker.workloads.clients import FAILED, OK, WAITING, ClientState, outcome_text
+from checker.workloads.history import CallHistory
+from checker.workloads.operations import NEW, Operation, operation_text
+from checker.workloads.service import Service
+
+HASTY_ROUNDS: Final = 12
+SHOWN_ROUNDS: Final = 2  # of a counterexample; the later ones only look the same
+MOST_MOVES_PER_NODE: Final = 100  # between two timers, in case messages never cease
+MOST_MOVES_PER_ROUND: Final = 1_000  # on average; beyond it, the check has no result
+
+
+class RecoveryEnding(NamedTuple):
+    """The end of the faults: whether the messages in flight are lost, and the seed of the fair scheduler."""
+
+    loses_messages: bool = False
+    seed: int = 0
+
+
+def history_of(run: SampledRun) -> CallHistory:
+    """Return the history of the clients. It is empty if the run does not check the workload's property."""
+    return next((one for one in run.checks.histories if isinstance(one, CallHistory)), CallHistory())
+
+
+def forget_requests(service: Service, run: SampledRun) -> None:
+    """Keep the network from duplicating requests, unless clients retry. Each copy would excuse one more effect."""
+    if not service.has_retries:
+        run.arrived = {packet: None for packet in run.arrived if packet.source < len(service.servers)}
+
+
+def due_timers(service: Service, random: Random) -> list[tuple[int, str]]:
+    """Return the node and the timer of each event of one round, in a random order."""
+    nodes = range(len(service.servers))
+    due = [(node, name) for name, period in service.timers.items() for node in nodes if random.random() * period < 1]
+    random.shuffle(due)
+    return due
+
+
+class ServiceRecovery:
+    """Continues *run* without faults. Each demand has so many *rounds*. *ending* is like a `RecoveryEnding`."""
+
+    def __init__(self, service: Service, run: SampledRun, ending: Any, rounds: int) -> None:
+        self._service, self._run, self._ending, self._rounds = service, run, ending, rounds
+        self._random = Random(ending.seed)
+        self._servers = range(len(service.servers))
+        self._events = {(template, node): name for name, (template, node) in service.client_events.items()}
+        self._nodes = list(service.nodes)
+        self._random.shuffle(self._nodes)
+
+    def problem(self) -> Stuck | None:
+        """Return how the service is stuck, or None if it recovers. Raise Inconclusive if messages never cease."""
+        run, rate = self._run, self._run.choice_rate
+        run.choice_rate = 0.0  # the plain outcome of a step loses no write, and holds no thread
+        try:
+            self._end_faults()
+            return next(filter(None, (self._await(*demand) for demand in self._demands())), None)
+        finally:
+            run.choice_rate = rate
+            run.sent.clear()
+            forget_requests(self._service, run)
+
+    def _end_faults(self) -> None:
+        run = self._run
+        if self._ending.loses_messages:
+            run.lose_flight()
+        run.heal()
+        for node in self._servers:
+            run.happen(node, REPAIR_DISK.name)
+            if "crash" in run.rules.kinds:  # in other systems, a restart is a fault
+                run.happen(node, "restart")
+        self._settle()
+
+    def _demands(self) -> Iterator[tuple[str, Iterator[str]]]:
+        """Yield the name of each demand, and an iterator that yields why it is unmet before each round."""
+        service, workload = self._service, self._service.workload
+        if workload is not None:
+            for number, probe in enumerate(workload.probes, 1):
+                if workload.converges and number == len(workload.probes):
+                    yield "convergence", self._converge(probe)
+                else:
+                    yield str(probe[0]), self._succeed(probe)
+        if service.recovered is not None:
+            yield "recovered", self._hold(service.recovered)
+
+    def _await(self, demand: str, attempts: Iterator[str]) -> Stuck | None:
+        moves = self._run.moves
+        first = shown = len(moves)
+        for number, reason in enumerate(attempts):
+            shown = len(moves) if number <= SHOWN_ROUNDS else shown
+            if number >= self._rounds:
+                text = f"{reason}, {self._service.recovery_rounds} rounds of timers after the faults ended"
+                return Stuck(demand, text, (first, shown), is_endless=False)
+            if len(moves) - first > MOST_MOVES_PER_ROUND * max(number, HASTY_ROUNDS):
+                raise Inconclusive
+            for node, name in due_timers(self._service, self._random):
+                if self._run.happen(node, name):
+                    self._settle()
+        return None
+
+    def _settle(self) -> None:
+        """Deliver the oldest message, or else do background work, until nothing is left."""
+        run, background = self._run, self._service.background
+        for _ in range(MOST_MOVES_PER_NODE * len(self._servers)):
+            if any(map(run.deliver_in_turn, list(run.flight))):
+                continue
+            if not sum(run.happen(node, name) for name in background for node in self._servers):
+                break
+
+    # Demands
+
+    def _hold(self, condition: Callable[[Any], object]) -> Iterator[str]:
+        name = getattr(condition, "__name__", "").strip("<>").replace("lambda", "") or "recovered"
+        while True:
+            answer = condition(dict(zip(self._service.servers, self._run.states, strict=False)))
+            if answer is None or isinstance(answer, str):
+                raise UsageError(f"{name} returns {answer!r}; a condition returns True or False")
+            if answer:
+                return
+            yield f"{name} does not hold"
+
+    @property
+    def _client(self) -> ClientState:
+        client = self._run.states[len(self._servers)]
+        assert isinstance(client, ClientState), "the clients follow the nodes"
+        return client
+
+    def _call(self, probe: Operation, node: ActorId) -> None:
+        self._run.happen(len(self._servers), self._events[probe, node])
+        self._settle()
+
+    def _wait(self, patience: int, reason: str) -> Iterator[str]:
+        for _ in range(patience):
+            if self._client.outcome == WAITING:
+                yield reason
+
+    def _succeed(self, probe: Operation) -> Iterator[str]:
+        """Call *probe* at each node, until it succeeds. The client waits for the last node, another one each time."""
+        nodes, outcomes = self._nodes, {}
+        for attempt in count():
+            for node in list(nodes):
+                self._call(probe, node)
+                client = self._client
+                if client.outcome == OK:
+                    nodes.sort(key=partial(ne, node))  # the next probe begins there
+                    return
+                outcomes[node] = (
+                    "no reply" if client.outcome == WAITING else outcome_text(client.outcome, client.result)
+                )
+            where = "; ".join(f"{node}: {outcomes[node]}" for node in self._service.nodes)
+            reason = f"`{_label(probe)}` succeeds at no node ({where})"
+            yield reason
+            yield from self._wait(2 ** (attempt // len(nodes)) - 1, reason)
+            if self._client.outcome == OK:
+                return
+            nodes.append(nodes.pop(0))
+
+    def _converge(self, probe: Operation) -> Iterator[str]:
+        """Call *probe* at each node, until the results agree. A node may refuse it, if another one does not."""
+        keeper, patience = self._service.keeper, 1
+        assert keeper is not None, "a probe has a workload"
+        while True:
+            results, silent = {}, ""
+            for node in self._service.nodes:
+                self._call(probe, node)
+                unanswered = f"`{_label(probe)}` has no result at {node}"
+                yield from self._wait(patience, unanswered)
+                if self._client.outcome == OK:
+                    results[str(node)] = self._client.result
+                elif self._client.outcome != FAILED:
+                    silent = unanswered
+            reason = silent or (None if results else f"`{_label(probe)}` succeeds at no node")
+            reason = reason or keeper.workload.disagreement(keeper.calls(history_of(self._run)), results)
+            if reason is None:
+                return
+            patience += bool(silent) * patience
+            yield reason
+
+
+def _label(probe: Operation) -> str:
+    return operation_text(tuple(word for word in probe if word != NEW))

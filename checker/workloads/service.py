@@ -1,0 +1,396 @@
+"""Adds the clients of a workload to any system, and limits its faults.
+
+The clients are further actors. The nodes keep their own states, and get each request as a message.
+"""
+
+from __future__ import annotations
+
+import copy
+import json
+import sys
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
+from functools import cached_property
+from importlib import import_module
+from itertools import count, islice
+from typing import Any, Final
+
+from attrs import evolve, frozen
+
+from checker.errors import UsageError, did_you_mean
+from checker.model.description import show
+from checker.model.lanes import shared_nodes
+from checker.model.live import Chooser, LiveNodes, SteppedNodes
+from checker.model.network import rules_of
+from checker.model.properties import AnyProperty, Monitor, Property, StepRule, as_property, as_tuple
+from checker.model.state_space import validate_system
+from checker.model.system import (
+    ActorId,
+    ClientCommand,
+    Deliver,
+    Disconnected,
+    Event,
+    EventKind,
+    Message,
+    Send,
+    State,
+    Step,
+    Steps,
+    System,
+    as_result,
+    as_steps,
+)
+from checker.model.system_info import crash_effects_of, system_name, variable_name
+from checker.model.write_faults import FINISH_WRITE, REPAIR_DISK, armed_by
+from checker.objects.ground.values import freeze
+from checker.traces.recording import describe_message
+from checker.workloads.clients import (
+    OK,
+    OUTCOME_MARKS,
+    Client,
+    ClientReply,
+    ClientRequest,
+    ClientState,
+    command_handler,
+)
+from checker.workloads.history import HistoryKeeper
+from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation
+from checker.workloads.workloads import Workload
+
+CALLS: Final = "calls"  # the budget of all operations
+RETRIES: Final = "retries"
+RETRY: Final = ("retry",)
+
+_FAULTS: Final = frozenset({"crash", "restart", "power_failure", "wipe", "time_jump", REPAIR_DISK.name})
+_FAULT_BUDGETS: Final = frozenset({"crashes", "restarts", "power_failures", "wipes", "tears", "failed_writes"})
+_BACKGROUND: Final = ("start", "loop_turn", FINISH_WRITE)
+_PASSED_ON: Final = frozenset(
+    {"advice", "counts_writes", "forget_states", "ignored", "not_explored", "settings", "states_per_step"}
+    | {"take_warnings", "validate_network", "close", "adopt_unpickled_states"}
+)
+_READERS: Final = frozenset({"read", "read_description", "hidden_difference", "describe_state"})
+
+
+class Service:
+    """*system* with clients that call the operations of *workload*. It is a `System` that checks their history.
+
+    start(object, request) begins an operation on the object of an `ObjectSystem`, and may be a coroutine function.
+    Without it, a node gets `ClientRequest.as_json` as a message, and sends the reply to the client.
+    *nodes* get the requests; the default is all. There are so many *clients*. With *retries*, they repeat requests,
+    and the service must apply each only once.
+    Only the nodes in *faults_at* crash, restart and have disk faults; the default is all.
+
+    After the faults, the workload's probes must succeed, and recovered(nodes) must hold, within *recovery_rounds*.
+    A round fires the *timers* at each node: by default all events that are no faults. A mapping gives each timer a
+    period in rounds. The *background* events are those that happen by themselves soon, such as a deferred write.
+    *weights* make the events of some budgets more or less frequent than 1. *network* is the default of the commands.
+    """
+
+    GUIDE = "checker.workloads.guide:ServiceGuide"
+    IS_ENVIRONMENT = True  # a global variable holds it; a snapshot that put it back would undo the search
+
+    def __init__(
+        self,
+        system: Any,  # a `System` with any of its optional methods
+        workload: Workload | None = None,
+        *,
+        start: Callable[[Any, ClientRequest], Any] | None = None,
+        nodes: Iterable[ActorId] | None = None,
+        clients: int = 3,
+        retries: bool = False,
+        faults_at: Iterable[ActorId] | None = None,
+        recovered: Callable[[Mapping[Any, Any]], object] | None = None,
+        recovery_rounds: int = 100,
+        timers: Iterable[str] | Mapping[str, int] | None = None,
+        background: Iterable[str] = (),
+        weights: Mapping[str, float] | None = None,
+        network: str | None = None,
+    ) -> None:
+        validate_arguments(system, workload, start, clients=clients, recovery_rounds=recovery_rounds)
+        if network is not None:
+            rules_of(network)
+        self.system = system if start is None else system.with_commands(command_handler(start))
+        if start is not None:
+            self.system.owner = self
+        self._has_start, self.workload, self.has_retries = start is not None, workload, retries
+        self.servers: tuple[ActorId, ...] = tuple(system.actors)
+        self.nodes = self._some_servers("nodes", nodes)
+        self.faults_at = frozenset(self._some_servers("faults_at", faults_at))
+        if workload is not None and not self.nodes:
+            raise UsageError("nodes is empty; name those that take requests")
+        self.recovered, self.recovery_rounds = recovered, recovery_rounds
+        self._timers = timers if timers is None or isinstance(timers, Mapping) else as_tuple("timers", timers)
+        self._background, self.weights = as_tuple("background", background), dict(weights or {})
+        self.network = network or getattr(system, "network", None)
+        free = (name for number in count(1) if (name := f"c{number}") not in map(str, self.servers))
+        self.clients: dict[ActorId, Client] = {}
+        self.keeper = None if workload is None else HistoryKeeper(workload, retries)
+        if workload is not None:
+            self.clients = {one: Client(one, at, clients, workload) for at, one in enumerate(islice(free, clients), 1)}
+        self.success_mark = None if workload is None else OUTCOME_MARKS[OK]  # no search passes without it
+        self.actors = (*self.servers, *self.clients)
+        self.properties: tuple[Property, ...] = () if self.keeper is None else (self.keeper.as_monitor(),)
+        self.client_events = self._client_events()
+        self._module = str(sys._getframe(1).f_globals.get("__name__"))
+        self._origin: tuple[Service, Mapping[str, Any]] | None = None  # of a variant with other settings
+
+    def _some_servers(self, argument: str, names: Iterable[ActorId] | None) -> tuple[ActorId, ...]:
+        chosen = self.servers if names is None else as_tuple(argument, names)
+        for name in (name for name in chosen if name not in self.servers):
+            raise UsageError(f"{argument} names {name!r}; {did_you_mean(str(name), map(str, self.servers))}")
+        return chosen
+
+    def _client_events(self) -> dict[str, tuple[Operation, ActorId]]:
+        """Return the template and the node of each event of a client, by its name: `put x to a`."""
+        templates = () if self.workload is None else (*self.workload.templates, *[RETRY] * self.has_retries)
+        labels = [operation_text(tuple(word for word in one if word not in (NEW, OLD))) for one in templates]
+        events = {}
+        for template, label in zip(templates, labels, strict=True):
+            whole = operation_text(template).replace(NEW, "new").replace(OLD, "old")
+            events |= {
+                f"{label if labels.count(label) == 1 else whole} to {one}": (template, one) for one in self.nodes
+            }
+        return events
+
+    # Events. An `ObjectSystem` knows its own only when the user's module is complete, so all of this is lazy.
+
+    @cached_property
+    def local_kinds(self) -> tuple[EventKind, ...]:
+        """The events of the nodes, and those of the clients. Raise UsageError if an argument names an unknown one."""
+        own: tuple[EventKind, ...] = tuple(self.system.local_kinds)
+        budgets = {name: RETRIES if template is RETRY else CALLS for name, (template, _) in self.client_events.items()}
+        for kind in (kind for kind in own if kind.budget in budgets.values() or kind.name in budgets):
+            raise UsageError(f"the event {kind.name!r} has a name or a budget that the clients need: rename it")
+        names = [kind.name for kind in own]
+        weighted = [*(kind.budget or kind.name for kind in own), CALLS, RETRIES, "disconnects"]
+        for argument, given, known in (
+            ("timers", self._timers or (), names),
+            ("background", self._background, names),
+            ("weights", self.weights, weighted),
+        ):
+            for name in (name for name in given if name not in known):
+                raise UsageError(f"{argument} names {name!r}; {did_you_mean(name, known)}")
+        own = tuple(kind for kind in own if self.faults_at or kind.name not in self.faults)
+        return (*own, *(EventKind(name, budget, is_expected=False) for name, budget in budgets.items()))
+
+    @cached_property
+    def faults(self) -> frozenset[str]:
+        """The events that are faults of a node."""
+        named = _FAULTS | crash_effects_of(self.system).keys()
+        kinds = self.system.local_kinds
+        return frozenset(
+            one.name for one in kinds if one.name in named or one.budget in _FAULT_BUDGETS or armed_by(one.name)
+        )
+
+    @cached_property
+    def background(self) -> tuple[str, ...]:
+        """The events that happen by themselves soon."""
+        free = (kind.name for kind in self.system.local_kinds if kind.budget is None and kind.name in _BACKGROUND)
+        return tuple(dict.fromkeys((*free, *self._background)))
+
+    @cached_property
+    def timers(self) -> Mapping[str, int]:
+        """The events that let time pass, each with its period in rounds."""
+        if self._timers is not None:
+            return self._timers if isinstance(self._timers, Mapping) else dict.fromkeys(self._timers, 1)
+        others = {*self.faults, *self.background}
+        return {kind.name: 1 for kind in self.system.local_kinds if kind.name not in others}
+
+    # Steps
+
+    def initial(self, actor: ActorId) -> State:
+        """Return the state in which *actor* begins."""
+        return ClientState() if actor in self.clients else self.system.initial(actor)
+
+    def step(self, actor: ActorId, state: Any, event: Event) -> Step | Steps | None:
+        """Return the reaction of a node or a client."""
+        if actor in self.clients:
+            return self.client_step(actor, state, event)
+        own = self.node_event(actor, event)
+        return (
+            None
+            if own is None
+            else as_result(tuple(map(self.with_replies, as_steps(self.system.step(actor, state, own)))))
+        )
+
+    def client_step(self, name: ActorId, state: ClientState, event: Event) -> Step | None:
+        """Return the reaction of a client. The text of a `ClientCommand` is an operation, `to`, and a node."""
+        client = self.clients[name]
+        if isinstance(event, Deliver):
+            assert isinstance(event.message, ClientReply), "`with_replies` has read it"
+            return client.receive(state, event.message)
+        if isinstance(event, ClientCommand):
+            text, _, target = event.text.rpartition(" to ")
+            operation, node = parse_operation(text), next(one for one in self.servers if str(one) == target)
+            return client.retry(state, node) if operation == RETRY else client.call(state, operation, node)
+        if isinstance(event, Disconnected) or event.kind not in self.client_events:
+            return None
+        template, node = self.client_events[event.kind]
+        if template == RETRY:
+            return client.retry(state, node)
+        filled = client.fill(state, template)
+        return None if filled is None else client.call(state, filled, node)
+
+    def node_event(self, node: ActorId, event: Event) -> Event | None:
+        """Return *event* as the wrapped system takes it, or None if it cannot happen at *node*."""
+        if isinstance(event, Deliver):
+            if type(event.message) is not ClientRequest:
+                return event
+            if self._has_start:
+                return ClientCommand(event.message.client, json.dumps(event.message.as_json()))
+            return Deliver(event.source, freeze(event.message.as_json(), repr))
+        if isinstance(event, Disconnected):
+            return None if event.peer in self.clients else event
+        is_ruled_out = event.kind in self.client_events or (node not in self.faults_at and event.kind in self.faults)
+        return None if is_ruled_out else event
+
+    def with_replies(self, step: Step) -> Step:
+        """Return the *step* of a node, in which each message to a client is a `ClientReply`."""
+        clients = self.clients
+        if not any(send.target in clients for send in step.sends):
+            return step
+        sends = [
+            Send(one.target, ClientReply.read(one.target, one.message)) if one.target in clients else one
+            for one in step.sends
+        ]
+        return evolve(step, sends=tuple(sends))
+
+    def live(self) -> LiveNodes | None:
+        """Return nodes that only go forward, if the wrapped system has them."""
+        nodes = shared_nodes(self.system)
+        return None if isinstance(nodes, SteppedNodes) else _LiveService(self, nodes)
+
+    # Properties
+
+    def complete_properties(self, given: Iterable[AnyProperty], *, adds_own: bool = True) -> list[Property]:
+        """Return the *given* properties, which do not see the clients. With *adds_own*, add the workload's."""
+        checked = [as_property(one) for one in given]
+        own = [one for one in self.properties if adds_own and one not in checked]
+        return [*own, *(one if one in self.properties else _without_clients(one, self.clients) for one in checked)]
+
+    # The optional members of a system
+
+    def __getattr__(self, name: str) -> Any:
+        if name in _PASSED_ON:
+            return getattr(self.system, name)
+        if name in _READERS and hasattr(self.system, name):
+            return getattr(self, f"_{name}")
+        raise AttributeError(name)
+
+    def _read(self, state: State, question: Callable[[Any], Any]) -> Any:
+        return question(state) if type(state) is ClientState else self.system.read(state, question)
+
+    def _read_description(self, state: State, describe: Callable[[Any], Any]) -> Any:
+        return describe(state) if type(state) is ClientState else self.system.read_description(state, describe)
+
+    def _hidden_difference(self, state: State) -> Hashable:
+        return None if type(state) is ClientState else self.system.hidden_difference(state)  # type: ignore[no-any-return]
+
+    def _describe_state(self, actor: ActorId, state: Any) -> Any:
+        return {"outcome": state.outcome} if actor in self.clients else self.system.describe_state(actor, state)
+
+    def describe_message(self, message: Message) -> str:
+        """Return one line, the message's type first."""
+        return str(message) if type(message) in (ClientRequest, ClientReply) else describe_message(self.system, message)
+
+    def crash_effects(self) -> Mapping[str, str]:
+        """Return what each kind of crash does to the disk, and where it happens."""
+        names = ", ".join(str(one) for one in self.servers if one in self.faults_at)
+        where = "" if len(self.faults_at) == len(self.servers) else f" (only at {names})"
+        return {name: effect + where for name, effect in crash_effects_of(self.system).items() if self.faults_at}
+
+    def name_in_reports(self) -> str:
+        """Return the variable that holds this service, or else the name of its system."""
+        return variable_name(self, [self._module]) or f"a Service of {system_name(self.system)}"
+
+    def with_settings(self, values: Mapping[str, Any]) -> Service:
+        """Return the same service on the system with *values* for its settings."""
+        variant = object.__new__(type(self))
+        kept = {name: one for name, one in vars(self).items() if not hasattr(type(self), name)}  # without the caches
+        vars(variant).update(kept, system=self.system.with_settings(values), _origin=(self, dict(values)))
+        return variant
+
+    def __reduce__(self) -> Any:
+        """Travel to other processes by name if there is one: functions and closures cannot be pickled."""
+        if self._origin is not None:
+            return Service.with_settings, self._origin
+        if (name := variable_name(self, [self._module])) is not None:
+            return _import_service, tuple(name.split(":"))
+        if self._has_start:
+            raise TypeError("a Service travels by its name: assign it to a global variable of its module")
+        return object.__new__, (type(self),), copy.copy(vars(self))
+
+
+def validate_arguments(system: Any, workload: object, start: object, **numbers: object) -> None:
+    """Raise UsageError for an argument of `Service` that does not fit."""
+    if isinstance(system, type) or not all(hasattr(system, name) for name in ("actors", "initial", "step")):
+        validate_system(system)
+    if workload is not None and not isinstance(workload, Workload):
+        raise UsageError(f"workload is {show(workload)}; write an object such as KeyValue(), from checker.workloads")
+    if start is not None and (workload is None or not callable(start) or not hasattr(system, "with_commands")):
+        raise UsageError("start is a function, and needs a workload and an ObjectSystem; other systems get messages")
+    for name, number in numbers.items():
+        if type(number) is not int or number < 1:
+            raise UsageError(f"{name} is {number!r}; write a whole number above 0")
+
+
+def _import_service(module: str, name: str) -> System:
+    service: System = getattr(import_module(module), name)
+    return service
+
+
+class _LiveService(LiveNodes):
+    """The live nodes of *service*. *nodes* are those of the system that it wraps."""
+
+    def __init__(self, service: Service, nodes: LiveNodes) -> None:
+        self._service, self._nodes, self.width = service, nodes, nodes.width
+        self._clients: dict[int, dict[ActorId, Any]] = {}
+
+    def begin(self, run: int) -> Mapping[ActorId, State]:
+        self._clients[run] = dict.fromkeys(self._service.clients, ClientState())
+        return {**self._nodes.begin(run), **self._clients[run]}
+
+    def step(self, run: int, actor: ActorId, state: State, event: Event, chooser: Chooser) -> Step | None:
+        service, clients = self._service, self._clients[run]
+        if actor in clients:
+            if (step := service.client_step(actor, clients[actor], event)) is not None:
+                clients[actor] = step.state
+            return step
+        own = service.node_event(actor, event)
+        step = None if own is None else self._nodes.step(run, actor, state, own, chooser)
+        return step and service.with_replies(step)
+
+    def close(self) -> None:
+        self._clients.clear()
+        self._nodes.close()
+
+
+@frozen
+class _ForNodes:
+    """A function of an actor, which is not called for the *clients*."""
+
+    function: Callable[..., Any]
+    clients: frozenset[ActorId]
+
+    def __call__(self, actor: ActorId, *rest: Any) -> Any:
+        return None if actor in self.clients else self.function(actor, *rest)
+
+
+@frozen
+class _OfNodes:
+    """A function of the views of all actors, which does not get those of the *clients*."""
+
+    function: Callable[..., Any]
+    clients: frozenset[ActorId]
+
+    def __call__(self, views: Mapping[ActorId, Any], history: object) -> Any:
+        return self.function({actor: view for actor, view in views.items() if actor not in self.clients}, history)
+
+
+def _without_clients(checked: Property, names: Collection[ActorId]) -> Property:
+    """Return *checked* for the nodes alone. A monitor stays as it is, since predicates may share it."""
+    clients = frozenset(names)
+    if not clients or isinstance(checked, Monitor):
+        return checked
+    if isinstance(checked, StepRule):
+        return evolve(checked, check=_ForNodes(checked.check, clients))
+    return evolve(checked, check=_OfNodes(checked.check, clients), view=_ForNodes(checked.view, clients))

@@ -1,0 +1,373 @@
+"""The workloads: the operations that clients call, and the results that a correct service may return."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from functools import cached_property
+from itertools import permutations
+from typing import Any, Final
+
+from checker.errors import UsageError, did_you_mean
+from checker.linearizability.calls import ClientCall
+from checker.linearizability.judge import judge
+from checker.linearizability.models import SequentialModel, as_plain, model_of_class
+from checker.model.description import show
+from checker.model.properties import as_tuple
+from checker.objects.ground.values import thaw
+from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation, value_of, value_text
+
+_UNEXPLAINED: Final = "no order of the calls explains that"
+
+
+class Workload:
+    """The operations of clients, and the verdict on their history. A subclass overrides `problem_with`.
+
+    *templates* are the operations that a search calls, as in `put x {new}`. `{new}` is a number that no other call has,
+    and `{old}` is the client's last `value_seen` with the same `key_of`.
+    *probes* are those of them that must succeed after the faults, one after the other. The default is the first one.
+    """
+
+    name = "linearizable"
+    """The name of the property."""
+    without_result: tuple[str, ...] = ()
+    """The operations whose results are ignored."""
+    converges = False
+    """If True, the last probe is called at every node, until `disagreement` accepts the results."""
+
+    def __init__(self, templates: Iterable[str], probes: Iterable[str] | None = None) -> None:
+        texts = as_tuple("operations", templates)
+        if not texts or not all(isinstance(text, str) and text.strip() for text in texts):
+            raise UsageError(f'operations is {show(texts)}; write texts, as in ["enqueue {NEW}", "dequeue"]')
+        self.templates = tuple(dict.fromkeys(map(parse_operation, texts)))
+        self.probes = self.templates[:1] if probes is None else tuple(map(parse_operation, as_tuple("probes", probes)))
+        for word in (word for text in texts for word in text.split() if word[0] == "{" and word not in (NEW, OLD)):
+            raise UsageError(f"the operations have the placeholder {word}; write {NEW} or {OLD}")
+        for probe in self.probes:
+            if probe not in self.templates or OLD in probe:
+                raise UsageError(f"the probe `{operation_text(probe)}` must be one of the operations, without {OLD}")
+
+    def check_operation(self, operation: Operation) -> None:
+        """Raise UsageError unless a scenario may call *operation*."""
+        known = [template for template in self.templates if template[0] == operation[0]]
+        if not known:
+            names = dict.fromkeys(template[0] for template in self.templates)
+            raise UsageError(f"the workload has no operation {operation[0]!r}; {did_you_mean(operation[0], names)}")
+        if all(len(template) != len(operation) for template in known):
+            example = operation_text(known[0]).replace(OLD, "4").replace(NEW, "5")
+            raise UsageError(f"`{operation_text(operation)}` has the wrong number of arguments; write `{example}`")
+
+    def key_of(self, operation: Operation) -> Hashable:
+        """Return the part of the service that *operation* uses."""
+        return None
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return *result* as the history keeps it. Raise ValueError if *operation* can have no such result."""
+        return result
+
+    def value_seen(self, operation: Operation, result: Any) -> Any:
+        """Return the value that a client knows after a successful call, or None."""
+        return result if isinstance(result, int | str) and not isinstance(result, bool) else None
+
+    def problem_with(self, calls: Sequence[ClientCall], last: Operation) -> str | None:
+        """Return why no correct service has the history *calls*, or None. A call of *last* has just ended."""
+        raise NotImplementedError
+
+    def disagreement(self, calls: Sequence[ClientCall], results: Mapping[str, Any]) -> str | None:
+        """Return why the *results* of the last probe, by node, are not final yet, or None."""
+        return None
+
+
+def _wrong_type(operation: Operation, result: object, expected: str) -> ValueError:
+    return ValueError(f"`{operation_text(operation)}` returns {show(result)}; it must return {expected}")
+
+
+def _number(operation: Operation, result: object) -> int:
+    number = value_of(result) if isinstance(result, str) else result
+    if isinstance(number, bool) or not isinstance(number, int | float) or number % 1:
+        raise _wrong_type(operation, result, "a whole number")
+    return int(number)
+
+
+def _truth(operation: Operation, result: object) -> bool:
+    if not isinstance(result, bool):
+        raise _wrong_type(operation, result, "true or false")
+    return result
+
+
+def _expect_amounts(operation: Operation, amounts: Iterable[object]) -> None:
+    if not all(type(amount) is int for amount in amounts):
+        raise UsageError(f"`{operation_text(operation)}` needs a whole number as its amount")
+
+
+class _Sequential(Workload):
+    """A workload whose calls must be linearizable: they behave like those of one object with `initial` and `apply`."""
+
+    initial: Hashable = None
+    reads: tuple[str, ...] = ()  # the operations that never change the state
+
+    def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
+        """Return the state after *operation*, and its result."""
+        raise NotImplementedError
+
+    def _model(self) -> SequentialModel:
+        return SequentialModel(self.initial, self.apply, only_reads=self._only_reads, overwrites=self._overwrites)
+
+    def _only_reads(self, call: Any) -> bool:
+        return call.operation[0] in self.reads
+
+    def _overwrites(self, operation: Operation) -> bool:
+        return False
+
+    def problem_with(self, calls: Sequence[Any], last: Operation) -> str | None:
+        """Return a sentence unless the calls with the key of *last* are linearizable."""
+        key, model = self.key_of(last), self._model()
+        part = [call for call in calls if self.key_of(call.operation) == key]
+        return None if judge(part, lambda given: (list(given), model)).verdict == "pass" else _UNEXPLAINED
+
+
+class KeyValue(_Sequential):
+    """A linearizable key-value store. A search calls the *operations* on the *keys*.
+
+    `get KEY` returns the value, or None. `cas KEY OLD NEW` returns whether the value was OLD. The results of
+    `put KEY VALUE`, `append KEY VALUE` and `delete KEY` are ignored. Values are compared as texts.
+    """
+
+    reads = ("get",)
+    without_result = ("put", "append", "delete")
+    _ARGUMENTS: Final = {"put": NEW, "get": "", "cas": f"{OLD} {NEW}", "append": NEW, "delete": ""}
+
+    def __init__(self, operations: Iterable[str] = ("get", "put", "cas"), keys: Iterable[str] = ("x", "y")) -> None:
+        names, keys = as_tuple("operations", operations), as_tuple("keys", keys)
+        for name in (name for name in names if name not in self._ARGUMENTS):
+            raise UsageError(f"KeyValue has no operation {name!r}; {did_you_mean(name, self._ARGUMENTS)}")
+        write = next((name for name in ("put", "append") if name in names), None)
+        if write is None or "get" not in names or not keys:
+            raise UsageError("KeyValue needs a key, the operation get, and put or append")
+        templates = [f"{name} {key} {self._ARGUMENTS[name]}" for name in names for key in keys]
+        # The reads come first, because the write would hide a lost value.
+        super().__init__(templates, [*(f"get {key}" for key in keys), f"{write} {keys[0]} {NEW}", f"get {keys[0]}"])
+
+    def key_of(self, operation: Operation) -> Hashable:
+        """Return the key."""
+        return value_text(operation[1])
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return a number for the text of a number, and None for an empty text."""
+        if operation[0] == "cas":
+            return _truth(operation, result)
+        text = result.decode(errors="replace") if isinstance(result, bytes) else result
+        return (value_of(text) if text else None) if isinstance(text, str) else text
+
+    def value_seen(self, operation: Operation, result: Any) -> Any:
+        """Return the value that the call has read or written."""
+        if operation[0] == "get":
+            return super().value_seen(operation, result)
+        return operation[-1] if operation[0] == "put" or result is True else None
+
+    def _overwrites(self, operation: Operation) -> bool:
+        return operation[0] in ("put", "delete")
+
+    def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
+        """Run *operation* on the value of its key."""
+        match operation:
+            case ("get", _):
+                return state, state
+            case ("cas", _, old, new):
+                return (new, True) if state == old else (state, False)
+            case ("append", _, value):
+                return value_of(("" if state is None else value_text(state)) + value_text(value)), None
+            case ("put", _, value):
+                return value, None
+        return None, None
+
+
+class Counter(_Sequential):
+    """A linearizable counter that begins at 0. The result of `add AMOUNT` is ignored, and `read` returns the sum."""
+
+    initial = 0
+    reads: tuple[str, ...] = ("read",)
+    without_result = ("add",)
+
+    def __init__(self) -> None:
+        super().__init__([f"add {NEW}", "read"], [f"add {NEW}", "read"])
+
+    def check_operation(self, operation: Operation) -> None:
+        """Raise UsageError also for an amount that is no number."""
+        super().check_operation(operation)
+        _expect_amounts(operation, operation[1:])
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return the number that `read` has returned."""
+        return _number(operation, result)
+
+    def apply(self, state: int, operation: Operation) -> tuple[int, Any]:
+        """Add to the sum, or return it."""
+        return (state, state) if operation[0] == "read" else (state + operation[1], None)
+
+
+class Bank(Counter):
+    """A linearizable account that begins at 0. `credit AMOUNT`, `debit AMOUNT` and `query` return the new balance.
+
+    A debit of more than the balance changes nothing, and returns False or a text that begins with `refused`.
+    """
+
+    reads = ("query",)
+
+    def __init__(self) -> None:
+        Workload.__init__(self, [f"credit {NEW}", f"debit {NEW}", "query"], [f"credit {NEW}", "query"])
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return the balance, or `refused`."""
+        is_refused = operation[0] == "debit" and (result is False or str(result).startswith("refused"))
+        return "refused" if is_refused else _number(operation, result)
+
+    def apply(self, state: int, operation: Operation) -> tuple[int, Any]:
+        """Change the balance, unless it would fall below 0."""
+        after = state + {"credit": 1, "debit": -1, "query": 0}[operation[0]] * sum(operation[1:])
+        return (state, "refused") if after < 0 else (after, after)
+
+
+class Transfers(Workload):
+    """The bank of Jepsen: `transfer FROM TO AMOUNT` moves money between accounts, which begin with *balances*.
+
+    `read` returns all balances as a mapping. Their sum must never change, and none may be negative.
+    """
+
+    name = "total_balance"
+    without_result = ("transfer",)
+
+    def __init__(self, balances: Mapping[str, int] | None = None) -> None:
+        self.balances = {"x": 10, "y": 10} if balances is None else dict(balances)
+        if len(self.balances) < 2:
+            raise UsageError("Transfers needs two accounts, as in balances={'x': 10, 'y': 10}")
+        amounts = sorted({1, max(1, max(self.balances.values()) * 2 // 3)})  # two large ones overdraw an account
+        moves = [
+            f"transfer {one} {other} {amount}" for one, other in permutations(self.balances, 2) for amount in amounts
+        ]
+        super().__init__([*moves, "read"], ["read"])
+
+    def check_operation(self, operation: Operation) -> None:
+        """Raise UsageError also for an amount that is no number."""
+        super().check_operation(operation)
+        _expect_amounts(operation, operation[3:])
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return the balances that `read` has returned."""
+        if not isinstance(result, Mapping) or not all(type(balance) is int for balance in result.values()):
+            raise _wrong_type(operation, result, "a mapping from each account to a whole number")
+        return result
+
+    def problem_with(self, calls: Sequence[Any], last: Operation) -> str | None:
+        """Return a sentence if a read has the wrong sum, or a negative balance."""
+        total = sum(self.balances.values())
+        for balances in (call.answer.values() for call in calls if call.answer is not None):
+            if sum(balances) != total:
+                return f"the balances must add up to {total}"
+            if min(balances, default=0) < 0:
+                return "no balance may be negative"
+        return None
+
+
+class GrowingSet(Workload):
+    """An eventually consistent set with `add ELEMENT` and `read`, which returns a collection.
+
+    A read may be stale, but has only elements that a client has tried to add. After the faults, all nodes must come to
+    return the same elements, and among them every acknowledged one.
+    """
+
+    name = "only_added_elements"
+    without_result = ("add",)
+    converges = True
+
+    def __init__(self) -> None:
+        super().__init__([f"add {NEW}", "read"], [f"add {NEW}", "read"])
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return the elements that `read` has returned, in order."""
+        if not isinstance(result, list | tuple | frozenset | None):
+            raise _wrong_type(operation, result, "a list or a set")
+        elements = {value_of(one) if isinstance(one, str) else one for one in result or ()}
+        return tuple(sorted(elements, key=lambda one: (len(value_text(one)), value_text(one))))
+
+    def problem_with(self, calls: Sequence[Any], last: Operation) -> str | None:
+        """Return a sentence if a read has an element whose `add` has failed, or was never called."""
+        added = {call.operation[1] for call in calls if call.operation[0] == "add"}
+        strange = [one for call in calls for one in call.answer or () if one not in added]
+        return f"a read has returned {value_text(strange[0])}, which no call has added" if strange else None
+
+    def disagreement(self, calls: Sequence[Any], results: Mapping[str, Any]) -> str | None:
+        """Return a sentence if a node lacks an acknowledged element, or one that another node has."""
+        acknowledged = [call.operation[1] for call in calls if call.operation[0] == "add" and call.returned is not None]
+        owners = [("was acknowledged", acknowledged), *((f"{node} has", some) for node, some in results.items())]
+        for why, elements in owners:
+            for node, own in results.items():
+                if lacking := [one for one in elements if one not in own]:
+                    return f"{node} still lacks {value_text(lacking[0])}, which {why}"
+        return None
+
+
+class UniqueIds(Workload):
+    """`generate` returns any value that no other call returns."""
+
+    name = "unique_ids"
+
+    def __init__(self) -> None:
+        super().__init__(["generate"])
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return the id."""
+        if result is None:
+            raise _wrong_type(operation, result, "an id")
+        return result
+
+    def problem_with(self, calls: Sequence[ClientCall], last: Operation) -> str | None:
+        """Return a sentence if two calls have returned the same id."""
+        ids = [call.answer for call in calls if call.returned is not None]
+        return "an earlier call has returned the same id" if len(set(ids)) < len(ids) else None
+
+
+class Linearizable(_Sequential):
+    """The service must behave like one object of the class *model*, whose methods are the *operations*.
+
+    *model* may also be an application with `initial_state` and `apply`. It then gets the text of each operation.
+    """
+
+    def __init__(self, model: Any, operations: Iterable[str], probes: Iterable[str] | None = None) -> None:
+        super().__init__(operations, probes)
+        self._class = model
+        self._takes_texts = hasattr(model, "initial_state") and hasattr(model, "apply")
+        if not self._takes_texts and not callable(model):
+            raise UsageError(f"model is {show(model)}; write a class whose methods are the operations")
+        for name in () if self._takes_texts else (template[0] for template in self.templates):
+            if isinstance(model, type) and not callable(getattr(model, name, None)):
+                methods = [one for one in vars(model) if not one.startswith("_")]
+                raise UsageError(f"{model.__name__} has no method {name!r}; {did_you_mean(name, methods)}")
+
+    @cached_property
+    def _specification(self) -> SequentialModel:
+        return model_of_class(self._class).model
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: value for name, value in vars(self).items() if name != "_specification"}
+
+    def _model(self) -> SequentialModel:
+        return SequentialModel(self._specification.initial, self.apply)
+
+    def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
+        """Call the method of the model."""
+        return self._specification.apply(state, operation_text(operation) if self._takes_texts else operation)
+
+    def read_result(self, operation: Operation, result: Any) -> Any:
+        """Return *result* in the form that the results of the model have."""
+        return as_plain(thaw(result))
+
+
+WORKLOADS: Final[Mapping[str, Callable[[], Workload]]] = {
+    "key-value": KeyValue,
+    "counter": Counter,
+    "set": GrowingSet,
+    "unique-ids": UniqueIds,
+    "bank": Bank,
+    "transfers": Transfers,
+}
+"""The workloads that need no argument, by name."""

@@ -1,0 +1,112 @@
+"""The nodes and the clients of a service in a scenario, and the replay of their calls."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from random import Random
+from typing import Any, Final
+
+from attrs import evolve
+
+from checker.model.state_space import Action, Delivery, LocalEvent
+from checker.model.system import ClientCommand
+from checker.workloads.clients import WAITING
+from checker.workloads.operations import operation_text
+from checker.workloads.recovery import due_timers
+from checker.workloads.service import RETRY, Service
+from scenarios.runner.cluster import scheduler
+from scenarios.runner.cluster.controlled import Cluster, StepCause
+from scenarios.runner.cluster.trace_recorder import COMMAND, ReplayableEvent
+from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.replay import Replayer
+
+VIA: Final = "via"  # the detail of a call whose request stays in flight
+
+
+class ServiceCluster(Cluster):
+    """A cluster whose system is a `Service`."""
+
+    system: Service
+
+    def call(self, client: str, operation: str, node: str, *, via: bool, choice: str | None = None) -> None:
+        """Let *client* call *operation* at *node*. Without *via*, the node handles it at once, if it can."""
+        command, events = ClientCommand(client, f"{operation} to {node}"), self.recorder.replayable_events
+        if not self.outcomes(client, command):
+            raise NothingToActOn(f"{client} has no call with an unknown outcome, which it could retry")
+        sent, handled = (f"client {client} {operation} {word} {self.setup.name_in_line(node)}" for word in (VIA, "to"))
+        place = len(events)
+        self.recorder.event(COMMAND, client, VIA, text=sent, payload=command)
+        self.take(client, StepCause(command, sent if via else handled, send_at_once=True, choice=""))
+        request = next(one for one in reversed(self.messages.everything) if one.source == client)
+        if via or request.held_by or self.obstacle(request) is not None:
+            return
+        count = len(events)
+        self.deliver(request, choice="" if choice is None else choice)
+        if count == place + 1 and events[count:] and events[count].verb == "deliver":  # one line stands for both steps
+            events[place] = evolve(events[place], detail="", text=handled, choice=events.pop(count).choice)
+
+    def await_call(self, client: str) -> None:
+        """Deliver messages and fire timers until *client* has an outcome, or the rounds of a recovery are over."""
+        service, random = self.system, Random(self.setup.seed)
+        self._settle()
+        for _ in range(service.recovery_rounds):
+            for place, kind in due_timers(service, random):
+                if self.servers[client].outcome != WAITING:
+                    return
+                if self._try(self.names[place], kind):
+                    self._settle()
+
+    def _settle(self) -> None:
+        nodes = self.names[: len(self.system.servers)]
+        for _ in range(scheduler.MOST_STEPS):
+            scheduler.settle(self, self.names)
+            if not sum(self._try(name, kind) for kind in self.system.background for name in nodes):
+                return
+        raise ActionError(f"the background events {', '.join(self.system.background)} never end")
+
+    def _try(self, name: str, kind: str) -> bool:
+        is_possible = self.is_running(name) and bool(self.outcomes(name, self.local_event(kind)))
+        if is_possible:
+            self.local(name, kind, "")
+        return is_possible
+
+
+class ServiceReplayer(Replayer):
+    """Writes the calls of a search as lines `client`, with their values."""
+
+    cluster: ServiceCluster
+
+    def _at(self, name: str, event: ReplayableEvent) -> bool:
+        if event.verb != COMMAND:
+            return super()._at(name, event)
+        operation, _, node = event.payload.text.rpartition(" to ")
+        self.cluster.call(name, operation, node, via=event.detail == VIA, choice=event.choice)
+        return True
+
+    def perform_all(self, actions: Iterable[Action]) -> None:
+        """Perform the *actions* of a search. A call is one line with the arrival that follows it at once."""
+        rest, others = list(actions), list[Action]()
+        while rest:
+            action = rest.pop(0)
+            if isinstance(action, LocalEvent) and action.kind in self.cluster.system.client_events:
+                super().perform_all(others)
+                others = []
+                self._perform_call(action, rest)
+            else:
+                others.append(action)
+        super().perform_all(others)
+
+    def _perform_call(self, action: LocalEvent, rest: list[Action]) -> None:
+        """Perform the call *action*. Take the arrival of its request out of *rest*, if that comes first there."""
+        cluster, client = self.cluster, str(action.actor)
+        (send,) = cluster.choose(client, cluster.local_event(action.kind), "").step.sends
+        request: Any = send.message
+        is_retry = cluster.system.client_events[action.kind][0] == RETRY
+        following = rest[0] if rest else None
+        is_waiting = any(one.message == request for one in cluster.messages.between(client, str(send.target)))
+        arrives = isinstance(following, Delivery) and (following.target, following.message) == (send.target, request)
+        choice = rest.pop(0).choice if arrives and not is_waiting else None  # type: ignore[union-attr]  # it arrives
+        points, cluster.pauses.points = cluster.pauses.points, []
+        operation = operation_text(RETRY if is_retry else request.operation)
+        cluster.call(client, operation, str(send.target), via=choice is None, choice=choice)
+        cluster.pauses.points = points

@@ -1,0 +1,182 @@
+"""The dialect of a `Service`. Groups such as `all` and partitions leave the clients out, unless a line names them."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterable, Mapping, Sequence
+from typing import Any
+
+from attrs import evolve
+
+from checker.errors import UsageError
+from checker.model.properties import Property
+from checker.model.system import Message, System
+from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientRequest, ClientState
+from checker.workloads.operations import parse_operation, value_text
+from checker.workloads.service import CALLS, RETRY, Service
+from scenarios.language import terms, tree
+from scenarios.language.vocabulary import Vocabulary
+from scenarios.runner.dialect import Dialect
+from scenarios.runner.errors import ActionError
+from scenarios.runner.resolving import Resolver
+from scenarios.runner.run import Run
+from scenarios.runner.verbs import faults
+from scenarios.services.cluster import ServiceCluster, ServiceReplayer
+from scenarios.services.vocabulary import SERVICE, AwaitCall, ServiceCall, ServiceRecovers
+
+ServiceRun = Run[ServiceCluster]
+
+
+def call(run: ServiceRun, statement: ServiceCall) -> None:
+    """Let a client call an operation, and check its outcome if the line has one."""
+    service, resolver = run.cluster.system, run.resolver(statement)
+    client, node, text = (
+        _client(run, statement.client),
+        resolver.server(statement.servers[0]),
+        resolver.text(statement.words),
+    )
+    if node not in map(str, service.nodes):
+        raise ActionError(f"{node} takes no requests; write one of {', '.join(map(str, service.nodes))}")
+    operation = parse_operation(text)
+    if operation == RETRY and not service.has_retries:
+        raise ActionError("this service does not promise to apply a request once; write Service(..., retries=True)")
+    try:
+        if operation != RETRY:
+            service.clients[client].workload.check_operation(operation)
+    except UsageError as error:
+        raise ActionError(str(error)) from error
+    run.cluster.call(client, text, node, via=statement.via, choice=statement.choice)
+    if statement.expected is not None:
+        await_call(run, statement)
+
+
+def _client(run: ServiceRun, name: str) -> str:
+    clients = run.cluster.system.clients
+    if name not in clients:
+        raise ActionError(
+            f"{name} is no client; {f'write one of {_listed(clients)}' if clients else 'give the Service a workload'}"
+        )
+    return name
+
+
+def _listed(names: Iterable[object]) -> str:
+    return ", ".join(map(str, names))
+
+
+def await_call(run: ServiceRun, statement: ServiceCall | AwaitCall) -> None:
+    """Wait for the outcome of a client's latest call. Without an expected one, the call must end in any way."""
+    cluster, client, expected = run.cluster, _client(run, statement.client), statement.expected
+    if cluster.servers[client].request is None:
+        raise ActionError(f"{client} has not called anything")
+    cluster.await_call(client)
+    state: ClientState = cluster.servers[client]
+    if expected is None:
+        fits = state.outcome != WAITING
+    else:
+        result = " ".join(run.resolver().text(expected.words).split())
+        fits = expected.outcome == (UNKNOWN if state.outcome == WAITING else state.outcome)
+        fits = fits and (not expected.words or result == value_text(state.result))
+    if fits:
+        run.record_pass()
+    elif state.outcome == WAITING:
+        run.fail("expect", f"{client} has no reply after {cluster.system.recovery_rounds} rounds of timers", statement)
+    else:
+        run.fail("expect", f"{client} got: {state.outcome} {value_text(state.result)}", statement)
+
+
+def recovers(run: ServiceRun, statement: ServiceRecovers) -> None:
+    """Check that the service would recover if all faults ended now. The scenario continues from the same state."""
+    from scenarios.raft import tree as raft  # slow to import, as every search is
+    from scenarios.raft.recovery_check import check_recovery
+
+    service, down = run.cluster.system, run.cluster.down
+    if service.workload is None and service.recovered is None:
+        raise ActionError("nothing says what recovery means: give the Service a workload, or `recovered`")
+    if down and "crash" not in run.setup.kinds:
+        raise ActionError(f"{_listed(down)} is down: write `restart {' '.join(down)}` first")
+    check_recovery(
+        run, raft.Recovers(loses_messages=statement.loses_messages, seed=statement.seed, span=statement.span)
+    )
+
+
+def cut_nodes(run: ServiceRun, statement: tree.Partition | tree.Isolate) -> None:
+    """Cut links between nodes. A client that the line does not name still reaches what it has reached."""
+    cluster, before = run.cluster, set(run.cluster.cut)
+    faults.HANDLERS[type(statement)](run, statement)
+    named = {one.name for one in terms.walk(statement) if isinstance(one, terms.Selector)}
+    unnamed = cluster.system.clients.keys() - named
+    cluster.cut = {link for link in cluster.cut if link in before or unnamed.isdisjoint(link)}
+
+
+class NodeResolver(Resolver):
+    """Leaves the clients out of groups."""
+
+    def _group(self, name: str) -> tuple[str, ...]:
+        nodes = {one: state for one, state in self.state.servers.items() if not isinstance(state, ClientState)}
+        return Resolver._group(evolve(self, state=evolve(self.state, servers=nodes)), name)
+
+
+class ServiceDialect(Dialect):
+    """A service with its clients."""
+
+    system: Service
+    handlers = {  # noqa: RUF012  # the base class says that it is a class variable
+        ServiceCall: call,
+        AwaitCall: await_call,
+        ServiceRecovers: recovers,
+        tree.Partition: cut_nodes,
+        tree.Isolate: cut_nodes,
+    }
+    resolver_class = NodeResolver
+    replayer_class = ServiceReplayer
+
+    @classmethod
+    def vocabulary_of(cls, system: System) -> Vocabulary:
+        """Return the words of scenarios about the service *system*."""
+        assert isinstance(system, Service)
+        plain = super().vocabulary_of(system)
+        return evolve(
+            SERVICE,
+            actors=plain.actors,
+            events=tuple(name for name in plain.events if name not in system.client_events),
+            budgets={**plain.budgets, **({"client": CALLS} if system.clients else {})},
+            invariants=(*plain.invariants, *(one.name for one in system.properties)),
+        )
+
+    @property
+    def standard_properties(self) -> tuple[Property, ...]:
+        """The property of the workload."""
+        return self.system.properties
+
+    @property
+    def properties(self) -> tuple[Property, ...]:
+        """The property of the workload, and those of the user, which do not see the clients."""
+        return tuple(self.system.complete_properties(self.own_properties))
+
+    def new_cluster(
+        self, mode: str = "sim", title: str = "", properties: Iterable[Property] | None = None
+    ) -> ServiceCluster:
+        """Return nodes and clients that have just started."""
+        checked = None if properties is None else self.system.complete_properties(properties, adds_own=False)
+        cluster = ServiceCluster(self, title=title, properties=checked)
+        cluster.check_states()
+        return cluster
+
+    def plan_class(self) -> type[Any]:
+        """Return the plan that knows `vary client`, and the line `recovers`."""
+        from scenarios.services.plan import ServicePlan
+
+        return ServicePlan
+
+    def words_for(self, message: Message, text: str, rivals: Sequence[Message]) -> Sequence[str]:
+        """Name a request or a reply by its id alone. Fixed code has other results."""
+        if isinstance(message, ClientRequest | ClientReply):
+            return [f"id={message.id}"]
+        return super().words_for(message, text, rivals)
+
+    def describe_output(self, output: Hashable) -> str:
+        """Return the end of a call, or the output of a node."""
+        return f"gets {output}" if " => " in str(output) else super().describe_output(output)
+
+    def remark(self, before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
+        """Return the changes of a node, and the outcome of a client's call."""
+        return [text for text in super().remark(before, after) if text != f"outcome={WAITING}"]

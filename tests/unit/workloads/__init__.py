@@ -1,0 +1,1 @@
+"""Tests of ready workloads: `checker.workloads`, and the scenarios of a service."""
