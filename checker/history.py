@@ -33,7 +33,7 @@ from checker.model.debugging import DEBUGGING
 from checker.model.description import show
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.step_runner import describe_error
-from checker.model.system import ActorId, Deliver, Event, State, Step
+from checker.model.system import ActorId, Deliver, Event, Local, State, Step
 from raftframe.values import copy_of, key_of, text_of
 
 if TYPE_CHECKING:
@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 Memory: TypeAlias = Literal["nothing", "calls", "results"]
 
 MAX_LINES: Final = 20  # of a history in a reason
+_RESTARTS: Final = ("restart", "power_failure")
 
 
 # --- histories --------------------------------------------------------------------------------------------------------
@@ -77,7 +78,15 @@ class NoEffect:
     number: int | None = None
 
 
-HistoryEvent: TypeAlias = Call | Return | NoEffect
+@frozen
+class ClientRestart:
+    """An actor has crashed or restarted. If it is a client with an open call, it may have forgotten that."""
+
+    client: Hashable
+    number: None = None
+
+
+HistoryEvent: TypeAlias = Call | Return | NoEffect | ClientRestart
 HistoryReader: TypeAlias = Callable[[ActorId, Any, tuple[Any, ...]], Iterable[HistoryEvent] | None]
 
 
@@ -92,7 +101,11 @@ def linearizable(history: HistoryReader, *, specification: object) -> Monitor:
     monitor = HistoryMonitor(as_specification(specification), memory="calls")
 
     def observe(actor: ActorId, _before: State, event: Event, step: Step) -> tuple[HistoryEvent, ...] | None:
-        return tuple(map(_thawed, history(actor, event, step.outputs) or ())) or None
+        has_restarted = step.disconnects or (type(event) is Local and event.kind in _RESTARTS)
+        return (
+            *[ClientRestart(actor)] * has_restarted,
+            *map(_thawed, history(actor, event, step.outputs) or ()),
+        ) or None
 
     return monitor.as_property(observe)
 
@@ -256,9 +269,10 @@ class PossibleOrder:
 
 @frozen
 class OpenCall(Call):
-    """A call without a result, and how often the client has tried it."""
+    """A call without a result, and how often the client has tried it. `may_be_forgotten`: it has restarted since."""
 
     attempts: int = 1
+    may_be_forgotten: bool = False
 
 
 @frozen
@@ -297,6 +311,9 @@ class HistoryMonitor:
     def advance(self, known: PossibleOrders, events: Iterable[HistoryEvent]) -> MonitorMove:
         """Return the possible orders after *events*, or a violation if there are none."""
         if known == NOTHING_CALLED:
+            events = list(events)
+            if events and all(isinstance(event, ClientRestart) for event in events):
+                return MonitorMove(known)
             known = PossibleOrders(frozenset([PossibleOrder(self.specification.initial_state())]))
         for event in events:
             after = self._after(known, event)
@@ -310,6 +327,9 @@ class HistoryMonitor:
         call = _find(known.open_calls, event)
         if isinstance(event, Call):
             return self._after_call(known, event, call)
+        if isinstance(event, ClientRestart):
+            marked = () if call is None else (evolve(call, may_be_forgotten=True),)
+            return evolve(known, open_calls=(known.open_calls - {call}).union(marked)) if marked else known
         if call is None:
             return self._after_repeated(known, event)
         if isinstance(event, NoEffect):
@@ -322,6 +342,8 @@ class HistoryMonitor:
                 return known  # a retry
             opened = OpenCall(event.client, event.operation, event.number)
             return evolve(known, open_calls=known.open_calls | {opened})
+        if earlier.may_be_forgotten:
+            return self._after_call(_abandoned(known, earlier), event, None)
         if event.number is None or key_of(event.operation) != key_of(earlier.operation):
             return (
                 f"{_client(event)} calls {self.specification.describe(event.operation)} before "
@@ -403,6 +425,9 @@ class HistoryMonitor:
         last: HistoryEvent | None = None
         for event in chain.from_iterable(observations):
             name = event.client, event.number
+            if isinstance(event, ClientRestart):
+                lines += [f"{_client(event)} restarts"] * (name in calls)
+                continue
             if isinstance(event, Call):
                 calls[name] = event
                 lines.append(f"{_client(event)} calls {self.specification.describe(event.operation)}")
@@ -426,6 +451,17 @@ class HistoryMonitor:
 
     def _named(self, call: Call) -> str:
         return f"{_client(call)}'s {self.specification.describe(call.operation)}"
+
+
+def _abandoned(known: PossibleOrders, call: OpenCall) -> PossibleOrders:
+    """Return *known* after the client has given up on *call*. It stays open, under a number that no result has."""
+    number = min([0, *(other.number or 0 for other in known.open_calls if other.client == call.client)]) - 1
+
+    def renumbered(events: frozenset[Any]) -> frozenset[Any]:
+        return frozenset([evolve(one, number=number) if _find([one], call) else one for one in events])
+
+    orders = frozenset([evolve(order, results=renumbered(order.results)) for order in known.orders])
+    return evolve(known, orders=orders, open_calls=renumbered(known.open_calls))
 
 
 def _find(events: Iterable[Any], wanted: HistoryEvent) -> Any:

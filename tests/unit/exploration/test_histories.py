@@ -15,6 +15,7 @@ from checker.errors import UsageError
 from checker.history import (
     NOTHING_CALLED,
     Call,
+    ClientRestart,
     HistoryEvent,
     HistoryMonitor,
     NoEffect,
@@ -231,3 +232,11 @@ def test_a_long_history_is_cut() -> None:
 
     assert len(failure.reason.splitlines()) == 22
     assert failure.reason.splitlines()[1] == "...;"
+
+
+def test_the_call_of_a_client_that_has_restarted_stays_open() -> None:
+    forgotten = Call("ann", ("put", 1)), ClientRestart("ann"), Call("ann", "all")
+
+    assert violation(*forgotten, Return("ann", []), Call("ann", "all"), Return("ann", [1])) is None
+    assert violation(*forgotten, Return("ann", [1, 1])) is not None
+    assert violation(*forgotten[:2], Return("ann", None), Call("ann", "all"), Return("ann", [])) is not None
