@@ -1,10 +1,11 @@
 """Searches the application of the built-in Raft alone, and turns what it finds into a run of the cluster.
 
 1. The cluster elects a leader and comes to rest. The state of its application is the start.
-2. The commands are applied in every order, breadth first over distinct states. If these do not end, random sequences
+2. `application_contract.py` compares replicas, snapshots and replays. The cluster only shows the commands of a breach.
+3. The commands are applied in every order, breadth first over distinct states. If these do not end, random sequences
    get the second half of the time.
-3. An exception is a finding. So is a state that violates one of the user's invariants, when all servers have it.
-4. The cluster carries out the commands of a finding, and that run is minimised. Only such a run is reported. An
+4. An exception is a finding. So is a state that violates one of the user's invariants, when all servers have it.
+5. The cluster carries out the commands of a finding, and that run is minimised. Only such a run is reported. An
    invariant that the cluster does not violate then reads more than the application, and is left to the other searches.
 """
 
@@ -27,6 +28,7 @@ from checker.model.state_space import Action, Delivery, GlobalState, LocalEvent,
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import ActorId, Bounds
 from checker.raft import application, fair
+from checker.raft.application_contract import CONTRACT, TRIALS, ContractCheck
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.search.alone import Findings
 from checker.search.confirm import CounterexampleReplay
@@ -34,7 +36,8 @@ from checker.search.facts import ApplicationCoverage
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample
 from checker.traces.minimise import minimise
-from checker.traces.replay import Properties
+from checker.traces.replay import Properties, replay_in_space
+from checker.traces.trace import Violation
 from raftframe import Role
 from raftframe import messages as msg
 from raftframe.checked_app import CheckedApp
@@ -45,6 +48,7 @@ LONGEST: Final = 200  # commands in a sequence; the cluster's run for more would
 MOST_STATES: Final = 200_000  # that are kept, so that a long search does not fill the memory
 MOST_EVENTS_TO_REST: Final = 10_000  # planted bugs may send messages for ever
 MINIMISING_S: Final = 5.0
+CONTRACT_SHARE: Final = 0.25  # of the time, at most
 
 Commands: TypeAlias = tuple[str, ...]  # by the kinds of their events
 
@@ -66,6 +70,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     search = _CommandSearch(problem, cluster, invariants, progress)
     if not search.operations:
         return None
+    search.check_contract(Random(seed))
     search.breadth_first()
     search.at_random(Random(seed))
     return tuple(search.found.values()), search.coverage
@@ -123,6 +128,21 @@ class _CommandSearch:
 
     def _is_over(self, part: float) -> bool:
         return (bool(self.found) and self._problem.stop_at_first) or self._progress(self._applied) >= part
+
+    def check_contract(self, random: Random) -> None:
+        """Look for a breach of the contract that a `CheckedApp` does not see. It raises for the others, in any run."""
+        requests = self._cluster.system.requests
+        kinds = {requests[kind].text: kind for kind in self.operations}
+        check = ContractCheck(self._app, {text: self.operations[kind] for text, kind in kinds.items()})
+        try:
+            breach = check.find_breach(TRIALS, random, partial(self._is_over, CONTRACT_SHARE))
+        except (Exception, SystemExit):  # the other searches find an exception, with a run that a scenario repeats
+            return
+        if breach is None:
+            return
+        commands = tuple(kinds[text] for text in (*breach.trial.before, *breach.trial.after))
+        if self._first_failure(commands, {NO_HANDLER_ERROR}, bool) is None:
+            self.found[CONTRACT] = self._cluster.showing(commands, CONTRACT, breach.reason)
 
     def breadth_first(self) -> None:
         """Apply every command to every state, the nearest first, for half of the time."""
@@ -296,6 +316,17 @@ class _CalmCluster:
                 break
         self.state, self.actions, self._invariant, self._has_failed = state, before, None, False
         return found
+
+    def showing(self, commands: Commands, name: str, reason: str) -> Counterexample:
+        """Return a run that commits *commands*, as a violation of *name*. The cluster stays as it is."""
+        state, before, self.actions = self.state, self.actions, [*self.actions]
+        for kind in commands:
+            self._take(LocalEvent(self.leader, kind))
+            self._rest()
+        actions, self.state, self.actions, self._has_failed = self.actions, state, before, False
+        space = _replay_of(self.space, Properties(), actions).space
+        run = evolve(replay_in_space(space, Properties(), actions), violation=Violation(name, reason, len(actions)))
+        return Counterexample(name, reason, run.schedule, run.trace(f"{name}: {reason}"), space, None)
 
     def _spread_commit(self) -> None:
         self._take(LocalEvent(self.leader, "heartbeat"))
