@@ -55,6 +55,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.objects import Node, ObjectSystem
     from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
+    from checker.raft.application_contract import check_application
     from checker.raft.lab import lab_adapter
     from checker.raft.mutants import MUTANTS, find_mutant
     from checker.raft.system import RaftSystem
@@ -126,6 +127,7 @@ __all__ = [
     "Witness",
     "build_program",
     "check",
+    "check_application",
     "check_deepening",
     "check_schedule",
     "find_mutant",

@@ -87,7 +87,9 @@ _WHY: Final = {
 def summary(report: ReportFacts, bounds: str) -> str:
     """Return how much was searched: `the whole space within timeouts=1, 28 states, 54 transitions, depth 8`."""
     if report.application is not None and report.application.has_found and report.violations:
-        return "found by trying sequences of the commands on the application alone, and repeated on the cluster"
+        is_repeated = any(found.property != "application_contract" for found in report.violations)
+        how = "and repeated on the cluster" if is_repeated else "as `checker.check_application` does"
+        return f"found by trying sequences of the commands on the application alone, {how}"
     sampling = report.sampling
     if sampling is not None and len(report.violations) > 1:
         return f"{len(report.violations)} findings in {_counted(sampling.runs, 'run')} of random simulation"
