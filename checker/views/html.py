@@ -28,7 +28,10 @@ from checker.views.waiting import what_waits
 MOST_LANDMARKS: Final = 6
 _SLOT: Final = re.compile(r"\{\{(\w+)\}\}")
 # Imported modules come first.
-_MODULES: Final = ("preact", "cluster", "run", "sentences", "folds", "diagram", "steps", "commands", "moment", "trace")
+_MODULES: Final = (
+    *("preact", "cluster", "run", "sentences", "folds", "calls"),
+    *("diagram", "steps", "commands", "moment", "trace"),
+)
 _IMPORT: Final = re.compile(r'^import (\{[^}]*\}) from "\./(\w+)\.js";$', re.MULTILINE)
 _EXPORT: Final = re.compile(r"\bexport ?(\{[^}]*\});\s*$")
 _RENAMED: Final = re.compile(r"(\w+) as (\w+)")

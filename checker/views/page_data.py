@@ -17,6 +17,7 @@ of a log. So the size grows with what happens, not with the number of steps time
      "about": [[TEXT, TEXT], ...],
      "violations": [[STEP, TEXT, TEXT, TEXT ...], ...],    the property, the reason, and the lines of its details
      "commands": [[STEP, INDEX, T, T, T, [[T, T, T], ...]], ...],    of an application: client, command, answer, changes
+     "calls": [[LANE, STEP, STEP, T, TEXT, T, BOOLEAN], ...],    of a service, with the fields of `calls.CallBar`
      "steps": [{"kind": one of checker.traces.trace.StepKind,
                 "text": T,                     the event, unless it is "deliver", "drop" or "duplicate" and the message
                 "actor": LANE, "message": M, "sent": [M, ...], "lost": [M, ...],    an M is a place in "messages"
@@ -43,6 +44,7 @@ from checker.model.tracebacks import details_of
 from checker.traces.lines import folded_steps, kind_of, message_line, one_line
 from checker.traces.log_changes import LogChange
 from checker.traces.trace import ActorLog, AppliedCommand, Departure, LogEntry, StepKind, TraceStep
+from checker.views.calls import CallBar, call_bars
 from checker.views.columns import Fields
 from checker.views.diagram import Diagram, DrawnStep
 
@@ -86,6 +88,7 @@ class _Writer:
             "logs": self._logs(trace.logs),
             "messages": self._messages(),
             "commands": [self._command(step, command) for step, command in trace.applied],
+            "calls": [self._call(bar) for bar in call_bars(trace)],
             "steps": [
                 self._step(before, after)
                 for before, after in zip(self.diagram.steps, self.diagram.steps[1:], strict=False)
@@ -195,6 +198,10 @@ class _Writer:
     def _command(self, step: int, one: AppliedCommand) -> list[object]:
         changes = [self._all((change.field, change.before, change.after)) for change in one.changes]
         return [step, one.index, *self._all((one.client, one.command, one.answer)), changes]
+
+    def _call(self, bar: CallBar) -> list[object]:
+        operation, result = self._all((bar.operation, bar.result))
+        return [self._lane(bar.client), bar.first, bar.last, operation, bar.outcome, result, bar.is_unexplained]
 
     def _departure(self, departure: Departure) -> list[object]:
         rows = [self._all((one.name, one.here, one.reference)) for one in departure.differences]

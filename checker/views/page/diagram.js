@@ -3,6 +3,7 @@
    Only what has an end in the visible rows is drawn. */
 
 import { html } from "./preact.js";
+import { CallBars } from "./calls.js";
 import { classNames, roleClass } from "./cluster.js";
 import { isFold } from "./folds.js";
 import { hasChanged } from "./run.js";
@@ -109,6 +110,7 @@ function Diagram({ run, rows, first, rowOf, selected, pitch, rowHeight, broken }
   return html`<svg class="diagram" aria-hidden="true" ...${size}>
     ${run.phases.map((phases, lane) => html`
       <${Lane} phases=${phases} x=${x(lane)} y=${y} height=${size.height} />`)}
+    <${CallBars} run=${run} x=${x} y=${y} height=${size.height} />
     ${arrows.map((arrow) => html`
       <${Arrow} ...${arrow} x=${x} y=${y} isOn=${isOn(arrow)} isFaint=${isFaint(arrow)} rowOf=${rowOf} />`)}
     ${steps.map((step) => html`<${Dot} run=${run} step=${step} x=${x} y=${y(step)} isBad=${broken.has(step)} />`)}

@@ -1,6 +1,7 @@
 /* What one step did, and the cluster after it. */
 
 import { html } from "./preact.js";
+import { Calls } from "./calls.js";
 import { Cluster, classNames, roleClass } from "./cluster.js";
 import { Commands } from "./commands.js";
 import { eventOf, messageLine } from "./run.js";
@@ -105,6 +106,7 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
     ${step.printed && html`<pre class="lines" aria-label="printed">${step.printed.map(run.text).join("\n")}</pre>`}
     ${step.parts && html`<${Parts} run=${run} parts=${step.parts} />`}
     ${step.departure && html`<${Departure} run=${run} departure=${step.departure} />`}
+    <${Calls} run=${run} number=${number} />
     ${run.commands.length > 0 && html`<${Commands} run=${run} number=${number} actors=${actors} />`}
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}
     ${shown.length > 0 && html`<${FieldTable} actors=${actors} names=${shown} />`}
