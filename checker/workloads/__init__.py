@@ -6,12 +6,12 @@
 right, and `history.py` keeps the calls. `guide.py` steers random simulation, and `recovery.py` ends the faults.
 """
 
-from checker.workloads.clients import ClientRequest
+from checker.workloads.clients import OperationRequest
 from checker.workloads.service import Service
 from checker.workloads.workloads import (
     WORKLOADS,
+    AtomicCounter,
     Bank,
-    Counter,
     GrowingSet,
     KeyValue,
     Linearizable,
@@ -22,12 +22,12 @@ from checker.workloads.workloads import (
 
 __all__ = [
     "WORKLOADS",
+    "AtomicCounter",
     "Bank",
-    "ClientRequest",
-    "Counter",
     "GrowingSet",
     "KeyValue",
     "Linearizable",
+    "OperationRequest",
     "Service",
     "Transfers",
     "UniqueIds",

@@ -34,7 +34,7 @@ _REPLY_FIELDS: Final = frozenset({"id", "result", FAILED, UNKNOWN})
 
 
 @frozen(repr=False)
-class ClientRequest:
+class OperationRequest:
     """One call of a client. No other call has its `id`, which grows with each call of `client`. A retry keeps it.
 
     In an `ObjectSystem`, any node may answer it in any step, and it may travel in a message.
@@ -84,12 +84,12 @@ class ClientRequest:
         return f"<{self}>"
 
 
-def command_handler(start: Callable[[Any, ClientRequest], Any]) -> Callable[[Any, str], Any]:
+def command_handler(start: Callable[[Any, OperationRequest], Any]) -> Callable[[Any, str], Any]:
     """Return the `on_command` of an `ObjectSystem` that hands each request to *start*."""
 
     def on_command(thing: Any, text: str) -> Any:
         fields = json.loads(text)
-        return start(thing, ClientRequest(fields["client"], fields["id"], (fields["type"], *fields["args"])))
+        return start(thing, OperationRequest(fields["client"], fields["id"], (fields["type"], *fields["args"])))
 
     async def on_command_in_loop(thing: Any, text: str) -> None:  # such a function makes the nodes run on asyncio
         await on_command(thing, text)
@@ -131,7 +131,7 @@ def outcome_text(outcome: str, value: object) -> str:
 class CallOutcome:
     """The output of a client whose call has ended. `text` shows the outcome, with the value if that has a meaning."""
 
-    request: ClientRequest
+    request: OperationRequest
     outcome: str
     value: Any
     text: str
@@ -146,12 +146,12 @@ class ClientState:
 
     outcome: str = IDLE
     result: Any = field(default=None, repr=False)
-    request: ClientRequest | None = field(default=None, repr=False)
+    request: OperationRequest | None = field(default=None, repr=False)
     seen: tuple[tuple[Any, Any], ...] = field(default=(), repr=False)
 
 
 @frozen
-class Client:
+class WorkloadClient:
     """The steps of the client *name*. Its ids are *first_id*, and then every *stride* numbers."""
 
     name: str
@@ -171,7 +171,7 @@ class Client:
 
     def call(self, state: ClientState, operation: Operation, node: ActorId) -> Step:
         """Send a new request to *node*."""
-        request = ClientRequest(self.name, self._next_id(state), operation)
+        request = OperationRequest(self.name, self._next_id(state), operation)
         return Step(ClientState(WAITING, None, request, state.seen), (Send(node, request),), (CALL_MARK,))
 
     def retry(self, state: ClientState, node: ActorId) -> Step | None:

@@ -121,8 +121,11 @@ class ServiceStyle(Style):
         run, has_retries = self.run, self._service.has_retries
         if actor not in self._clients:
             return super().begin_at(actor, kind, group)
+        count = len(run.sent)
         if not run.happen(actor, kind.name):
             return False
+        if len(run.sent) == count:  # the request went to a connection that was lost
+            return True
         request = run.sent.pop()
         if not (has_retries and self.chance(LATE_REQUEST_RATE)) and run.deliver_in_turn(request):
             if not has_retries:

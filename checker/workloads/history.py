@@ -14,7 +14,7 @@ from attrs import frozen
 from checker.linearizability.calls import ClientCall
 from checker.model.properties import Monitor, MonitorMove
 from checker.model.system import ActorId, Deliver, Event, State, Step
-from checker.workloads.clients import FAILED, OK, CallOutcome, ClientRequest
+from checker.workloads.clients import FAILED, OK, CallOutcome, OperationRequest
 from checker.workloads.operations import operation_text
 from checker.workloads.workloads import Workload
 
@@ -24,7 +24,7 @@ MOST_LINES: Final = 20  # of a history in a reason
 class CallRecord(NamedTuple):
     """A request that has first arrived at the time `called`. So many `arrivals` may have taken effect."""
 
-    request: ClientRequest
+    request: OperationRequest
     called: int
     arrivals: int = 1
     returned: int | None = None
@@ -60,12 +60,12 @@ class HistoryKeeper:
         for _ in range(0 if self.applies_once else record.arrivals - 1):
             yield ClientCall(client, operation, record.called)
 
-    def advance(self, history: CallHistory, seen: ClientRequest | CallOutcome) -> MonitorMove:
+    def advance(self, history: CallHistory, seen: OperationRequest | CallOutcome) -> MonitorMove:
         """Add the arrival of a request, or the end of a call."""
-        request = seen if isinstance(seen, ClientRequest) else seen.request
+        request = seen if isinstance(seen, OperationRequest) else seen.request
         time, records = history.time + 1, list(history.records)
         place = next((at for at in reversed(range(len(records))) if records[at].request.id == request.id), None)
-        if isinstance(seen, ClientRequest):
+        if isinstance(seen, OperationRequest):
             if place is None:
                 records.append(CallRecord(request, time))
             else:
@@ -87,20 +87,20 @@ class HistoryKeeper:
         return MonitorMove(after, problem and f"{request.client} gets `{seen}`, but {problem}")
 
 
-def _observe(_actor: ActorId, _before: State, event: Event, step: Step) -> ClientRequest | CallOutcome | None:
+def _observe(_actor: ActorId, _before: State, event: Event, step: Step) -> OperationRequest | CallOutcome | None:
     if type(event) is not Deliver:
         return None
-    if type(event.message) is ClientRequest:
+    if type(event.message) is OperationRequest:
         return event.message
     return step.outputs[0] if step.outputs and type(step.outputs[0]) is CallOutcome else None
 
 
-def _describe(observations: Sequence[ClientRequest | CallOutcome]) -> str:
+def _describe(observations: Sequence[OperationRequest | CallOutcome]) -> str:
     """Return a line for each arrival and each result. A call that nothing overlaps has one line."""
     lines: list[str] = []
-    arrived: set[ClientRequest] = set()
+    arrived: set[OperationRequest] = set()
     for before, seen in zip((None, *observations), observations, strict=False):
-        if isinstance(seen, ClientRequest):
+        if isinstance(seen, OperationRequest):
             lines.append(f"{seen.client} {'repeats' if seen in arrived else 'calls'} {operation_text(seen.operation)}")
             arrived.add(seen)
         elif before == seen.request:

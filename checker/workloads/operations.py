@@ -18,7 +18,7 @@ NEW: Final = "{new}"
 OLD: Final = "{old}"
 """In a template: the value that the client has last read or written."""
 
-_CONSTANTS: Final = {"none": None, "null": None, "true": True, "false": False}
+_CONSTANTS: Final = {"none": None, "None": None, "true": True, "True": True, "false": False, "False": False}
 
 
 def value_of(word: str) -> object:

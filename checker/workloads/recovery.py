@@ -15,6 +15,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
+from checker.model.step_runner import describe_error
 from checker.model.system import ActorId
 from checker.model.write_faults import REPAIR_DISK
 from checker.runs.run import SampledRun
@@ -72,12 +73,26 @@ class ServiceRecovery:
         run, rate = self._run, self._run.choice_rate
         run.choice_rate = 0.0  # the plain outcome of a step loses no write, and holds no thread
         try:
+            first = len(run.moves)
             self._end_faults()
-            return next(filter(None, (self._await(*demand) for demand in self._demands())), None)
+            stuck = next(filter(None, (self._await(*demand) for demand in self._demands())), None)
+            return stuck or self._wrong_result(first)
         finally:
             run.choice_rate = rate
             run.sent.clear()
             forget_requests(self._service, run)
+
+    def _wrong_result(self, first: int) -> Stuck | None:
+        """Judge the probes since the move *first*. A repeated check has muted the workload's property."""
+        keeper = self._service.keeper
+        if keeper is None:
+            return None
+        calls = keeper.calls(history_of(self._run))
+        for probe in dict.fromkeys(keeper.workload.probes):
+            if problem := keeper.workload.problem_with(calls, probe):
+                reason = f"the calls after the faults succeed, but {problem}"
+                return Stuck("results", reason, (first, len(self._run.moves)), is_endless=False)
+        return None
 
     def _end_faults(self) -> None:
         run = self._run
@@ -131,7 +146,10 @@ class ServiceRecovery:
     def _hold(self, condition: Callable[[Any], object]) -> Iterator[str]:
         name = getattr(condition, "__name__", "").strip("<>").replace("lambda", "") or "recovered"
         while True:
-            answer = condition(dict(zip(self._service.servers, self._run.states, strict=False)))
+            try:
+                answer = condition(dict(zip(self._service.servers, self._run.states, strict=False)))
+            except (Exception, SystemExit) as error:
+                raise UsageError(f"the condition {name} raised {describe_error(error)}") from error
             if answer is None or isinstance(answer, str):
                 raise UsageError(f"{name} returns {answer!r}; a condition returns True or False")
             if answer:

@@ -5,9 +5,9 @@ The clients are further actors. The nodes keep their own states, and get each re
 
 from __future__ import annotations
 
-import copy
 import json
 import sys
+import traceback
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping
 from functools import cached_property
 from importlib import import_module
@@ -46,10 +46,10 @@ from checker.traces.recording import describe_message
 from checker.workloads.clients import (
     OK,
     OUTCOME_MARKS,
-    Client,
     ClientReply,
-    ClientRequest,
     ClientState,
+    OperationRequest,
+    WorkloadClient,
     command_handler,
 )
 from checker.workloads.history import HistoryKeeper
@@ -74,7 +74,7 @@ class Service:
     """*system* with clients that call the operations of *workload*. It is a `System` that checks their history.
 
     start(object, request) begins an operation on the object of an `ObjectSystem`, and may be a coroutine function.
-    Without it, a node gets `ClientRequest.as_json` as a message, and sends the reply to the client.
+    Without it, a node gets `OperationRequest.as_json` as a message, and sends the reply to the client.
     *nodes* get the requests; the default is all. There are so many *clients*. With *retries*, they repeat requests,
     and the service must apply each only once.
     Only the nodes in *faults_at* crash, restart and have disk faults; the default is all.
@@ -93,7 +93,7 @@ class Service:
         system: Any,  # a `System` with any of its optional methods
         workload: Workload | None = None,
         *,
-        start: Callable[[Any, ClientRequest], Any] | None = None,
+        start: Callable[[Any, OperationRequest], Any] | None = None,
         nodes: Iterable[ActorId] | None = None,
         clients: int = 3,
         retries: bool = False,
@@ -105,7 +105,7 @@ class Service:
         weights: Mapping[str, float] | None = None,
         network: str | None = None,
     ) -> None:
-        validate_arguments(system, workload, start, clients=clients, recovery_rounds=recovery_rounds)
+        _validate_arguments(system, workload, start, clients=clients, recovery_rounds=recovery_rounds)
         if network is not None:
             rules_of(network)
         self.system = system if start is None else system.with_commands(command_handler(start))
@@ -120,17 +120,21 @@ class Service:
         self.recovered, self.recovery_rounds = recovered, recovery_rounds
         self._timers = timers if timers is None or isinstance(timers, Mapping) else as_tuple("timers", timers)
         self._background, self.weights = as_tuple("background", background), dict(weights or {})
+        _validate_rates(timers if isinstance(timers, Mapping) else {}, self.weights)
         self.network = network or getattr(system, "network", None)
         free = (name for number in count(1) if (name := f"c{number}") not in map(str, self.servers))
-        self.clients: dict[ActorId, Client] = {}
+        self.clients: dict[ActorId, WorkloadClient] = {}
         self.keeper = None if workload is None else HistoryKeeper(workload, retries)
         if workload is not None:
-            self.clients = {one: Client(one, at, clients, workload) for at, one in enumerate(islice(free, clients), 1)}
+            self.clients = {
+                one: WorkloadClient(one, at, clients, workload) for at, one in enumerate(islice(free, clients), 1)
+            }
         self.success_mark = None if workload is None else OUTCOME_MARKS[OK]  # no search passes without it
         self.actors = (*self.servers, *self.clients)
         self.properties: tuple[Property, ...] = () if self.keeper is None else (self.keeper.as_monitor(),)
         self.client_events = self._client_events()
-        self._module = str(sys._getframe(1).f_globals.get("__name__"))
+        frames = traceback.walk_stack(sys._getframe(1))
+        self._callers = tuple(dict.fromkeys(str(frame.f_globals.get("__name__")) for frame, _ in frames))
         self._origin: tuple[Service, Mapping[str, Any]] | None = None  # of a variant with other settings
 
     def _some_servers(self, argument: str, names: Iterable[ActorId] | None) -> tuple[ActorId, ...]:
@@ -143,7 +147,7 @@ class Service:
         """Return the template and the node of each event of a client, by its name: `put x to a`."""
         templates = () if self.workload is None else (*self.workload.templates, *[RETRY] * self.has_retries)
         labels = [operation_text(tuple(word for word in one if word not in (NEW, OLD))) for one in templates]
-        events = {}
+        events: dict[str, tuple[Operation, ActorId]] = {}
         for template, label in zip(templates, labels, strict=True):
             whole = operation_text(template).replace(NEW, "new").replace(OLD, "old")
             events |= {
@@ -233,7 +237,7 @@ class Service:
     def node_event(self, node: ActorId, event: Event) -> Event | None:
         """Return *event* as the wrapped system takes it, or None if it cannot happen at *node*."""
         if isinstance(event, Deliver):
-            if type(event.message) is not ClientRequest:
+            if type(event.message) is not OperationRequest:
                 return event
             if self._has_start:
                 return ClientCommand(event.message.client, json.dumps(event.message.as_json()))
@@ -283,14 +287,16 @@ class Service:
         return describe(state) if type(state) is ClientState else self.system.read_description(state, describe)
 
     def _hidden_difference(self, state: State) -> Hashable:
-        return None if type(state) is ClientState else self.system.hidden_difference(state)  # type: ignore[no-any-return]
+        return None if type(state) is ClientState else self.system.hidden_difference(state)
 
     def _describe_state(self, actor: ActorId, state: Any) -> Any:
         return {"outcome": state.outcome} if actor in self.clients else self.system.describe_state(actor, state)
 
     def describe_message(self, message: Message) -> str:
         """Return one line, the message's type first."""
-        return str(message) if type(message) in (ClientRequest, ClientReply) else describe_message(self.system, message)
+        return (
+            str(message) if type(message) in (OperationRequest, ClientReply) else describe_message(self.system, message)
+        )
 
     def crash_effects(self) -> Mapping[str, str]:
         """Return what each kind of crash does to the disk, and where it happens."""
@@ -300,7 +306,7 @@ class Service:
 
     def name_in_reports(self) -> str:
         """Return the variable that holds this service, or else the name of its system."""
-        return variable_name(self, [self._module]) or f"a Service of {system_name(self.system)}"
+        return variable_name(self, self._callers) or f"a Service of {system_name(self.system)}"
 
     def with_settings(self, values: Mapping[str, Any]) -> Service:
         """Return the same service on the system with *values* for its settings."""
@@ -313,14 +319,14 @@ class Service:
         """Travel to other processes by name if there is one: functions and closures cannot be pickled."""
         if self._origin is not None:
             return Service.with_settings, self._origin
-        if (name := variable_name(self, [self._module])) is not None:
+        if (name := variable_name(self, self._callers)) is not None:
             return _import_service, tuple(name.split(":"))
         if self._has_start:
             raise TypeError("a Service travels by its name: assign it to a global variable of its module")
-        return object.__new__, (type(self),), copy.copy(vars(self))
+        return object.__new__, (type(self),), vars(self)
 
 
-def validate_arguments(system: Any, workload: object, start: object, **numbers: object) -> None:
+def _validate_arguments(system: Any, workload: object, start: object, **numbers: object) -> None:
     """Raise UsageError for an argument of `Service` that does not fit."""
     if isinstance(system, type) or not all(hasattr(system, name) for name in ("actors", "initial", "step")):
         validate_system(system)
@@ -331,6 +337,15 @@ def validate_arguments(system: Any, workload: object, start: object, **numbers: 
     for name, number in numbers.items():
         if type(number) is not int or number < 1:
             raise UsageError(f"{name} is {number!r}; write a whole number above 0")
+
+
+def _validate_rates(periods: Mapping[str, object], weights: Mapping[str, object]) -> None:
+    for name, period in periods.items():
+        if not isinstance(period, int | float) or period < 1:
+            raise UsageError(f"timers: the period of {name} is {period!r}; write a number of rounds, at least 1")
+    for name, weight in weights.items():
+        if not isinstance(weight, int | float) or weight <= 0:
+            raise UsageError(f"weights: the weight of {name} is {weight!r}; write a number above 0")
 
 
 def _import_service(module: str, name: str) -> System:

@@ -181,7 +181,7 @@ class KeyValue(_Sequential):
         return None, None
 
 
-class Counter(_Sequential):
+class AtomicCounter(_Sequential):
     """A linearizable counter that begins at 0. The result of `add AMOUNT` is ignored, and `read` returns the sum."""
 
     initial = 0
@@ -205,7 +205,7 @@ class Counter(_Sequential):
         return (state, state) if operation[0] == "read" else (state + operation[1], None)
 
 
-class Bank(Counter):
+class Bank(AtomicCounter):
     """A linearizable account that begins at 0. `credit AMOUNT`, `debit AMOUNT` and `query` return the new balance.
 
     A debit of more than the balance changes nothing, and returns False or a text that begins with `refused`.
@@ -364,7 +364,7 @@ class Linearizable(_Sequential):
 
 WORKLOADS: Final[Mapping[str, Callable[[], Workload]]] = {
     "key-value": KeyValue,
-    "counter": Counter,
+    "counter": AtomicCounter,
     "set": GrowingSet,
     "unique-ids": UniqueIds,
     "bank": Bank,

@@ -38,7 +38,7 @@ class ServiceCluster(Cluster):
         self.recorder.event(COMMAND, client, VIA, text=sent, payload=command)
         self.take(client, StepCause(command, sent if via else handled, send_at_once=True, choice=""))
         request = next(one for one in reversed(self.messages.everything) if one.source == client)
-        if via or request.held_by or self.obstacle(request) is not None:
+        if via or not request.live or request.held_by or self.obstacle(request) is not None:
             return
         count = len(events)
         self.deliver(request, choice="" if choice is None else choice)

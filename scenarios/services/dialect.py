@@ -10,8 +10,8 @@ from attrs import evolve
 from checker.errors import UsageError
 from checker.model.properties import Property
 from checker.model.system import Message, System
-from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientRequest, ClientState
-from checker.workloads.operations import parse_operation, value_text
+from checker.workloads.clients import UNKNOWN, WAITING, ClientReply, ClientState, OperationRequest
+from checker.workloads.operations import parse_operation, value_of, value_text
 from checker.workloads.service import CALLS, RETRY, Service
 from scenarios.language import terms, tree
 from scenarios.language.vocabulary import Vocabulary
@@ -74,7 +74,7 @@ def await_call(run: ServiceRun, statement: ServiceCall | AwaitCall) -> None:
     else:
         result = " ".join(run.resolver().text(expected.words).split())
         fits = expected.outcome == (UNKNOWN if state.outcome == WAITING else state.outcome)
-        fits = fits and (not expected.words or result == value_text(state.result))
+        fits = fits and (not expected.words or value_text(value_of(result)) == value_text(state.result))
     if fits:
         run.record_pass()
     elif state.outcome == WAITING:
@@ -148,6 +148,11 @@ class ServiceDialect(Dialect):
         return self.system.properties
 
     @property
+    def searched_properties(self) -> tuple[Property, ...]:
+        """None that a command could leave out: `check` adds the workload's, and so does a `ServicePlan`."""
+        return ()
+
+    @property
     def properties(self) -> tuple[Property, ...]:
         """The property of the workload, and those of the user, which do not see the clients."""
         return tuple(self.system.complete_properties(self.own_properties))
@@ -169,7 +174,7 @@ class ServiceDialect(Dialect):
 
     def words_for(self, message: Message, text: str, rivals: Sequence[Message]) -> Sequence[str]:
         """Name a request or a reply by its id alone. Fixed code has other results."""
-        if isinstance(message, ClientRequest | ClientReply):
+        if isinstance(message, OperationRequest | ClientReply):
             return [f"id={message.id}"]
         return super().words_for(message, text, rivals)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from checker.search.report import Counterexample
@@ -20,6 +20,12 @@ class ServicePlan(Plan):
         if item.kind != "client":
             return super().kinds_of(item)
         return [name for name, kind in self.run.setup.kinds.items() if kind.budget == CALLS]
+
+    def complete(self, options: Sequence[tree.SearchOption]) -> None:
+        """Add the property of the workload, unless the scenario ignores it."""
+        self.properties += [
+            one for one in self.run.setup.standard_properties if one.name not in self.run.cluster.ignored
+        ]
 
     def recovery_scenario(self, stuck: Counterexample, where: Mapping[str, Any]) -> CounterexampleFile:
         """Return the file of a run that does not recover."""

@@ -38,7 +38,7 @@ class ServiceCall(tree.ServersStatement):
     expected: ExpectedOutcome | None = None
 
     @property
-    def is_check(self) -> bool:  # type: ignore[override]  # other statements decide this by their class
+    def is_check(self) -> bool:
         """True if the line expects an outcome."""
         return self.expected is not None
 

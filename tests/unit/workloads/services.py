@@ -8,7 +8,7 @@ from pathlib import Path
 
 from checker import EventKind, ObjectSystem, PipeSystem, Send, Step
 from checker.objects.ground.values import FrozenDict
-from checker.workloads import Bank, Counter, GrowingSet, KeyValue, Linearizable, Service, Transfers, UniqueIds
+from checker.workloads import AtomicCounter, Bank, GrowingSet, KeyValue, Linearizable, Service, Transfers, UniqueIds
 
 
 def call_method(thing, request):
@@ -161,4 +161,4 @@ class PlainCounter:
 
 
 def plain_system(has_bug, retries=True):
-    return Service(PlainCounter(has_bug), Counter(), retries=retries)
+    return Service(PlainCounter(has_bug), AtomicCounter(), retries=retries)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 
 from checker import ObjectSystem
-from checker.workloads import Counter, Service
+from checker.workloads import AtomicCounter, Service
 
 
 class SharedCounter:
@@ -30,4 +30,4 @@ def start(counter, request):
 
 def on_threads(has_bug):
     system = ObjectSystem(["a"], lambda name, node: SharedCounter(has_bug), interleave="locks")
-    return Service(system, Counter(), start=start, faults_at=[])
+    return Service(system, AtomicCounter(), start=start, faults_at=[])

@@ -1,0 +1,210 @@
+"""Searches of a `Service`: each workload on each kind of system finds its bug, and passes without it."""
+
+from __future__ import annotations
+
+import pickle
+from random import Random
+
+import pytest
+
+from checker import AlwaysEventually, Bounds, ObjectSystem, Unbounded, UsageError, check
+from checker.model.state_space import LocalEvent
+from checker.runs.run import SampledRun
+from checker.search.phases.guide import guide_of
+from checker.views.calls import call_bars
+from checker.workloads import AtomicCounter, KeyValue, Service
+from examples import primary_backup
+
+from . import services, threaded
+
+extended = pytest.mark.extended
+
+
+def simulate(service, runs=20, recovery=True, **options):
+    return check(service, strategy=Unbounded(runs=runs, recovery=recovery, workers=1), **options)
+
+
+@pytest.mark.parametrize(
+    ("make", "violated"),
+    [
+        (services.plain_system, "linearizable"),
+        (services.unique_ids, "unique_ids"),
+        pytest.param(services.piped, "linearizable", marks=extended),
+        pytest.param(services.bank, "linearizable", marks=extended),
+        pytest.param(services.own_model, "linearizable", marks=extended),
+        pytest.param(services.growing_set, "recovers", marks=extended),
+        pytest.param(services.on_asyncio, "total_balance", marks=extended),
+        pytest.param(threaded.on_threads, "linearizable", marks=extended),
+    ],
+)
+def test_a_search_finds_the_bug_and_passes_without_it(make, violated) -> None:
+    bounds = Bounds({"power_failures": 0}) if make is services.unique_ids else None  # it does not sync
+
+    broken, correct = simulate(make(True), runs=60, bounds=bounds), simulate(make(False), runs=8, bounds=bounds)
+
+    assert [found.property for found in broken.violations] == [violated]
+    assert correct.verdict == "pass"
+    assert correct.sampling.recoveries > 0
+
+
+@extended
+@pytest.mark.parametrize(
+    ("name", "violated", "most_calls"),
+    [("stale_read", "linearizable", 3), ("lost_write", "linearizable", 4), ("applied_twice", "linearizable", 7)],
+)
+def test_each_wrong_result_of_the_example_is_found_and_marked(name, violated, most_calls) -> None:
+    (found,) = simulate(getattr(primary_backup, name), runs=300).violations
+
+    bars = call_bars(found.trace)
+
+    assert found.property == violated
+    assert len(bars) <= most_calls
+    assert [bar.last for bar in bars if bar.is_unexplained] == [len(found.trace.steps)]
+
+
+@extended
+def test_the_fixed_example_passes() -> None:
+    report = simulate(primary_backup.fixed, runs=40)
+
+    assert (report.verdict, report.properties) == ("pass", ("linearizable",))
+
+
+@pytest.mark.parametrize("network", ["tcp", "fifo", "ever-sent"])
+def test_a_correct_service_that_restarts_passes_on_each_network(network) -> None:
+    report = simulate(services.unique_ids(False), runs=5, network=network, bounds=Bounds({"power_failures": 0}))
+
+    assert report.verdict == "pass"
+
+
+def test_live_nodes_take_the_same_steps_as_the_system() -> None:
+    live, stepped = (SampledRun.of(primary_backup.fixed, live=is_live) for is_live in (True, False))
+    live.random = Random(1)
+    guide_of(primary_backup.fixed).style(live).take_phases(30)
+
+    applied = [stepped.apply(move) for move in live.moves]
+
+    live.nodes.close()
+    assert all(applied)
+    assert live.outputs == stepped.outputs != []
+
+
+@extended
+def test_an_exhaustive_search_checks_the_workload_without_being_asked() -> None:
+    report = check(services.plain_system(True), bounds=Bounds({"calls": 2, "retries": 1}))
+
+    assert [found.property for found in report.violations] == ["linearizable"]
+
+
+def refusing() -> Service:
+    system = ObjectSystem(["a"], lambda name, node: [])
+    return Service(system, AtomicCounter(), start=lambda thing, request: request.fail("read-only"), recovery_rounds=3)
+
+
+def test_a_service_that_refuses_every_call_does_not_recover() -> None:
+    (found,) = simulate(refusing()).violations
+
+    assert found.reason.startswith("`add` succeeds at no node (a: failed read-only), 3 rounds")
+
+
+@pytest.mark.parametrize("is_sampled", [True, pytest.param(False, marks=extended)])
+def test_a_search_without_a_successful_operation_is_no_pass(is_sampled) -> None:
+    report = simulate(refusing(), 2, recovery=False) if is_sampled else check(refusing(), bounds=Bounds({"calls": 1}))
+
+    assert report.verdict == "unknown"
+    assert "no operation has succeeded" in str(report)
+
+
+class Asker:
+    def __init__(self, send, repeats):
+        self.send, self.repeats, self.is_waiting, self.has_answered = send, repeats, False, False
+
+    def ask(self):
+        self.is_waiting = True
+        self.send("b", "request")
+
+    def retry(self):
+        return self.is_waiting and self.send("b", "request")
+
+    def on_message(self, sender, message):
+        if message == "request" and (self.repeats or not self.has_answered):
+            self.send(sender, "reply")
+        self.is_waiting, self.has_answered = False, True
+
+
+def askers(repeats: bool) -> ObjectSystem:
+    events = {"ask": Asker.ask, "retry": Asker.retry}
+    return ObjectSystem(["a", "b"], lambda name, node: Asker(node.send, repeats), Asker.on_message, events=events)
+
+
+def answered(nodes):
+    return not nodes["a"].is_waiting
+
+
+@pytest.mark.parametrize(("repeats", "reasons"), [(False, ["answered does not hold"]), (True, [])])
+def test_a_condition_must_hold_after_the_faults(repeats, reasons) -> None:
+    service = Service(askers(repeats), recovered=answered, timers=["retry"], recovery_rounds=5)
+
+    report = simulate(service, runs=5)
+
+    assert [found.reason.partition(",")[0] for found in report.violations] == reasons
+
+
+def test_a_temporal_property_does_not_pass_on_a_single_state() -> None:
+    report = check(askers(False), properties=[AlwaysEventually(answered)], bounds=Bounds({"retry": 1}))
+
+    assert (report.verdict, report.states) == ("unknown", 1)
+    assert "Service(system, recovered=CONDITION)" in report.next_step
+
+
+@pytest.mark.parametrize(("faults_at", "restarted"), [(["b"], {"b"}), (None, {"a", "b"}), ([], set())])
+def test_only_the_named_nodes_restart(faults_at, restarted) -> None:
+    service = Service(askers(True), faults_at=faults_at)
+    run = SampledRun.of(service, live=False)
+
+    assert {name for place, name in enumerate(service.actors) if run.happen(place, "restart")} == restarted
+
+
+def test_an_invariant_sees_only_the_nodes() -> None:
+    def is_small(nodes):
+        return all(total < 3 for total, _ in nodes.values())
+
+    (found,) = simulate(services.plain_system(False), properties=[is_small]).violations
+
+    assert found.property == "is_small"
+    assert found.reason.startswith("it returned False for a:")
+    assert isinstance(found.schedule[0], LocalEvent)
+
+
+def test_clients_avoid_the_names_of_nodes() -> None:
+    system = ObjectSystem(["c1", "a"], lambda name, node: [])
+
+    assert Service(system, KeyValue(), clients=2).actors == ("c1", "a", "c2", "c3")
+
+
+def test_a_service_travels_to_other_processes() -> None:
+    unnamed = pickle.loads(pickle.dumps([services.plain_system(False)]))[0]
+
+    assert unnamed.actors == ("a", "c1", "c2", "c3")
+    assert pickle.loads(pickle.dumps(primary_backup.fixed)) is primary_backup.fixed
+    assert pickle.loads(pickle.dumps(primary_backup.fixed.system)) is primary_backup.fixed.system
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"workload": KeyValue}, "write an object such as KeyValue"),
+        ({"faults_at": ["bb"]}, "faults_at names 'bb'; did you mean"),
+        ({"nodes": "a"}, "write a list"),
+        ({"timers": ["retri"]}, "timers names 'retri'; did you mean"),
+        ({"timers": {"retry": 0}}, "the period of retry is 0"),
+        ({"weights": {"ask": -1}}, "the weight of ask is -1"),
+        ({"clients": 0}, "clients is 0; write a whole number above 0"),
+        ({"start": print}, "needs a workload and an ObjectSystem"),
+        ({"recovered": lambda nodes: nodes["z"]}, "the condition recovered raised KeyError"),
+        ({"recovered": lambda nodes: None}, "a condition returns True or False"),
+        ({"network": "udp"}, "network is 'udp'"),
+    ],
+)
+def test_a_wrong_argument_of_a_service_is_refused(options, message) -> None:
+    with pytest.raises(UsageError, match=message):
+        simulate(Service(askers(True), **options))
