@@ -4,8 +4,19 @@ Events are finer than in raftframe: a server writes one line when it receives a 
 follows, and one for each message that it sends. So a line shows the state before the received message, after it, or
 partly both. The next line that begins something new shows the whole state after it.
 
-docs/recordings.md lists the rules of etcd's raft that differ from the protocol. Where a vote or an entry counts only
-when it is stored, the server gets a message from itself.
+These rules of etcd's raft differ from the protocol:
+
+* A candidate's own vote, and a leader's own entries, count when they are stored.
+* A heartbeat has no previous entry. Its commit index is at most the last entry that the follower is known to have.
+* A follower ignores entries that begin before its commit index, and answers with the commit index. It may ignore a
+  snapshot, and a vote request.
+* Configurations take effect when applied. The entry that leaves a joint configuration is not traced.
+* A server can begin with a snapshot, or in term 1 with committed entries for its members.
+* Pre-votes are not traced, and a pre-candidate counts as a follower. Leaders and candidates can step down at any time.
+* A server restarts with its state at the last line `Ready`. It may restart with the one before, unless another server
+  has received a message that depends on the last one.
+
+Where a vote or an entry counts only when it is stored, the server gets a message from itself.
 
 A server stores its state after the line Ready. Of the lines of a restart, only the last one, BecomeFollower, has the
 stored state. A snapshot brings the sender's log up to its index.
