@@ -22,6 +22,7 @@ nav:
       - Tutorial: docs/tutorial.md
       - Your Raft: docs/your_raft.md
       - Classes and asyncio: docs/your_code.md
+      - Testing a service: docs/services.md
       - Bugs in public Rafts: docs/bugs.md
   - Guides:
       - Debugging: docs/debugging.md
