@@ -149,6 +149,7 @@ def test_a_condition_must_hold_after_the_faults(repeats, reasons) -> None:
     assert [found.reason.partition(",")[0] for found in report.violations] == reasons
 
 
+@extended
 def test_a_temporal_property_does_not_pass_on_a_single_state() -> None:
     report = check(askers(False), properties=[AlwaysEventually(answered)], bounds=Bounds({"retry": 1}))
 
