@@ -82,7 +82,7 @@ def check_application(app: Any, commands: Iterable[Hashable], *, trials: int = T
         raise AssertionError(breach.reason)
 
 
-class _Replica:
+class _AppInstance:
     """An object of the application with its state. Like a real server, it lets `apply` change that in place."""
 
     def __init__(self, unused: Any) -> None:
@@ -142,12 +142,12 @@ class ContractCheck:
                 return breach
             breach = shorter
 
-    def _answers(self, server: _Replica, commands: Iterable[str]) -> list[object]:
+    def _answers(self, server: _AppInstance, commands: Iterable[str]) -> list[object]:
         return [server.apply(self._operations[text]) for text in commands]
 
     def _breach(self, trial: ContractTrial) -> ContractBreach | None:
         before, after, earlier = trial.before, trial.after, trial.before[: trial.applied]
-        first = _Replica(self._app)
+        first = _AppInstance(self._app)
         expected = self._answers(first, before)
         snapshot = first.snapshot()
         taken = copy.deepcopy(snapshot)
@@ -155,12 +155,12 @@ class ContractCheck:
         log = (*before, *after)
         places = [place for place, text in enumerate(log) if place >= len(before) or text not in self._reads]
         with _skewed_clocks(type(self._app)):
-            answers = self._answers(_Replica(self._app), (log[place] for place in places))
+            answers = self._answers(_AppInstance(self._app), (log[place] for place in places))
         for place, answer in zip(places, answers, strict=True):
             if _differ(expected[place], answer):
                 values = f"{_shown(expected[place])} at one replica, and {_shown(answer)} at another"
                 return ContractBreach(1, f"after {_listed(log[:place])}, `{log[place]}` answers {values}", trial)
-        used = _Replica(self._app)
+        used = _AppInstance(self._app)
         self._answers(used, earlier)
         if not _differ(taken, snapshot):
             used.restore(snapshot)
