@@ -19,6 +19,7 @@ from checker.workloads.service import CALLS, RETRIES, Service
 CALL_WEIGHT, RETRY_WEIGHT, FAULT_WEIGHT = 5.0, 2.0, 0.4
 ROUNDS_OF_TIME: Final = (1, 1, 2, 4, 8)  # in one phase; a failure detector needs several in a row
 LATE_REQUEST_RATE: Final = 0.1  # of the requests that the service must apply once: they stay in flight for now
+ONE_KEY_RATE: Final = 0.7  # of the runs: all calls use the same key, since most bugs need several that conflict
 IMPATIENCE_RATE: Final = 0.1  # of the calls: any client makes them, and not one without an open call
 
 
@@ -81,6 +82,8 @@ class ServiceStyle(Style):
 
     time_rate: the chance that a phase fires the timers of all nodes, for some rounds.
     lost_reply_rate: the chance that a reply never arrives. Without that, no client retries a finished operation.
+    early_retry_rate: the chance that a client retries a call at once. That request stays in flight, and may arrive
+    long after the result, when the service has forgotten the call.
     """
 
     def __init__(self, guide: ServiceGuide, run: SampledRun) -> None:
@@ -92,6 +95,11 @@ class ServiceStyle(Style):
         self._lost_replies: set[Packet] = set()
         self.time_rate = self.random.choice((0.05, 0.15, 0.3)) if service.timers else 0.0
         self.lost_reply_rate = self.random.choice((0.0, 0.2, 0.5)) if service.has_retries else 0.0
+        self.early_retry_rate = self.random.choice((0.0, 0.3, 0.7)) if service.has_retries and service.clients else 0.0
+        if service.workload is not None and self.chance(ONE_KEY_RATE):
+            keys = {kind: service.workload.key_of(service.client_events[kind.name][0]) for kind in self.budgets[CALLS]}
+            chosen = self.random.choice(list(keys.values()))
+            self.budgets[CALLS] = [kind for kind, key in keys.items() if key == chosen]
 
     def phase(self) -> None:
         """Continue the run by one phase, or let time pass."""
@@ -127,6 +135,9 @@ class ServiceStyle(Style):
         if len(run.sent) == count:  # the request went to a connection that was lost
             return True
         request = run.sent.pop()
+        if self.early_retry_rate and self.chance(self.early_retry_rate):
+            run.happen(actor, self.random.choice(self.budgets[RETRIES]).name)
+            del run.sent[count:]
         if not (has_retries and self.chance(LATE_REQUEST_RATE)) and run.deliver_in_turn(request):
             if not has_retries:
                 del run.arrived[request]  # see `forget_requests`

@@ -53,7 +53,7 @@ def test_a_search_finds_the_bug_and_passes_without_it(make, violated) -> None:
     [("stale_read", "linearizable", 3), ("lost_write", "linearizable", 4), ("applied_twice", "linearizable", 7)],
 )
 def test_each_wrong_result_of_the_example_is_found_and_marked(name, violated, most_calls) -> None:
-    (found,) = simulate(getattr(primary_backup, name), runs=300).violations
+    (found,) = simulate(getattr(primary_backup, name), runs=600).violations
 
     bars = call_bars(found.trace)
 
