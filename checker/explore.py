@@ -118,14 +118,13 @@ def check(
     of the same system have kept on disk, and keeps its own (see docs/ci.md). *progress* is called with a
     `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
     """
-    _validate_limits(limits)
-    _validate_strategy(strategy)
+    _validate_search(limits, strategy)
     known = _known_findings(known_failures)
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(properties, fairness, predicates)
-    plain = properties_for(system, plain, adds_own=initial is None)
     if isinstance(strategy, Unbounded):
         bounds = without_bounds(system, network, bounds, has_temporal=liveness is not None)
+    plain = properties_for(system, plain, adds_own=initial is None)
     strategy = strategy if liveness is None else strategy_for_liveness(strategy)
     checked = Properties.by_shape(plain, _monitors_read(predicates, liveness))
     _validate_names(checked, predicates)
@@ -282,6 +281,11 @@ def _without_files(strategy: Strategy) -> Strategy:
         return strategy
     kept = strategy.storage if isinstance(strategy.storage, EveryTransition) else None
     return evolve(strategy, storage=ExactStates() if isinstance(strategy.storage, ExactStates) else kept)
+
+
+def _validate_search(limits: Limits, strategy: Strategy) -> None:
+    _validate_limits(limits)
+    _validate_strategy(strategy)
 
 
 def _validate_limits(limits: Limits) -> None:
