@@ -8,7 +8,7 @@ from attrs import evolve
 
 from checker.model.properties import PropertyMistake
 from checker.search.confirm import FOUND_BY_COMPARING
-from checker.search.facts import KnownFinding, Verdict
+from checker.search.facts import GapKind, KnownFinding, Verdict
 from checker.search.report import Counterexample, Report
 
 
@@ -43,5 +43,7 @@ def without_known(report: Report, known: Mapping[str, str], *, has_goal: bool, i
 def _verdict(report: Report, *, has_goal: bool, is_interrupted: bool) -> Verdict:
     if has_goal and report.reached is None:
         return "fail" if report.complete else "unknown"
+    if any(gap.kind is GapKind.NO_SUCCESS for gap in report.gaps):
+        return "unknown"
     has_enough_runs = report.sampling is not None and report.sampling.shortfall is None
     return "pass" if not is_interrupted and (has_goal or report.complete or has_enough_runs) else "unknown"

@@ -73,7 +73,8 @@ def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Itera
     """Yield a gap if the system has a mark for a successful operation, as a `Service` does, and no step made it."""
     mark = getattr(problem.space.system, "success_mark", None)
     is_whole_story = problem.space.start is None and problem.predicates.goal is None  # a scenario has earlier calls
-    if mark is not None and report.verdict == "pass" and is_whole_story and mark not in {*seen, *report.unconfirmed}:
+    may_pass = report.verdict == "pass" or not problem.stop_at_first  # a baseline may accept all violations
+    if mark is not None and may_pass and is_whole_story and mark not in {*seen, *report.unconfirmed}:
         yield Gap(GapKind.NO_SUCCESS)
 
 

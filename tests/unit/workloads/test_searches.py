@@ -10,6 +10,7 @@ import pytest
 from checker import AlwaysEventually, Bounds, ObjectSystem, Unbounded, UsageError, check
 from checker.model.state_space import LocalEvent
 from checker.runs.run import SampledRun
+from checker.search.known import without_known
 from checker.search.phases.guide import guide_of
 from checker.views.calls import call_bars
 from checker.workloads import AtomicCounter, KeyValue, Service
@@ -112,6 +113,15 @@ def test_a_search_without_a_successful_operation_is_no_pass(is_sampled) -> None:
 
     assert report.verdict == "unknown"
     assert "no operation has succeeded" in str(report)
+
+
+def test_a_known_hang_does_not_excuse_a_search_without_a_successful_operation() -> None:
+    report = simulate(refusing(), 3, stop_at_first=False)
+    known = {str(found.signature()): "accepted" for found in report.violations}
+
+    excused = without_known(report, known, has_goal=False, is_interrupted=False)
+
+    assert (excused.verdict, excused.violations) == ("unknown", ())
 
 
 class Asker:
