@@ -424,8 +424,8 @@ class _Trial(FaultFreeRun):
         self.expect(
             len({view.data for view in views if (view.commit, view.applied) == (views[0].commit, views[0].applied)})
             == 1,
-            f"`data` differs between servers that have applied the same entries: it is {self.values('data')}; give "
-            "only the replicated state",
+            f"`data` differs between servers that have applied the same entries: it is {self.values('data')}; either "
+            "the state machine is not deterministic (a clock, a random number, map order), or `data` has local state",
         )
 
     def check_messages(self) -> None:
