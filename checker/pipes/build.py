@@ -15,7 +15,7 @@ import shlex
 import shutil
 import subprocess
 import zipfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
@@ -44,8 +44,9 @@ INSTALLATIONS: Final = {
 def build_program(source: str | Path, *flags: str) -> Path:
     """Build the program in Go, Rust or Java unless it is up to date, and return the path of its executable.
 
-    *source* is the folder with `go.mod`, `Cargo.toml` or `pom.xml`, or a file in it. *flags* go to `go build`,
-    `cargo build` or `mvn`. Raise UsageError if the toolchain is missing, or with its text if the build fails.
+    *source* is the folder with `Cargo.toml`, `pom.xml` or a main package of a Go module, or a file in it. *flags* go
+    to `go build`, `cargo build` or `mvn`. Raise UsageError if the toolchain is missing, or with its text if the build
+    fails.
     """
     path = Path(source).resolve()
     return _build_once(path.parent if path.is_file() else path, flags)
@@ -54,10 +55,28 @@ def build_program(source: str | Path, *flags: str) -> Path:
 @cache
 def _build_once(folder: Path, flags: tuple[str, ...]) -> Path:
     manifest = next((name for name in _BUILDERS if (folder / name).is_file()), None)
+    if manifest is None and _is_go_package(folder):
+        manifest = "go.mod"
     if manifest is None:
         raise UsageError(f"{folder} has no go.mod, Cargo.toml or pom.xml; name the folder of your program")
     with work_folder(folder.name, folder, *flags) as work:
         return _keep(_BUILDERS[manifest](folder, work, flags), work / "programs", folder.name)
+
+
+@cache
+def build_go_tests(folder: Path, *flags: str) -> Path:
+    """Build the tests of the Go package in *folder*, and return the path of their executable. Raise UsageError."""
+    if not _is_go_package(folder) or not any(folder.glob("*_test.go")):
+        raise UsageError(f"{folder} has no tests of a Go module; run this in the folder of the test")
+    with work_folder(folder.name, folder, "test", *flags) as work:
+        overlay, variables = go_overlay(folder, work, *flags, "-test", ".")
+        arguments = ("-c", "-vet=off", "-buildvcs=false", *overlay, *flags, "-o", work / "program", ".")
+        run_tool(folder, "go", "test", *arguments, variables=variables)
+        return _keep(work / "program", work / "programs", folder.name)
+
+
+def _is_go_package(folder: Path) -> bool:
+    return any(folder.glob("*.go")) and any((above / "go.mod").is_file() for above in (folder, *folder.parents))
 
 
 @contextmanager
@@ -85,12 +104,22 @@ def missing_tool(*tools: str) -> str | None:
     return f"the PATH has no {' and no '.join(missing)}; install {ways}" if missing else None
 
 
-def run_tool(folder: Path, *command: str | Path) -> str:
-    """Run a tool in *folder*, and return what it prints. Raise UsageError if it is missing or fails."""
+def run_tool(folder: Path, *command: str | Path, variables: Mapping[str, str] | None = None) -> str:
+    """Run a tool in *folder* with further environment *variables*, and return what it prints.
+
+    Raise UsageError if it is missing or fails.
+    """
     if (way_out := missing_tool(str(command[0]))) is not None:
         raise UsageError(f"{folder} cannot be built: {way_out}")
     done = subprocess.run(
-        command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", check=False
+        command,
+        cwd=folder,
+        env={**os.environ, **(variables or {})},
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        errors="replace",
+        check=False,
     )
     if done.returncode:
         text = done.stdout + done.stderr if command[0] == "mvn" else done.stderr  # Maven has its errors on stdout
@@ -98,17 +127,38 @@ def run_tool(folder: Path, *command: str | Path) -> str:
     return done.stdout
 
 
-def overlay_flags(folder: Path, work: Path, *listed: str) -> list[str]:
-    """Return the flags that Go needs if the packages that `go list` finds with *listed* run goroutines."""
+def go_overlay(folder: Path, work: Path, *listed: str) -> tuple[list[str], dict[str, str]]:
+    """Return the flags and environment variables for Go, if the packages that `go list` finds run goroutines."""
     if "raftframe/goroutines" not in run_tool(folder, "go", "list", "-buildvcs=false", "-deps", *listed).split():
-        return []
-    return ["-overlay", run_tool(folder, "go", "run", "raftframe/goroutines/overlay", work / "overlay").strip()]
+        return [], {}
+    variables = _toolchain_variables(folder)
+    overlay = run_tool(folder, "go", "run", "raftframe/goroutines/overlay", work / "overlay", variables=variables)
+    return ["-overlay", overlay.strip()], variables
+
+
+def _toolchain_variables(folder: Path) -> dict[str, str]:
+    """Return the variables that reach a toolchain in the module cache through a link, since Go overlays no path there.
+
+    All programs share the link. Its path is a part of the keys of Go's build cache.
+    """
+    root, modules = run_tool(folder, "go", "env", "GOROOT", "GOMODCACHE").splitlines()
+    if not modules or not Path(root).is_relative_to(modules):
+        return {}
+    with work_folder("toolchain", root) as work:
+        link = work / "go"
+        if not link.is_symlink():
+            link.symlink_to(root)
+    return {"GOROOT": str(link), "GOTOOLCHAIN": "local", "PATH": f"{link / 'bin'}{os.pathsep}{os.environ['PATH']}"}
 
 
 def _go(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
-    overlay = overlay_flags(folder, work, *flags, ".")
-    run_tool(folder, "go", "build", "-buildvcs=false", *overlay, *flags, "-o", work / "program", ".")
-    return work / "program"
+    overlay, variables = go_overlay(folder, work, *flags, ".")
+    program = work / "program"
+    run_tool(folder, "go", "build", "-buildvcs=false", *overlay, *flags, "-o", program, ".", variables=variables)
+    with program.open("rb") as file:
+        if file.read(7) == b"!<arch>":
+            raise UsageError(f"{folder} has a library; name the folder of a package main, such as cmd/sim")
+    return program
 
 
 def _rust(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:

@@ -1,10 +1,12 @@
 """Runs commands, and the checks that the toolchain of a folder has."""
 
+import os
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 
-from checker.pipes.build import missing_tool, overlay_flags, work_folder
+from checker.pipes.build import go_overlay, missing_tool, work_folder
 
 BIN = Path(sys.executable).parent
 MANIFESTS = ("go.mod", "Cargo.toml", "pom.xml")
@@ -12,7 +14,10 @@ MANIFESTS = ("go.mod", "Cargo.toml", "pom.xml")
 
 def run(folder, *command, code=0):
     """Return what *command* prints, and fail unless it ends with *code*."""
-    done = subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    env = {**os.environ, "PATH": f"{os.environ['PATH']}:{BIN}"}  # the tests of a project call raftframe
+    done = subprocess.run(
+        command, cwd=folder, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
+    )
     assert done.returncode == code, f"{' '.join(map(str, command))}\n{done.stdout[-8_000:]}{done.stderr[-8_000:]}"
     return done.stdout
 
@@ -22,7 +27,7 @@ def check_sources(folder):
     if (folder / "go.mod").exists():
         assert missing_tool("go") is None
         with work_folder("tests", folder) as work:
-            overlay = overlay_flags(folder, work, "-test", "./...")
+            overlay, _ = go_overlay(folder, work, "-test", "./...")
         assert run(folder, "gofmt", "-l", ".") == ""
         run(folder, "go", "vet", *overlay, "./...")
         run(folder, "go", "test", "-vet=off", *overlay, "./...")
@@ -33,5 +38,6 @@ def check_sources(folder):
         run(folder, "cargo", "test", "--quiet", "--all-features")
     else:
         assert missing_tool("javac", "mvn") is None
-        with work_folder(folder.name, folder):  # `build_program` must not change `target` meanwhile
+        # `build_program` must not change `target` meanwhile, unless the project's own tests call it.
+        with nullcontext() if (folder / "raftframe_sdk").exists() else work_folder(folder.name, folder):
             run(folder, "mvn", "verify", "--quiet", "--batch-mode")

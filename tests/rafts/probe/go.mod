@@ -1,6 +1,6 @@
 module probe
 
-go 1.26
+go 1.25
 
 require raftframe v0.0.0
 

@@ -12,13 +12,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
 // The changes depend on the inside of the runtime, so each release of Go has to be tested.
-const knownRelease = "go1.26"
-
-const installation = "unpack " + knownRelease + " from https://go.dev/dl beside your Go, and put its bin first on the PATH"
+var knownReleases = []string{"go1.25", "go1.26"}
 
 //go:embed bubbles.go.txt
 var bubbles string
@@ -58,7 +57,7 @@ var changes = []change{
 	{"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "@\n\tif gp.bubble != nil {\n\t\tnext, gp = false, drawPlace(pp, gp)\n\t}"},
 	// Another goroutine may come first wherever one communicates, locks, or has started a goroutine.
 	{"runtime/runtime2.go", "bubble  *synctestBubble", "@\n\tgoroutineControl"},
-	{"runtime/proc.go", "gp.bubble = nil\n\tgp.fipsOnlyBypass", "gp.goroutineControl = goroutineControl{}\n\t@"},
+	{"runtime/proc.go", "gp.timer = nil\n\tgp.bubble = nil", "gp.timer = nil\n\tgp.goroutineControl = goroutineControl{}\n\tgp.bubble = nil"},
 	{"runtime/proc.go", "runqput(pp, newg, true)\n\n\t\tif mainStarted {\n\t\t\twakep()\n\t\t}\n\t})", "@\n\tswitchPoint()"},
 	{"runtime/chan.go", "func chansend(c *hchan, ep unsafe.Pointer, block bool, callerpc uintptr) bool {", "@\n\tbeforeChannel(c)"},
 	{"runtime/chan.go", "func chanrecv(c *hchan, ep unsafe.Pointer, block bool) (selected, received bool) {", "@\n\tleaveEnded(false)\n\tbeforeChannel(c)"},
@@ -120,15 +119,16 @@ func run(arguments []string) (string, error) {
 	values := strings.Split(string(printed), "\n")
 	version, root, modules := values[0], values[1], values[2]
 	if modules != "" && strings.HasPrefix(root, modules+string(filepath.Separator)) {
-		return "", fmt.Errorf("Go allows no overlay for a toolchain that it has fetched itself (%s); %s", root, installation)
+		return "", fmt.Errorf("Go allows no overlay in its module cache; make a symbolic link to %s, set GOROOT to the link, and put its bin first on the PATH", root)
 	}
 	return write(version, filepath.Join(root, "src"), folder)
 }
 
 // write puts the changed files of the library in source into folder, and returns the path of their list.
 func write(version, source, folder string) (string, error) {
-	if !strings.HasPrefix(version+".", knownRelease+".") {
-		return "", fmt.Errorf("goroutines need %s, not %s; %s", knownRelease, version, installation)
+	if !slices.ContainsFunc(knownReleases, func(known string) bool { return strings.HasPrefix(version+".", known+".") }) {
+		const wayOut = "install one from https://go.dev/dl, or select one as in GOTOOLCHAIN=go1.26.3"
+		return "", fmt.Errorf("goroutines need %s, not %s; %s", strings.Join(knownReleases, " or "), version, wayOut)
 	}
 	texts := map[string]string{"runtime/bubbles.go": bubbles, "runtime/callers.go": callers, "sync/locks.go": locks}
 	for _, change := range changes {
