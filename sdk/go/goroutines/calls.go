@@ -120,7 +120,10 @@ func encodeDescribed(value any) (encoded, fields []byte) {
 
 func (n *Node) receive(event raftframe.Event) {
 	var message Message
-	if event.DecodeMessage(&message); message.Reply != nil {
+	if event.DecodeMessage(&message); message.Call == "" && !slices.Contains(n.Nodes, event.From) {
+		n.operate(event)
+		return
+	} else if message.Reply != nil {
 		if !n.respond(message, func(open *call) bool { return open.to == event.From && open.id == message.Call }) {
 			n.Mark(raftframe.MessageDiscarded)
 		}

@@ -123,7 +123,9 @@ func Main[S Server](program Program, start func(*Node) S) {
 		}
 	}
 	announce(false, "timeout", "heartbeat", "expire", "restart")
-	announce(true, "command")
+	if _, hasClients := any(*new(S)).(goroutines.Operator); !hasClients {
+		announce(true, "command")
+	}
 	events = append(events, raftframe.EventKind{Name: "tick", Budget: "ticks", Optional: true})
 	events = append(events, raftframe.EventKind{Name: "elapse", Budget: "clock_ticks", Optional: true})
 	server := any(*new(S))
