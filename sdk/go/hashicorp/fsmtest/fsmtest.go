@@ -1,0 +1,172 @@
+// Package fsmtest tests a raft.FSM against the contract of github.com/hashicorp/raft, without a cluster.
+//
+// [Check] draws logs, and replays each on one instance. Other instances get the same log in the other ways that the
+// library allows, and must give the same responses and show the same state:
+//
+//  1. Apply is deterministic, whatever the clock shows. It leaves the entry as it is.
+//  2. ApplyBatch does not depend on how the log is cut into batches.
+//  3. Snapshot, Persist and Release leave the state machine as it is.
+//  4. A snapshot has the whole state. Restore accepts short reads.
+//  5. An Apply or Restore between Snapshot and Persist does not change the snapshot.
+//  6. Restore discards the earlier state.
+//  7. Persist and Restore report I/O errors.
+//
+// Instances run in bubbles of testing/synctest, which have their own clocks.
+package fsmtest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hashicorp/raft"
+)
+
+// Machine describes a state machine.
+type Machine[F raft.FSM] struct {
+	// New returns an instance before its first entry. If that is an io.Closer, it is closed after use.
+	New func() F
+	// Command draws the data of an entry. Use few keys, so that commands affect each other.
+	Command func(random *rand.Rand) []byte
+	// State returns all that a client can see, without reading the clock. It may return the instance itself. Values are
+	// compared deeply, with unexported fields. Locks, channels and functions are left out, and nil equals empty.
+	State func(F) any
+	// Logs is the number of logs to draw. The default is 60.
+	Logs int
+}
+
+const longestLog = 24
+
+// attempts is how often a shorter log may pass before it is rejected. No seed controls the order of a map.
+const attempts = 30
+
+// Check fails the test at the first broken rule, with a shrunk log and the two values that differ.
+func Check[F raft.FSM](t *testing.T, machine Machine[F]) {
+	t.Helper()
+	if report := firstFailure(t, machine); report != "" {
+		t.Error(report)
+	}
+}
+
+// trial is a log, and the places at which a rule takes a snapshot and restores it.
+type trial struct {
+	log  []raft.Log
+	cut  int // the number of entries in the snapshot
+	used int // the number of entries that an instance has applied before Restore
+}
+
+// failure is a broken rule. want and got are empty if there are no two values.
+type failure struct{ what, want, got string }
+
+func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
+	if machine.New == nil || machine.Command == nil || machine.State == nil || machine.Logs < 0 {
+		return "fsmtest.Machine needs New, Command and State, and Logs must not be negative"
+	}
+	c := newChecker(t, func() raft.FSM { return machine.New() }, func(fsm raft.FSM) any { return machine.State(fsm.(F)) })
+	defer close(c.waits)
+	trials, found := c.draw(machine.Command, machine.Logs)
+	if found != nil {
+		return found.what
+	}
+	replays, hasChanged := make([]history, len(trials)), false
+	for i, one := range trials {
+		if replays[i], found = c.replay(one); found != nil {
+			return c.report(rule{"a replay of the log fails", func(*checker, trial, history) {}}, one, found)
+		}
+		hasChanged = hasChanged || slices.ContainsFunc(replays[i].states, func(s string) bool { return s != replays[i].states[0] })
+	}
+	if !hasChanged {
+		return "no command changes the state, so nothing was tested; check Command and State. The state is " + replays[0].states[0]
+	}
+	for _, rule := range rules { // a later rule would also fail for the cause of an earlier one
+		for i, one := range trials {
+			if found := catch(func() { rule.check(c, one, replays[i]) }); found != nil {
+				return c.report(rule, one, found)
+			}
+		}
+	}
+	return ""
+}
+
+// draw returns the same trials each time. Their indexes have gaps, like those of no-ops and barriers.
+func (c *checker) draw(command func(*rand.Rand) []byte, count int) (trials []trial, found *failure) {
+	if count == 0 {
+		count = 60
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "s1", Address: "s1"}}})
+	found = catch(func() {
+		c.with(0, func(in *instance) {
+			for range count {
+				log, index, term := make([]raft.Log, 1+random.IntN(longestLog)), uint64(0), uint64(1)
+				for i := range log {
+					if index++; random.IntN(8) == 0 {
+						index, term = index+1, term+1
+					}
+					log[i] = raft.Log{Index: index, Term: term, AppendedAt: time.Now().Add(time.Duration(index) * time.Second)}
+					if in.takesConfigurations() && random.IntN(8) == 0 {
+						log[i].Type, log[i].Data = raft.LogConfiguration, members
+					} else {
+						log[i].Data = slices.Clone(command(random))
+					}
+				}
+				trials = append(trials, trial{log, random.IntN(len(log) + 1), random.IntN(len(log) + 1)})
+			}
+		})
+	})
+	return trials, found
+}
+
+// shrink removes entries as long as the rule stays broken.
+func (c *checker) shrink(rule rule, one trial, found *failure) (trial, *failure) {
+	for length := -1; length != len(one.log); {
+		length = len(one.log)
+		for i := length - 1; i >= 0; i-- {
+			shorter := one.without(i)
+			for range attempts {
+				replay, again := c.replay(shorter)
+				if again == nil {
+					again = catch(func() { rule.check(c, shorter, replay) })
+				}
+				if again != nil {
+					one, found = shorter, again
+					break
+				}
+			}
+		}
+	}
+	return one, found
+}
+
+func (one trial) without(place int) trial {
+	shorter := trial{slices.Delete(slices.Clone(one.log), place, place+1), one.cut, one.used}
+	if place < one.cut {
+		shorter.cut--
+	}
+	if place < one.used {
+		shorter.used--
+	}
+	return shorter
+}
+
+func (c *checker) report(rule rule, one trial, found *failure) string {
+	one, found = c.shrink(rule, one, found)
+	lines := []string{rule.broken}
+	for i, entry := range one.log {
+		data := string(entry.Data)
+		if entry.Type == raft.LogConfiguration {
+			data = "a configuration"
+		} else if !utf8.ValidString(data) || strings.ContainsFunc(data, func(r rune) bool { return r < ' ' }) {
+			data = fmt.Sprintf("%q", data)
+		}
+		lines = append(lines, fmt.Sprintf("  entry %d: %s", i+1, data))
+	}
+	if lines = append(lines, found.what); found.want != found.got {
+		lines = append(lines, "  got:  "+found.got, "  want: "+found.want)
+	}
+	return strings.Join(lines, "\n")
+}
