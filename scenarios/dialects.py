@@ -19,6 +19,8 @@ STANDARD_DIALECT: Final = "scenarios.raft.builtin.dialect:BuiltInRaft"
 DIALECTS: Final[Mapping[str, str]] = {
     "checker.raft.adapter.system:RaftAdapter": "scenarios.adapted.dialect:AdaptedRaft",
     "checker.workloads.service:Service": "scenarios.services.dialect:ServiceDialect",
+    "scenarios.gotest:GoProgram": "scenarios.gotest:GoDialect",
+    "scenarios.gotest:GoRaft": "scenarios.gotest:GoRaftDialect",
 }
 """The dialect of each class of systems, and of its subclasses. Any other system has the plain `Dialect`."""
 

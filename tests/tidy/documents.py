@@ -3,7 +3,7 @@
 What a block does follows from its opening line; a block of any other kind is prose.
 
 * ```` ```python ````: executed. All of a page's python blocks share one namespace, in order.
-* ```` ```console ````: each `$ raftframe ...` (or `$ python ...`, `$ cat ...`) runs in a shell; other commands, such as
+* ```` ```console ````: each `$ raftframe ...` (or `python`, `cat`, `go`) runs in a shell; other commands, such as
   `$ git clone ...`, are only shown. The lines below a command are its output: `...` in a line stands for any text, a
   line of only `...` for any lines; no lines at all means that any output will do. A command must exit with 0, unless
   the next one is `$ echo $?`, whose output says with what.
@@ -34,7 +34,7 @@ from checker.model.second_process import SWITCH
 from .commands import run_raftframe
 from .repository import ROOT, files
 
-RUN = {"raftframe", "python", "cat"}
+RUN = {"raftframe", "python", "cat", "go"}
 TIMEOUT_S = 300
 TOOLCHAIN_PAGES = [ROOT / "docs" / f"{name}.md" for name in ("go", "java", "rust")]  # tests/rafts runs them
 OPENING = re.compile(r"^(?P<indent> *)(?P<fence>`{3,}|~{3,}) *(?P<language>[\w+-]*)(?P<options>[^`]*)$")

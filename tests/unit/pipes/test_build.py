@@ -64,6 +64,25 @@ def test_a_folder_without_a_manifest_is_refused():
         build_program(".")
 
 
+def test_a_go_package_below_its_module_is_built(build_go):
+    Path("cmd/sim").mkdir(parents=True)
+    Path("cmd/sim/main.go").write_text("below\n")
+
+    assert build_program("cmd/sim").read_text() == "below\n"
+
+
+def test_a_toolchain_in_the_module_cache_is_reached_through_a_link(build_go, tmp_path):
+    toolchain = tmp_path / "modules" / "toolchain"
+    (toolchain / "bin").mkdir(parents=True)
+    Path("bin/go").write_text(f"#!/bin/sh\nprintf '%s\\n' {toolchain} {toolchain.parent}\n")
+
+    variables = build._toolchain_variables(tmp_path)
+
+    root = Path(variables["GOROOT"])
+    assert (root.resolve(), root.is_relative_to(toolchain.parent)) == (toolchain, False)
+    assert variables["PATH"].startswith(f"{root}/bin:")
+
+
 def test_a_failed_build_has_the_text_of_the_compiler(build_go):
     with pytest.raises(UsageError, match=r"`go build` fails in .*\n\./main\.go:1:1: expected 'package'$"):
         build_go("error")

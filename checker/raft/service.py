@@ -1,0 +1,144 @@
+"""A `Service` whose nodes show a Raft's `role` and `term`, with a random simulation that knows about leaders.
+
+A blind one spends its runs on failed elections, and on calls that followers refuse.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from checker.model.description import describe_as_message
+from checker.model.system import ActorId, EventKind, Message, System
+from checker.raft.logs import describe_terms
+from checker.runs.run import SampledRun
+from checker.search.phases.phase import Style
+from checker.workloads.guide import ServiceGuide, ServiceStyle
+from checker.workloads.service import CALLS, Service
+
+EVENTS: Final = frozenset({"timeout", "heartbeat", "expire", "elapse", "fail_call"})
+FIELDS: Final = frozenset({"role", "term", "vote", "log", "commit", "applied", "snapshot"})
+TIMERS: Final = ("elapse", "fail_call")  # all clocks advance evenly, so that recovery deposes no leader in vain
+WEIGHTS: Final = {"timeouts": 0.4, "expires": 0.2, "ticks": 0.2, "clock_ticks": 0.2}
+_ENCODED: Final = frozenset({"method", "args", "reply"})
+
+CALM_RATE: Final = 0.5  # a run has partitions and restarts, but messages on open links arrive at once and in order
+ELECTION_RATE: Final = 0.7  # a phase without a working leader is an election
+CALL_RATE: Final = 0.4  # any other phase is a few calls
+LEADER_RATE: Final = 0.8  # a call goes to a server that thinks it leads
+LEADER_VICTIM_RATE: Final = 0.5  # a partition cuts such a server off
+MOST_CALLS: Final = 4  # in one phase
+
+
+def is_on_raft(system: System) -> bool:
+    """Check whether *system* has the events and the fields of the Go package `goroutines/adapter`."""
+    first: Any = system.initial(system.actors[0])
+    return EVENTS.issubset(kind.name for kind in system.local_kinds) and FIELDS.issubset(first)
+
+
+class RaftService(Service):
+    """A service whose system `is_on_raft`."""
+
+    GUIDE = "checker.raft.service:RaftServiceGuide"
+
+    def describe_state(self, actor: ActorId, state: Any) -> Mapping[str, str]:  # Any: the fields of a node, or a client
+        """Return the fields that traces show, with the terms of the log in place of its entries."""
+        if actor in self.clients:
+            return {"outcome": state.outcome}
+        index, term = state["snapshot"]
+        shown = {"role": state["role"].lower(), "term": state["term"], "voted_for": state["vote"] or "-"}
+        shown |= {"log": describe_terms([entry[0] for entry in state["log"]]), "commit": state["commit"]}
+        shown |= {"applied": state["applied"]} | ({"snapshot": f"{index}/{term}"} if index else {})
+        return {name: str(value) for name, value in shown.items()}
+
+    def describe_message(self, message: Message) -> str:
+        """Leave out the library's own encoding. It is long, and a scenario that names it fits only one service."""
+        if isinstance(message, Mapping) and "call" in message:
+            return describe_as_message({name: one for name, one in message.items() if name not in _ENCODED})
+        return super().describe_message(message)
+
+
+class RaftServiceGuide(ServiceGuide):
+    """The guide of a `RaftService`."""
+
+    def __init__(self, service: Service) -> None:
+        super().__init__(service)
+        self.weights = {**WEIGHTS, **self.weights}
+
+    def style(self, run: SampledRun) -> Style:
+        """Draw the rates of *run*."""
+        return RaftServiceStyle(self, run)
+
+
+class RaftServiceStyle(ServiceStyle):
+    """Elects a leader when none can commit, and sends most calls to leaders, deposed or not."""
+
+    def __init__(self, guide: ServiceGuide, run: SampledRun) -> None:
+        super().__init__(guide, run)
+        self._names, self._events = guide.service.servers, guide.service.client_events
+        self.time_rate /= 3  # elections need no rounds of time here
+        if self.chance(CALM_RATE):
+            self.complete_rate, self.link_rate = 1.0, max(self.link_rate, 0.15)
+            self.delay_rate = self.repeat_rate = self.disorder_rate = self.old_rate = self.time_rate = 0.0
+
+    def phase(self) -> None:
+        """Continue the run by an election, some calls, or a phase of any service."""
+        if not self._has_working_leader() and self.chance(ELECTION_RATE):
+            self._elect()
+        elif CALLS in self.names and self.chance(CALL_RATE):
+            self._call()
+        else:
+            super().phase()
+
+    def pick_victim(self) -> int:
+        """Prefer a leader."""
+        leaders = self._leaders()
+        return self.random.choice(leaders) if leaders and self.chance(LEADER_VICTIM_RATE) else super().pick_victim()
+
+    def _field(self, server: int, name: str) -> Any:  # Any: a value of JSON
+        state: Any = self.run.states[server]
+        return state[name]
+
+    def _leaders(self) -> list[int]:
+        return [server for server in self.actors if self._field(server, "role") == "Leader"]
+
+    def _majority_of(self, server: int) -> Sequence[int]:
+        """Return the servers that *server* reaches both ways, itself included, or none if they are too few."""
+        cut = {*self.closed, *self.ailing}
+        reached = [
+            other for other in self.actors if cut.isdisjoint({(server, other), (other, server)} - {(other, other)})
+        ]
+        return reached if 2 * len(reached) > len(self.actors) else ()
+
+    def _has_working_leader(self) -> bool:
+        terms = {server: self._field(server, "term") for server in self.actors}
+        return any(
+            terms[leader] == max((terms[other] for other in self._majority_of(leader)), default=None)
+            for leader in self._leaders()
+        )
+
+    def _elect(self) -> None:
+        leaders = self._leaders()
+        candidates = [server for server in self.actors if server not in leaders and self._majority_of(server)]
+        if not candidates:
+            self.change_links()
+            return
+        candidate = self.random.choice(candidates)
+        for voter in self._majority_of(candidate):
+            if voter != candidate:
+                self.run.happen(voter, "expire")  # one that has a leader refuses to vote
+        if self.run.happen(candidate, "timeout"):
+            self.work(candidate)
+        self.spread()
+
+    def _call(self) -> None:
+        if self.chance(2 * self.link_rate):
+            self.change_links()
+        for _ in range(self.random.randint(1, MOST_CALLS)):
+            leaders = self._leaders()
+            target = self._names[self.random.choice(leaders if leaders and self.chance(LEADER_RATE) else self.actors)]
+            kind: EventKind = self.random.choice(
+                [one for one in self.budgets[CALLS] if self._events[one.name][1] == target]
+            )
+            if any(self.begin_at(client, kind) for client in self.places_for(kind)):
+                self.spread()

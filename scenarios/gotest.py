@@ -1,0 +1,180 @@
+"""The systems that Go tests give to package `raftframetest`: `scenarios.gotest:TestStore` is that of `TestStore`.
+
+The tests of the package in the current folder are built and started in two roles. One serves the nodes. The other
+describes the system in its first line, and then evaluates the invariants.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Mapping
+from functools import cache, cached_property
+from pathlib import Path
+from typing import Any, Final
+
+from attrs import frozen
+
+from checker.errors import CannotCheckError, UsageError, did_you_mean
+from checker.model.properties import Invariant, Property, Reason
+from checker.model.system import ActorId, State, System
+from checker.pipes.build import build_go_tests
+from checker.pipes.program import Program, ProgramError
+from checker.pipes.protocol import encode_quickly
+from checker.pipes.system import PipeState, PipeSystem
+from checker.raft.adapter.system import RaftAdapter
+from checker.raft.adapter.views import AdaptedServer
+from checker.raft.service import TIMERS, RaftService, is_on_raft
+from checker.workloads import WORKLOADS, KeyValue, Service
+from checker.workloads.clients import ClientState
+from scenarios.adapted.dialect import AdaptedRaft
+from scenarios.language.vocabulary import Vocabulary
+from scenarios.runner.dialect import Dialect
+
+INVARIANT_TIMEOUT_S: Final = 10.0
+_REDIRECTED: Final = ("sh", "-c", 'exec "$@" 3>&1 1>&2', "sh")  # a test may print; the answers use descriptor 3
+
+
+class GoProgram(PipeSystem):
+    """Nodes that bring their invariants along."""
+
+    properties: tuple[Property, ...] = ()
+    network: str | None = None
+
+
+class GoDialect(Dialect):
+    """The dialect of a `GoProgram`."""
+
+    system: GoProgram
+
+    @classmethod
+    def vocabulary_of(cls, system: System) -> Vocabulary:
+        """Return the words of scenarios about *system*, with the names of its invariants."""
+        assert isinstance(system, GoProgram), "the table of dialects says so"
+        return super().vocabulary_of(system).extended(invariants=(one.name for one in system.properties))
+
+    @property
+    def standard_properties(self) -> tuple[Property, ...]:
+        """The invariants of the test."""
+        return self.system.properties
+
+
+class GoRaft(RaftAdapter):
+    """A Raft with further invariants."""
+
+    invariants: tuple[Property, ...] = ()
+
+    @cached_property
+    def properties(self) -> tuple[Property, ...]:
+        """Raft's properties, and the invariants of the test."""
+        return (*super().properties, *self.invariants)
+
+
+class GoRaftDialect(AdaptedRaft):
+    """The dialect of a `GoRaft`."""
+
+    @classmethod
+    def vocabulary_of(cls, system: System) -> Vocabulary:
+        """Return the words of scenarios about *system*, with the names of its invariants."""
+        assert isinstance(system, GoRaft), "the table of dialects says so"
+        return super().vocabulary_of(system).extended(invariants=(one.name for one in system.invariants))
+
+
+def __getattr__(name: str) -> System:
+    """Return the system of the Go test *name*. It becomes a global, since systems are pickled by their name."""
+    if not name.startswith("Test"):
+        raise AttributeError(name)
+    system = globals()[name] = _system_of(name)
+    return system
+
+
+def _system_of(name: str) -> System:
+    tags = os.environ.get("RAFTFRAME_GO_TAGS")
+    program = build_go_tests(Path.cwd(), *([f"-tags={tags}"] if tags else []))
+    start = (*_REDIRECTED, str(program), f"-test.run={run_pattern(name)}")
+    nodes, judge = (*start, "raftframe-nodes", name), (*start, "raftframe-invariants", name)
+    try:
+        described = json.loads(_running(judge, os.getpid()).first_line)
+    except ProgramError as error:
+        raise UsageError(f"no test {name} in {Path.cwd()} calls raftframetest.Check or Run: {error}") from error
+    invariants, network = _invariants(judge, described["invariants"] or ()), described["network"]
+    if described["raft"] is not None:
+        arguments = {key: value for key, value in described["raft"].items() if value is not None}
+        raft = GoRaft(lambda names: PipeSystem(nodes, nodes=names), network=network or "unordered", **arguments)
+        raft.invariants = invariants
+        return raft
+    if described["workload"] is not None:
+        service = _service(PipeSystem(nodes), described["workload"], network or None)
+        service.properties += invariants
+        return service
+    system = GoProgram(nodes)
+    system.properties, system.network = invariants, network or None
+    return system
+
+
+def run_pattern(name: str) -> str:
+    """Return the value of `-test.run` for the test whose `identifier` in package raftframetest is *name*."""
+
+    def unescaped(level: str) -> str:
+        return re.sub(rb"_X([0-9A-F]{2})", lambda code: bytes([int(code[1], 16)]), level.encode()).decode()
+
+    quoted = (re.sub(r"[\\.+*?()|\[\]{}^$]", r"\\\g<0>", unescaped(level)) for level in name.split("__"))
+    return "/".join(f"^{level}$" for level in quoted)
+
+
+def _service(system: PipeSystem, given: Mapping[str, Any], network: str | None) -> Service:
+    name, operations = given["name"], given["operations"]
+    if name not in WORKLOADS:
+        raise UsageError(f"Workload.Name is {name!r}; {did_you_mean(name, WORKLOADS)}")
+    if operations and WORKLOADS[name] is not KeyValue:
+        raise UsageError(f"the workload {name} has fixed operations; leave Workload.Operations out")
+    workload = KeyValue(operations=operations) if operations else WORKLOADS[name]()
+    background = [kind.name for kind in system.local_kinds if kind.budget is None]
+    is_raft = is_on_raft(system)
+    timers = given["timers"] or (TIMERS if is_raft else None)
+    return (RaftService if is_raft else Service)(
+        system, workload, retries=given["retries"], timers=timers, background=background, network=network
+    )
+
+
+def _invariants(judge: tuple[str, ...], names: list[str]) -> tuple[Property, ...]:
+    for name in names:
+        if not name.isidentifier() or names.count(name) > 1:
+            raise UsageError(f"an invariant is called {name!r}; give each its own name, such as one_leader")
+    return tuple(Invariant(name, _GoCheck(judge, at, name), _fields_text) for at, name in enumerate(names))
+
+
+def _fields_text(_actor: ActorId, state: State) -> str | None:
+    """Return the JSON of a node's fields, or None for a client."""
+    own = state.state if isinstance(state, AdaptedServer) else state
+    if isinstance(own, ClientState):
+        return None
+    return own.text if isinstance(own, PipeState) else encode_quickly(own)
+
+
+@frozen
+class _GoCheck:
+    """Evaluates the invariant at *place* in the test's list."""
+
+    judge: tuple[str, ...]
+    place: int
+    name: str
+
+    def __call__(self, views: Mapping[ActorId, str | None], _history: object) -> Reason:
+        nodes = ",".join(f"{json.dumps(actor)}:{text}" for actor, text in views.items() if text is not None)
+        try:
+            answer = _running(self.judge, os.getpid()).ask(f'{{"Invariant":{self.place},"Nodes":{{{nodes}}}}}\n')
+        except BaseException:
+            _running.cache_clear()  # a late answer would be taken for the next one
+            raise
+        verdict: dict[str, str] = json.loads(answer)
+        if "mistake" in verdict:
+            raise CannotCheckError(f"the invariant {self.name} cannot be checked: {verdict['mistake']}")
+        return verdict.get("reason")
+
+
+@cache
+def _running(command: tuple[str, ...], _process: int) -> Program:
+    """Return the program of *command*. A forked worker gets its own."""
+    return Program(command, INVARIANT_TIMEOUT_S)

@@ -1,0 +1,68 @@
+package main
+
+// Most of these tests fail. tests/rafts/test_gotest.py checks how.
+
+import (
+	"errors"
+	"fmt"
+	"raftframe/raftframetest"
+	"testing"
+)
+
+var belowTwo = raftframetest.NewInvariant("below_two", func(nodes map[string]struct{ Most int }) error {
+	if nodes["a"].Most >= 2 {
+		return errors.New("it has reached 2")
+	}
+	return nil
+})
+
+func with(invariant raftframetest.Invariant) raftframetest.System {
+	return raftframetest.System{Main: main, Invariants: []raftframetest.Invariant{invariant}}
+}
+
+func withReference() raftframetest.System {
+	system := with(belowTwo)
+	system.References = []func(){serve(false)}
+	return system
+}
+
+func search(flags ...string) raftframetest.Search {
+	return raftframetest.Search{Runs: 20, Flags: flags}
+}
+
+func TestLibrary(t *testing.T) { raftframetest.Check(t, withReference(), search("--without=user")) }
+func TestUser(t *testing.T)    { raftframetest.Check(t, withReference(), search("--without=library")) }
+
+func TestScenarios(t *testing.T) { raftframetest.Run(t, withReference(), "testdata") }
+
+func TestNames(t *testing.T) {
+	fmt.Println("a test may print")
+	t.Run("first", func(t *testing.T) { raftframetest.Run(t, raftframetest.System{Main: serve(false)}, "testdata") })
+	t.Run("a+b=ü__X_", func(t *testing.T) { raftframetest.Run(t, with(belowTwo), "testdata/user.scenario") })
+}
+
+func TestMisspelt(t *testing.T) {
+	raftframetest.Check(t, with(raftframetest.NewInvariant("typo", func(map[string]struct{ Mots int }) error { return nil })), search())
+}
+
+func TestPanic(t *testing.T) {
+	invariant := raftframetest.NewInvariant("panics", func(map[string]any) error { panic("in the invariant") })
+	raftframetest.Run(t, with(invariant), "testdata/user.scenario")
+}
+
+// The node answers no client.
+func TestNoVerdict(t *testing.T) {
+	system := with(raftframetest.NewInvariant("no_clients", func(nodes map[string]any) error {
+		if len(nodes) != 1 {
+			return fmt.Errorf("it sees %v", nodes)
+		}
+		return nil
+	}))
+	system.Workload = &raftframetest.Workload{Name: "counter"}
+	raftframetest.Check(t, system, search("--ignore=recovers"))
+}
+
+func TestTwice(t *testing.T) {
+	raftframetest.Run(t, raftframetest.System{Main: main}, "testdata")
+	raftframetest.Run(t, with(belowTwo), "testdata")
+}

@@ -1,0 +1,7 @@
+module gotest
+
+go 1.23
+
+require raftframe v0.0.0
+
+replace raftframe => ../../../sdk/go
