@@ -1,10 +1,11 @@
 module hashicorp_raft
 
-go 1.26
+go 1.25.0
 
 require (
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.8.0
+	raftframe v0.0.0
 	raftframe/hashicorp v0.0.0
 )
 
@@ -17,7 +18,6 @@ require (
 	github.com/mattn/go-colorable v0.1.12 // indirect
 	github.com/mattn/go-isatty v0.0.14 // indirect
 	golang.org/x/sys v0.47.0 // indirect
-	raftframe v0.0.0 // indirect
 )
 
 replace raftframe => ../../sdk/go

@@ -80,3 +80,25 @@ exchange s2 s3
 expect s2 is leader and s3.voted_for == s2
 """
     check_scenario(text, beside=__file__)
+
+
+def test_an_entry_is_applied_between_snapshot_and_persist():
+    text = """scenario: the sink is created, and only then is the snapshot written
+system: ../../examples/hashicorp_raft/adapter.py:raft
+settings: slow_disk=true
+
+elect s1
+client c1 write to s1 as x => ok
+eventually all has applied x
+client c1 append to s1 as y
+exchange s1 s2 until s1 has committed y
+disk s2 hold
+compact s2
+exchange until s2 has applied y
+disk s2 release 1
+expect s2.pending_writes == 1 and s2.first == 1
+disk s2 release
+exchange
+expect s2.first > 1
+"""
+    check_scenario(text, beside=__file__)

@@ -19,6 +19,8 @@ type disk struct {
 	isVoting  bool   // the term of a vote is stored, and its candidate is not
 	hasFailed bool   // the write of the entries in writing
 	version   int
+	// FileSnapshotStore.Create syncs a file before Persist begins, and the state machine may apply entries meanwhile.
+	isCreateSlow func() bool
 }
 
 func openDisk(node *adapter.Node) *disk {
@@ -73,6 +75,11 @@ type sink struct {
 func (s sink) Close() error { return s.close() }
 
 func (d *disk) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	if d.isCreateSlow != nil && d.isCreateSlow() {
+		if err := d.write(func() {}); err != nil {
+			return nil, err
+		}
+	}
 	store := raft.NewInmemSnapshotStore()
 	inner, err := store.Create(v, index, term, c, at, t)
 	return sink{inner, func() error {

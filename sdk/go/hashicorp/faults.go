@@ -13,7 +13,7 @@ type Option func(*adapter.Program)
 // AnyRole lets commands, reads and transfers reach servers that do not lead.
 func AnyRole(program *adapter.Program) { program.AnyRole = true }
 
-// SlowApply lets the state machine lag behind the commit index.
+// SlowApply lets the state machine lag behind the commit index. With a slow disk, Persist also lags behind Snapshot.
 func SlowApply(program *adapter.Program) { program.SlowApply = true }
 
 // DiskFaults lets the writes of all three stores fail.
@@ -22,8 +22,20 @@ func DiskFaults(*adapter.Program) { raftframe.EnableDiskFaults() }
 // slowFSM waits for the event "apply" before each command.
 type slowFSM struct {
 	raft.FSM
-	node    *adapter.Node
-	waiting uint64 // the index of the entry that waits, or 0
+	node     *adapter.Node
+	waiting  uint64 // the index of the entry that waits, or 0
+	hasTaken bool   // a snapshot whose sink is not yet created
+}
+
+func (f *slowFSM) Snapshot() (raft.FSMSnapshot, error) {
+	f.hasTaken = true
+	return f.FSM.Snapshot()
+}
+
+// takeSnapshotMark tells the sink of a local snapshot from that of an InstallSnapshot.
+func (f *slowFSM) takeSnapshotMark() (isLocal bool) {
+	isLocal, f.hasTaken = f.hasTaken, false
+	return isLocal
 }
 
 func (f *slowFSM) await(entry *raft.Log) {

@@ -1,14 +1,15 @@
-// Package hashicorp runs your state machine on github.com/hashicorp/raft, unchanged, for raftframe's RaftAdapter.
+// Package hashicorp runs your code on github.com/hashicorp/raft 1.7 or 1.8, with a simulated transport and disk.
+//
+//   - [ServiceSystem] and [Serve] test a whole service through its own reads and writes.
+//   - [ApplicationSystem] and [Main] test the library with your state machine, for raftframe's RaftAdapter.
+//   - Package fsmtest tests a state machine alone.
 package hashicorp
 
 import (
-	"fmt"
-	"os"
 	"raftframe/goroutines/adapter"
 	"slices"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -24,11 +25,9 @@ type Application interface {
 }
 
 type server struct {
-	*transport
-	*disk
-	raft *raft.Raft
-	app  Application
-	fsm  *slowFSM
+	*replica
+	app Application
+	fsm *slowFSM
 }
 
 // Main serves the checker. It calls newApplication at each start of a server.
@@ -41,25 +40,20 @@ func MainWith(newApplication func() Application, options ...Option) {
 	for _, option := range options {
 		option(&program)
 	}
-	adapter.Main(program, func(node *adapter.Node) *server { return start(node, newApplication()) })
+	adapter.Main(program, func(node *adapter.Node) *server {
+		s := start(node, newApplication())
+		s.isCreateSlow = func() bool { return program.SlowApply && s.fsm.takeSnapshotMark() }
+		return s
+	})
 }
 
 func start(node *adapter.Node, app Application) *server {
-	s, config := &server{transport: newTransport(node), app: app}, raft.DefaultConfig()
-	config.LocalID, config.Logger, config.ShutdownOnRemove = raft.ServerID(node.Name()), hclog.NewNullLogger(), false
+	s, config := &server{replica: &replica{transport: newTransport(node)}, app: app}, newConfig(node)
+	config.ShutdownOnRemove = false
 	config.PreVoteDisabled, config.MaxAppendEntries, config.TrailingLogs = !s.PreVote, s.MaxAppendEntries, s.TrailingLogs
 	config.SnapshotInterval = 1000 * time.Hour         // only the event compact takes one
 	config.LeaderLeaseTimeout = config.ElectionTimeout // so one step can end a transfer, and not the lease
-	if os.Getenv("RAFTFRAME_REPLAY") != "" {           // a mutex would change the order of goroutines
-		config.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Debug, DisableTime: true, Mutex: hclog.NoopLocker{}})
-	}
-	if s.disk = openDisk(node); s.version == 0 && slices.Contains(node.Founders(), node.Name()) {
-		var members raft.Configuration
-		for _, name := range node.Founders() {
-			members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(name)})
-		}
-		must(0, raft.BootstrapCluster(config, s.disk, s.disk, s.disk, s.transport, members))
-	}
+	s.open(config)
 	s.fsm = &slowFSM{FSM: app, node: node}
 	s.raft = must(raft.NewRaft(config, s.fsm.withInterfaces(), s.disk, s.disk, s.disk, s.transport))
 	return s
@@ -69,8 +63,6 @@ func (s *server) Command(number int) error { return s.raft.Apply(s.app.Command(n
 func (s *server) CanCompact() bool {
 	return s.applied() > s.newest.Index && s.app.Last() != nil
 }
-func (s *server) Compact() { s.raft.Snapshot() }
-func (s *server) Stop()    { s.raft.Shutdown(); s.DisconnectAll() }
 
 // applied returns the index of the state machine. The library counts an entry as soon as it has handed it over.
 func (s *server) applied() uint64 {
@@ -84,7 +76,7 @@ func (s *server) applied() uint64 {
 func (s *server) CanRead() bool {
 	var last raft.Log
 	s.GetLog(s.applied(), &last)
-	return s.raft.State() != raft.Leader || max(last.Term, s.newest.Term) == s.raft.CurrentTerm()
+	return s.raft.State() != raft.Leader || max(last.Term, s.newest.Term) == currentTerm(s.raft)
 }
 
 func (s *server) Read() (any, error) {
@@ -114,37 +106,7 @@ func (s *server) Change(kind, name string) {
 	}
 }
 
-func (s *server) View() adapter.View {
-	if s.hasFailed && s.raft.State() != raft.Leader { // a pause can come before the leader steps down
-		s.writing, s.hasFailed, s.version = nil, false, s.version+1
-	}
-	view := adapter.View{
-		Role: s.raft.State().String(), Term: s.term, Commit: s.raft.CommitIndex(), Applied: s.applied(),
-		Leader: string(s.raft.Leader()), SnapshotIndex: s.newest.Index, SnapshotTerm: s.newest.Term, Data: s.app.Data(), LogVersion: s.version,
-	}
-	if vote, _ := s.Get([]byte("LastVoteCand")); must(s.GetUint64([]byte("LastVoteTerm"))) == view.Term && !s.isVoting {
-		view.Vote = string(vote)
-	}
-	for _, member := range s.raft.GetConfiguration().Configuration().Servers {
-		if member.Suffrage == raft.Voter {
-			view.Members = append(view.Members, string(member.ID))
-		} else {
-			view.Learners = append(view.Learners, string(member.ID))
-		}
-	}
-	return view
-}
-
-func (s *server) Log() (log []adapter.Entry) {
-	for entry := (raft.Log{Index: s.newest.Index}); s.shownEntry(entry.Index+1, &entry); {
-		command := string(entry.Data)
-		if entry.Type == raft.LogConfiguration {
-			command = fmt.Sprint(raft.DecodeConfiguration(entry.Data).Servers)
-		}
-		log = append(log, adapter.Entry{Term: entry.Term, Command: command})
-	}
-	return log
-}
+func (s *server) View() adapter.View { return s.view(s.applied(), s.app.Data()) }
 
 func must[T any](value T, err error) T {
 	if err != nil {

@@ -1,0 +1,32 @@
+package hashicorp
+
+import (
+	"raftframe/raftframetest"
+)
+
+// ServiceSystem returns the system for go test that runs [Serve] under a workload.
+func ServiceSystem(workload raftframetest.Workload, start Start) raftframetest.System {
+	system := raftframetest.System{Main: func() { Serve(start) }, Workload: &workload}
+	for _, verifiesReads := range []bool{false, true} {
+		system.References = append(system.References, func() { Serve(referenceService(workload.Name, verifiesReads)) })
+	}
+	return system
+}
+
+// ApplicationSystem returns the system for go test that runs [Main] as a Raft, with all opt-in checks.
+func ApplicationSystem(newApplication func() Application) raftframetest.System {
+	serve := func(newApplication func() Application) func() {
+		return func() { MainWith(newApplication, AnyRole, DiskFaults, SlowApply) }
+	}
+	features := []string{
+		"prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners",
+		"guarded_commands", "strict_recovery", "clock", "any_role", "disk_faults", "slow_apply", "answers",
+	}
+	// The library caps the back-off of heartbeats at half of its HeartbeatTimeout.
+	deadlines := map[string]float64{"contact": 1}
+	return raftframetest.System{
+		Main:       serve(newApplication),
+		Raft:       &raftframetest.Raft{Features: features, Habits: []string{"calls"}, Deadlines: deadlines},
+		References: []func(){serve(func() Application { return &referenceMachine{} })},
+	}
+}

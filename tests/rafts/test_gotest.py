@@ -1,0 +1,97 @@
+"""Go tests run searches and scenarios, and find the seeded bugs of the store on hashicorp/raft."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from checker import PipeSystem, UsageError, build_program
+from checker.pipes.build import build_go_tests
+from tests.rafts.tools import BIN, run
+from tests.tidy.repository import ROOT
+
+STORE = ROOT / "examples" / "hashicorp_store"
+TALLY = Path(__file__).with_name("gotest") / "cmd" / "tally"
+OLDEST_GO = os.environ.get("RAFTFRAME_OLDEST_GO")
+
+
+def go_test(folder, pattern, *, code):
+    try:
+        return run(folder, build_go_tests(folder), "-test.v", f"-test.run={pattern}", code=code)
+    finally:
+        shutil.rmtree(folder / "reports", ignore_errors=True)
+
+
+def test_a_program_below_its_module_is_built():
+    assert PipeSystem([build_program(TALLY)]).actors == ("a",)
+
+
+def test_a_library_is_no_program():
+    with pytest.raises(UsageError, match="name the folder of a package main"):
+        build_program(ROOT / "sdk" / "go" / "internal" / "shared")
+
+
+@pytest.mark.parametrize(
+    ("test", "code", "texts"),
+    [
+        ("TestLibrary", 0, ["a failure of the library", "below_two violated: it has reached 2"]),
+        ("TestUser", 1, ["below_two violated: it has reached 2", "user a", "replay: raftframe replay reports/"]),
+        ("TestScenarios", 1, ["user.scenario fails", "has too:\n        testdata/library.scenario: below_two"]),
+        ("TestNames", 1, ["PASS: TestNames/first", "FAIL: TestNames/a+b", "it has reached 2"]),
+        ("TestMisspelt", 1, ["no node shows its field Mots; they show most"]),
+        ("TestPanic", 1, ["panic: in the invariant, at ", "main_test.go"]),
+        ("TestNoVerdict", 1, ["unknown: "]),
+        ("TestTwice", 1, ["only once"]),
+    ],
+)
+def test_a_go_test_reports(test, code, texts):
+    output = go_test(TALLY, test, code=code)
+
+    assert [text for text in texts if text not in output] == [], output
+
+
+def test_a_missing_command_is_named():
+    done = subprocess.run(
+        [build_go_tests(TALLY), "-test.run=User"], env={}, capture_output=True, text=True, check=False
+    )
+
+    assert (done.returncode, "the PATH has no raftframe" in done.stdout) == (1, True)
+
+
+def test_an_unknown_test_is_a_usage_error():
+    command = [BIN / "raftframe", "check", "--system=scenarios.gotest:TestNone"]
+
+    done = subprocess.run(command, cwd=TALLY, capture_output=True, text=True, check=False)
+
+    assert (done.returncode, "no test TestNone in" in done.stderr) == (2, True), done.stderr
+
+
+@pytest.mark.parametrize(
+    ("bug", "test", "text"),
+    [
+        ("local_read", "TestSearch", "linearizable violated"),
+        ("local_read", "TestScenarios", "deposed_leader.scenario fails"),
+        ("omitted_field", "TestTable", "does not restore the whole state"),
+        ("aliased_snapshot", "TestTable", "a later Apply changes a snapshot"),
+        ("merging_restore", "TestTable", "does not discard the earlier state"),
+        ("clock", "TestTable", "it may read the clock"),
+        ("map_order", "TestTable", "the order of a map"),
+    ],
+)
+def test_a_seeded_bug_of_the_store_is_found(bug, test, text, monkeypatch):
+    monkeypatch.setenv("SEEDED_BUG", bug)
+
+    assert text in go_test(STORE, test, code=1)
+
+
+@pytest.mark.skipif(not OLDEST_GO, reason="RAFTFRAME_OLDEST_GO names no installation of Go 1.25")
+def test_goroutines_run_on_the_oldest_go_from_the_module_cache(monkeypatch):
+    monkeypatch.setenv("PATH", f"{OLDEST_GO}/bin", prepend=":")
+    monkeypatch.setenv("GOMODCACHE", OLDEST_GO)
+    assert run(ROOT, "go", "env", "GOVERSION").startswith("go1.25")
+
+    run(ROOT, BIN / "pytest", "-q", "tests/rafts/test_go.py")
