@@ -36,17 +36,24 @@ class _Language:
     manifest: str
     tools: tuple[str, ...]
     workflow_steps: str
+    test_command: str
 
 
 _LANGUAGES: Final = {
     "go": _Language(
-        "go.mod", ("go",), '- uses: actions/setup-go@v6\n  with:\n    go-version: "1.26"\n    cache: false\n'
+        "go.mod",
+        ("go",),
+        '- uses: actions/setup-go@v6\n  with:\n    go-version: "1.26"\n    cache: false\n',
+        "go test",
     ),
-    "rust": _Language("Cargo.toml", ("cargo",), "- run: rustup toolchain install stable --profile minimal\n"),
+    "rust": _Language(
+        "Cargo.toml", ("cargo",), "- run: rustup toolchain install stable --profile minimal\n", "cargo test"
+    ),
     "java": _Language(
         "pom.xml",
         ("javac", "mvn"),
         '- uses: actions/setup-java@v5\n  with:\n    distribution: temurin\n    java-version: "17"\n    cache: maven\n',
+        "mvn test",
     ),
 }
 
@@ -96,7 +103,8 @@ def command(subject: str, language: str, as_json: bool) -> None:
     if subject == "raft" and "pyproject.toml" in kept and _SETTINGS in written:
         click.echo('\nTo run the conformance suite with `pytest` too, add "portable" to its `testpaths`.')
     suite = "raftframe run portable, " if subject == "raft" else ""
-    click.echo(f"\nNext: pytest, raftframe run, {suite}raftframe check")
+    tests = _LANGUAGES[language].test_command if language in _LANGUAGES else "pytest"
+    click.echo(f"\nNext: {tests}, raftframe run, {suite}raftframe check")
 
 
 def _refuse_misfit(subject: str, language: str) -> None:
