@@ -23,6 +23,7 @@ from checker.pipes.build import build_go_tests
 from checker.pipes.program import Program, ProgramError
 from checker.pipes.protocol import encode_quickly
 from checker.pipes.system import PipeState, PipeSystem
+from checker.raft.adapter.live import Moment
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import AdaptedServer
 from checker.raft.service import TIMERS, RaftService, is_on_raft
@@ -98,7 +99,7 @@ def _system_of(name: str) -> System:
         described = json.loads(_running(judge, os.getpid()).first_line)
     except ProgramError as error:
         raise UsageError(f"no test {name} in {Path.cwd()} calls raftframetest.Check or Run: {error}") from error
-    invariants, network = _invariants(judge, described["invariants"] or ()), described["network"]
+    invariants, network = _invariants(judge, described["invariants"] or []), described["network"]
     if described["raft"] is not None:
         arguments = {key: value for key, value in described["raft"].items() if value is not None}
         raft = GoRaft(lambda names: PipeSystem(nodes, nodes=names), network=network or "unordered", **arguments)
@@ -150,6 +151,8 @@ def _fields_text(_actor: ActorId, state: State) -> str | None:
     own = state.state if isinstance(state, AdaptedServer) else state
     if isinstance(own, ClientState):
         return None
+    if isinstance(own, Moment):  # of a live server, which may have gone on since
+        return encode_quickly(own._printed or own._state())
     return own.text if isinstance(own, PipeState) else encode_quickly(own)
 
 

@@ -70,7 +70,7 @@ def build_go_tests(folder: Path, *flags: str) -> Path:
         raise UsageError(f"{folder} has no tests of a Go module; run this in the folder of the test")
     with work_folder(folder.name, folder, "test", *flags) as work:
         overlay, variables = go_overlay(folder, work, *flags, "-test", ".")
-        arguments = ("-c", "-vet=off", "-buildvcs=false", *overlay, *flags, "-o", work / "program", ".")
+        arguments = ("-c", "-vet=off", "-buildvcs=false", *overlay, *flags, "-o", str(work / "program"), ".")
         run_tool(folder, "go", "test", *arguments, variables=variables)
         return _keep(work / "program", work / "programs", folder.name)
 
