@@ -101,6 +101,7 @@ class Shortfall(StrEnum):
     FEW_RUNS = "few runs"
     NO_EVENT = "no event"
     NO_SUCCESS = "no success"  # no command of a Raft was ever confirmed
+    UNMEASURED_DEADLINE = "unmeasured deadline"
 
 
 @frozen

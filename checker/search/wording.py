@@ -126,7 +126,14 @@ def shortfall(sampling: Sampling) -> str:
             return "no event was ever possible"
         case Shortfall.NO_SUCCESS:
             return "no command was ever committed and confirmed"
+        case Shortfall.UNMEASURED_DEADLINE:
+            return _unmeasured(sampling)
     return "this is no proof"
+
+
+def _unmeasured(sampling: Sampling) -> str:
+    names = " or ".join(time.name for time in sampling.times if not time.count)
+    return names and f"no run measured {names}, so the deadline was not checked"
 
 
 def notes(report: ReportFacts) -> Iterator[str]:
@@ -196,6 +203,9 @@ def next_without_bounds(report: ReportFacts, sampling: Sampling, limit: str = "-
     if "max_memory_bytes" in report.limits_hit:
         return "raise --limit memory, or find what the checked code keeps from one run to the next"
     more_time = f"give it more time, with {limit}"
+    if sampling.shortfall is Shortfall.UNMEASURED_DEADLINE:
+        needs = "each needs a clock and three voters, and step_down the feature check_quorum"
+        return f"{more_time}, or remove a deadline that cannot be measured: {needs}"
     if sampling.slowest is None or "interrupted" in report.limits_hit:
         return more_time
     rate, (place, share) = sampling.events / report.seconds if report.seconds else 0, sampling.slowest
@@ -266,7 +276,7 @@ def _strategies(sampling: Sampling) -> list[str]:
 
 def _measured(time: MeasuredTime) -> str:
     if not time.count:
-        return f"{time.name} never measured (its deadline was not checked)"
+        return f"{time.name} never measured"
     longest, median = ("unfinished" if value is None else f"{value:g}" for value in (time.longest, time.median))
     deadline = "" if time.deadline is None else f"; deadline {time.deadline:g}"
     return f"{time.name} {longest} (median {median} of {time.count:,}{deadline})"
@@ -326,6 +336,8 @@ def warnings(report: ReportFacts) -> tuple[str, ...]:
         found += [*never_happened(report), *gaps(report, vacuous=True), *unused(report)]
         if report.sampling is not None and report.sampling.never_drawn:
             found.append(f"no run had the settings {', '.join(report.sampling.never_drawn)}; allow more runs")
+        if report.sampling is not None and report.verdict == "pass" and (unmeasured := _unmeasured(report.sampling)):
+            found.append(f"{unmeasured}: the options of this search turn recovery checks off")
     found += (report.not_explored or "").splitlines()
     found += _warning_runs(report)
     if report.sampling is not None and report.sampling.lost_workers:

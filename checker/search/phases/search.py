@@ -418,8 +418,10 @@ class _UnboundedSearch:
 
     def _sampling(self, tally: Tally, marks: Counter[str], first: Finding | None) -> Sampling:
         shortfall = self._shortfall(tally)
-        deadlines = self._guide.deadlines()
-        timed = sorted({*deadlines, *(name for name, _ in tally.times)})
+        deadlines, measured = self._guide.deadlines(), {name for name, _ in tally.times}
+        if deadlines.keys() - measured and self._strategy.recovery and self._guide.can_recover_in(self._problem.space):
+            shortfall = shortfall or Shortfall.UNMEASURED_DEADLINE
+        timed = sorted({*deadlines, *measured})
         return Sampling(
             seed=self._strategy.seed if first is None else first.seed,
             complete_within=None if self._rounds.report is None else self._rounds.bounds,

@@ -139,6 +139,19 @@ def test_a_wrong_deadline_is_refused(opt_ins, deadlines, error):
         rafts.adapt(rafts.Server, opt_ins, deadlines=deadlines)
 
 
+@pytest.mark.parametrize(
+    ("deadline", "recovery", "verdict", "is_unmeasured"),
+    [("step_down", True, "unknown", True), ("step_down", False, "pass", True), ("election", True, "pass", False)],
+)
+def test_a_deadline_that_no_recovery_check_measures_is_no_pass(deadline, recovery, verdict, is_unmeasured):
+    raft = RaftAdapter(small_raft.cluster, server=small_raft.server, features=["clock"], deadlines={deadline: 30})
+
+    report = check(raft, properties=raft.properties, strategy=Unbounded(runs=8, workers=1, recovery=recovery))
+
+    assert report.verdict == verdict
+    assert (f"no run measured {deadline}" in str(report)) == is_unmeasured
+
+
 def test_answers_needs_its_field():
     with pytest.raises(UsageError, match="open_requests"):
         RaftAdapter(small_raft.cluster, server=small_raft.server, features=["answers"]).validate()
