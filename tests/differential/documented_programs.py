@@ -326,6 +326,16 @@ def many_rows_wait_in_wal_mode():
     return _write_beside("begin immediate", lambda db: db.executemany("insert into log values (?)", iter("ab")), "wal")
 
 
+def many_rows_are_counted_together():
+    with _connect() as db:
+        cursor = db.execute("create table log (entry unique)")
+        counts = [_in_thread(int)]
+        for rows in "abc", "", "dae", "fg":
+            counts += [_outcome(lambda rows=rows: cursor.executemany("insert into log values (?)", rows).rowcount)]
+            counts += [cursor.rowcount, db.in_transaction]
+        return counts, cursor.execute("delete from log").rowcount, _outcome(db.executemany, "select ?", "a")
+
+
 def script_waits_in_its_middle():
     script = "begin; insert into log values (';'); commit; insert into log values (2) -- ;"
     return _write_beside("begin; select * from log", lambda db: db.executescript(script))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
@@ -53,19 +53,6 @@ def _locks() -> list[tuple[Any, ...]]:
 
 def _have_locks_changed(before: list[tuple[Any, ...]]) -> bool:
     return _locks() != before
-
-
-class RepeatableRows:
-    """The parameters of `executemany`. Each further iteration begins with the row at which the last one has failed."""
-
-    def __init__(self, rows: Iterable[Any]) -> None:
-        self._rows, self._last = iter(rows), list[Any]()
-
-    def __iter__(self) -> Iterator[Any]:
-        yield from self._last
-        for row in self._rows:
-            self._last = [row]
-            yield row
 
 
 def statements_in(script: str) -> list[str]:

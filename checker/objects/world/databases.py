@@ -21,7 +21,7 @@ from checker.objects.memory.holders import Holder, add_holder
 from checker.objects.world import refusals, vfs
 from checker.objects.world.database_disk import DatabaseHandle, Handle, JournalHandle
 from checker.objects.world.database_files import plain_database
-from checker.objects.world.database_waits import RepeatableRows, run_statement, statements_in
+from checker.objects.world.database_waits import run_statement, statements_in
 from checker.objects.world.guard import StepInterrupted
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.switches import BEFORE_IO, io_point, running_threads, system_call
@@ -48,15 +48,33 @@ class Cursor(sqlite3.Cursor):
     """A cursor that knows where it stands."""
 
     connection: DatabaseConnection
-    __slots__ = ("_fetched", "_serial", "_statement")
+    __slots__ = ("_earlier_changes", "_fetched", "_serial", "_statement")
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
         """Run one statement."""
         return run_statement(Cursor._run, self, "execute", sql, parameters)
 
     def executemany(self, sql: str, parameters: Any, /) -> Any:
-        """Run one statement for each of *parameters*."""
-        return run_statement(Cursor._run, self, "executemany", sql, RepeatableRows(parameters))
+        """Run one statement for each of *parameters*. Other threads can run between them."""
+        if running_threads() is None:
+            return Cursor._run(self, "executemany", sql, parameters)
+        run_statement(Cursor._run, self, "executemany", sql, ())  # it checks the statement, and begins a transaction
+        for row in parameters:
+            run_statement(Cursor._run_row, self, sql, row)
+        return self
+
+    def _run_row(self, sql: str, row: Any) -> None:
+        earlier = self._earlier_changes + max(0, super().rowcount)
+        try:
+            Cursor._run(self, "executemany", sql, [row])
+        finally:  # the row runs again after a wait for a lock
+            self._earlier_changes = earlier
+
+    @property
+    def rowcount(self) -> int:
+        """The number of rows that the last call has changed, or -1."""
+        last = super().rowcount
+        return last if last < 0 else last + getattr(self, "_earlier_changes", 0)
 
     def executescript(self, script: str, /) -> Any:
         """Run several statements. Other threads can run between them."""
@@ -77,6 +95,7 @@ class Cursor(sqlite3.Cursor):
 
     def _run(self, method: str, sql: str, *parameters: Any) -> Any:
         self.connection._settings.note_statement(sql)
+        self._earlier_changes = 0  # by the earlier rows of `executemany`
         if method == "execute":
             self._statement, self._fetched, self._serial = (sql, *parameters), 0, self.connection._settings.statements
         return getattr(super(), method)(sql, *parameters)

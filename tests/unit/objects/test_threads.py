@@ -8,6 +8,7 @@ import importlib
 import logging
 import multiprocessing
 import queue
+import sqlite3
 import subprocess
 import sys
 import threading
@@ -528,6 +529,22 @@ def test_the_variables_behind_a_computed_name_belong_to_the_node(tmp_path, monke
     system = workers(lambda log, kind="put": log.append(getattr(handlers, f"on_{kind}")()))
 
     assert (plain_step(system, "it", "go", "go").state.log, handlers.ITEMS) == ([1, 2], [])
+
+
+def test_another_thread_can_read_between_the_rows_of_executemany():
+    def insert():
+        with closing(sqlite3.connect("data", isolation_level=None)) as db:
+            db.executemany("insert into rows values (?)", ["a", "b"])
+
+    def work(log):
+        with closing(sqlite3.connect("data")) as db:
+            db.execute("create table rows (name)")
+            start(insert)
+            log.extend(db.execute("select count(*) from rows").fetchall()[0])
+
+    report = check(workers(work), bounds=Bounds({"go": 1}), goal=lambda nodes: nodes["it"].log == [1])
+
+    assert report.reached
 
 
 def test_zeromq_is_refused_by_name(monkeypatch):
