@@ -45,6 +45,7 @@ from checker.objects.steps.opening import find_opening
 from checker.objects.steps.repeating import repeat
 from checker.objects.steps.runner import History, ObjectRunner
 from checker.objects.steps.state import NodeState, Outcome, RaisedError, Record, Result, record_of
+from checker.objects.steps.timed_event import TimedEvent
 from checker.objects.world.disk import read_files
 from checker.objects.world.guard import BlockingCallError
 from checker.objects.world.listings import without_idle_orders
@@ -539,9 +540,14 @@ class ObjectSystem:
         return state
 
     def _clock_in_key(self, history: History) -> tuple[float, ...]:
-        """Return the clock as part of a key. Leave it out once it has moved too often without a budget to end that."""
+        """Return the clock as part of a key. Leave it out once it has moved too often without a budget to end that.
+
+        The count begins again at each tick of an adapter: continuing from another clock would falsify measured times.
+        """
         sleeps, step = 0, history
         while step.before is not None and step.event is not None:
+            if isinstance(without_options(step.event), TimedEvent):
+                break
             kind = getattr(without_options(step.event), "kind", None)
             sleeps += step.snapshot.now != step.before.snapshot.now and kind not in self._with_budget
             step = step.before

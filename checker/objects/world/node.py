@@ -68,6 +68,7 @@ class Node:
         self.sends: list[Send] = []
         self.marks: list[str] = []
         self.replies: list[Any] = []
+        self.has_read_uptime = False  # the service has called `monotonic` in this step
         self.crash_image: Any = None  # a `CrashImage`, once an armed crash has fired
         self.choices.end()
 
@@ -104,8 +105,8 @@ class Node:
 
     def monotonic(self) -> float:
         """Return the time of this node's monotonic clock, which says nothing about that of any other clock."""
-        if not self.has_read_clock:
-            self.has_read_clock = is_called_by_service()
+        if not self.has_read_uptime and is_called_by_service():
+            self.has_read_clock = self.has_read_uptime = True
         if self.on_clock is not None:
             self.on_clock(self)
         return self.reading(self.now - self.lead_s)

@@ -23,7 +23,7 @@ from checker.objects.ground.clock import START, Instant
 from checker.objects.ground.libraries import is_service_module
 from checker.objects.memory.messages import unpack
 from checker.objects.memory.paths import MAX_OBJECTS, attributes, identity, parts
-from checker.objects.world.network.packets import PACKETS
+from checker.objects.world.network.packets import PACKETS, RpcMessage
 from checker.objects.world.node import Node
 from checker.objects.world.plain_times import DAY_S, PlainTime, times_in
 
@@ -105,8 +105,16 @@ def has_sent_time(node: Node) -> bool:
 
 
 def note_sent_uptime(node: Node) -> None:
-    """Remember if the last step has sent a reading of the monotonic clock: others can then observe a reboot."""
-    if not node.memory.has_sent_uptime and _of_clock(node, _sent_times(node), node.lead_s):
+    """Remember if the last step has sent a reading of the monotonic clock: others can then observe a reboot.
+
+    Any binary data looks like some number, and may be compressed. So it counts if the step has read that clock.
+    """
+    if node.memory.has_sent_uptime:
+        return
+    packets = (send.message for send in node.sends if type(send.message) in PACKETS)
+    data = [one.rpc_frame.data or b"" if type(one) is RpcMessage else one.data for one in packets]
+    times = [*_sent_times(node), *(time for one in data for time in times_in(one.decode("latin-1")))]
+    if _of_clock(node, times, node.lead_s) or (node.has_read_uptime and not all(map(bytes.isascii, data))):
         node.memory.has_sent_uptime = True
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import pickle
+import socket
 import sqlite3
 import struct
 import time
@@ -16,7 +17,9 @@ from pathlib import Path
 import pytest
 
 from checker import Bounds, Local, ObjectSystem, check
+from checker.model.system import as_steps
 from checker.objects.world.time_jumps import MAX_FREE_SLEEPS
+from checker.raft.adapter.clock import TICKS_PER_TIMEOUT, ServerClock
 
 SUSPECT_S = 5
 
@@ -286,6 +289,50 @@ def test_a_jump_ends_in_a_window_that_has_a_smaller_unit(kind):
 @pytest.mark.parametrize("kind", [StoredCertificate, NamedCertificate])
 def test_a_pass_names_a_deadline_that_no_jump_reaches(kind):
     assert "more than a year away" in search_with_a_jump(kind).not_explored
+
+
+@pytest.mark.parametrize(
+    ("encode", "decode"),
+    [(lambda now: b"%d" % now, int), (lambda now: struct.pack("d", now), lambda data: struct.unpack("d", data)[0])],
+    ids=["text", "binary"],
+)
+def test_a_reboot_sets_back_an_uptime_that_was_sent_through_a_socket(encode, decode):
+    def stamp(_node):
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            sender.sendto(encode(time.monotonic()), ("other", 7))
+
+    system = ObjectSystem(["it", "other"], lambda _name, _node: [], events={"stamp": stamp}, interleave="locks")
+    first = as_steps(system.step("it", system.initial("it"), Local("stamp")))[0]
+    rebooted = as_steps(system.step("it", first.state, Local("power_failure")))[0]
+    second = as_steps(system.step("it", rebooted.state, Local("stamp")))[0]
+
+    assert decode(second.sends[0].message.data) < decode(first.sends[0].message.data)
+
+
+class WholeSeconds:
+    def __init__(self, node):
+        self.node, self.begun = node, int(time.time())
+        self.wake_later()
+
+    def wake_later(self):
+        asyncio.get_running_loop().call_later(1, self.wake)
+
+    def wake(self):
+        self.node.mark(f"{int(time.time()) - self.begun} s")
+        self.wake_later()
+
+
+def test_the_ticks_of_an_adapter_add_up_at_a_node_with_a_rounded_time():
+    async def make(_name, node):
+        return WholeSeconds(node)
+
+    system, clock, marks = ObjectSystem(["it"], make), ServerClock("timer", lambda: TICKS_PER_TIMEOUT), []
+    state = system.initial("it")
+    for _ in range(2 * MAX_FREE_SLEEPS):
+        (step,) = clock.tick(system, "it", state)
+        state, marks = step.state, [*marks, *step.marks]
+
+    assert marks == [f"{second} s" for second in range(1, 2 * MAX_FREE_SLEEPS + 1)]
 
 
 def test_the_clock_of_a_node_that_has_sent_its_time_does_not_go_back():
