@@ -36,6 +36,14 @@ class SupportsCrashEffects(Protocol, metaclass=Ability):
 
 
 @runtime_checkable
+class SupportsUnexploredRaces(Protocol, metaclass=Ability):
+    """Optional: has threads or tasks that are not preempted wherever real ones can be."""
+
+    def unexplored_races(self) -> str:
+        """Return a phrase for the fault model, or an empty text."""
+
+
+@runtime_checkable
 class SupportsWarnings(Protocol, metaclass=Ability):
     """Optional: notices that a node leaves the simulation, as with a real file."""
 
@@ -134,10 +142,15 @@ def describe_network(network: str, excluded: Collection[str] = ()) -> str:
     return f"network {network} ({', '.join(faults) or 'no faults'})"
 
 
+def unexplored_races_of(system: System) -> str:
+    """Return a phrase about the races that *system* cannot have, or an empty text."""
+    return system.unexplored_races() if isinstance(system, SupportsUnexploredRaces) else ""
+
+
 def describe_fault_model(system: System, network: str, excluded: Collection[str] = ()) -> str:
     """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
     effects, parts = crash_effects_of(system), [describe_crashes(system, excluded), describe_network(network, excluded)]
     has_files = effects.get("power_failure") == LOSES_UNSYNCED  # adapters and SDKs name their own opt-in
     if has_files and effects.keys() - excluded and all(kind.name != FAIL_WRITE for kind in system.local_kinds):
         parts.append("no write fails or is interrupted (disk_faults=True)")
-    return "; ".join(parts)
+    return "; ".join(filter(None, [*parts, unexplored_races_of(system)]))

@@ -30,7 +30,7 @@ _EXAMPLE: Final = '{"version": 2, "nodes": ["a", "b"], "events": [{"name": "time
 _RESERVED_EVENTS: Final = (START, "message", "disconnected", "client")
 _EVENT_FIELDS: Final = frozenset({"name", "budget", "numbered", "is_expected", "if", "effect"})
 _ANNOUNCED: Final = frozenset({"version", "nodes", "events", "commands", "partial"})
-_ANNOUNCEMENT_FIELDS: Final = {1: _ANNOUNCED | {"replay"}, 2: _ANNOUNCED | {"settings", "seeds"}}
+_ANNOUNCEMENT_FIELDS: Final = {1: _ANNOUNCED | {"replay"}, 2: _ANNOUNCED | {"settings", "seeds", "races"}}
 _ANSWERED: Final = frozenset({"state", "sends", "marks", "outputs", "disconnects", "impossible", "error", "stack"})
 _ANSWER_FIELDS: Final = {1: _ANSWERED, 2: _ANSWERED | {"changes", "details"}}
 _SEND_FIELDS: Final = {1: frozenset({"to", "message"}), 2: frozenset({"to", "message", "text"})}
@@ -174,6 +174,7 @@ class Announcement:
     is_partial: bool
     conditions: Mapping[str, str]
     crash_effects: Mapping[str, str]
+    unexplored_races: str
 
     def rules_out(self, event: Event, state: Any) -> bool:
         """Check whether *event* is impossible in *state*. Raise FormatError if the field that tells it is missing."""
@@ -222,8 +223,9 @@ def _announcement(fields: dict[str, Any]) -> Announcement:
         {kind["name"]: _field(kind, key, str, expected) for kind in fields.get("events") or () if kind.get(key)}
         for key, expected in (("if", "the name of a field"), ("effect", "a text"))
     )
+    commands, races = _flag(fields, "commands"), _field(fields, "races", str, "a text")
     return Announcement(
-        version, nodes, kinds, _settings(fields), _flag(fields, "commands"), replays, is_partial, conditions, effects
+        version, nodes, kinds, _settings(fields), commands, replays, is_partial, conditions, effects, races
     )
 
 

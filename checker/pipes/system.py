@@ -170,6 +170,10 @@ class PipeSystem:
         """Return what each kind of crash does to the disk, in the program's words if it announces them."""
         return {**default_crash_effects(self), **self._announced.crash_effects}
 
+    def unexplored_races(self) -> str:
+        """Return the program's own words for the races that it does not simulate."""
+        return self._announced.unexplored_races
+
     def not_explored(self) -> str | None:
         """Return the warnings that the program has printed so far."""
         return "\n".join(sorted(self._connection.warnings)) or None

@@ -85,7 +85,7 @@ func (p Program) announcement() map[string]any {
 	}
 	return map[string]any{
 		"version": 2, "nodes": p.Nodes, "events": events, "settings": p.Settings, "seeds": p.Seeds,
-		"commands": p.Commands, "partial": p.Partial,
+		"commands": p.Commands, "partial": p.Partial, "races": shared.Races,
 	}
 }
 

@@ -35,7 +35,14 @@ from checker.model.system import (
     System,
     as_result,
 )
-from checker.model.system_info import KEEPS_UNSYNCED, SYSTEM_DECIDES, crash_effects_of, system_name, variable_name
+from checker.model.system_info import (
+    KEEPS_UNSYNCED,
+    SYSTEM_DECIDES,
+    crash_effects_of,
+    system_name,
+    unexplored_races_of,
+    variable_name,
+)
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
@@ -548,6 +555,10 @@ class RaftAdapter:
         if effect == KEEPS_UNSYNCED:
             effect += " (to lose them: events={'restart': 'power_failure'})"
         return dict.fromkeys(("crash", "restart"), effect)
+
+    def unexplored_races(self) -> str:
+        """Return those of the user's system."""
+        return unexplored_races_of(self.system)
 
     def not_explored(self) -> str | None:
         """Return what the user's system has left out."""

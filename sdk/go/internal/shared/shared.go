@@ -13,6 +13,9 @@ var HasDiskFaults bool
 // CrashEffect says what the event "restart" does to the disk, for reports.
 var CrashEffect string
 
+// Races says which races are not simulated, for reports.
+var Races string
+
 // Warnings go out with the next answer.
 var Warnings []Problem
 
