@@ -14,7 +14,7 @@ from checker import Bounds, PipeSystem, Unbounded, build_program, check
 from checker.errors import UsageError
 from checker.model.second_process import SWITCH
 from checker.model.system import Deliver, Local
-from checker.model.system_info import describe_crashes
+from checker.model.system_info import describe_crashes, describe_fault_model
 from checker.model.write_faults import CRASH, CRASHED_IN_WRITE, arming_kind
 from checker.objects.ground.values import freeze
 from tests.rafts.world import shop
@@ -36,7 +36,7 @@ FAULTS = {  # the budgets that each row needs; all others are 0, so that no othe
     "real_file": (),
     "real_socket": (),
 }
-VARIANTS = {"explicit_lock": (), "identity_hashes": CRASHES, "fail_stop": (*CRASHES, "failed_writes")}
+VARIANTS = {"explicit_lock": (), "atomics": (), "identity_hashes": CRASHES, "fail_stop": (*CRASHES, "failed_writes")}
 REAL_CALLS = {  # a part of the line that a warning or a refusal must name
     "real_file": "WORLD_FILE",
     "real_socket": "127.0.0.1",
@@ -158,6 +158,7 @@ def test_the_table_has_every_row_in_every_language():
     [
         *documented_cells(),
         ("java", "explicit_lock", "found"),
+        ("java", "atomics", "found"),
         ("java", "identity_hashes", "found"),
         ("go", "real_http", "refused"),
         ("rust", "real_sleep", "warning"),
@@ -170,6 +171,11 @@ def test_a_cell_has_its_documented_result(name, row, expected, real_file, monkey
         monkeypatch.delenv(SWITCH)  # another process must take the same steps
 
     assert (result_of_real_call(name, row, real_file) if row in REAL_CALLS else result_of_bug(name, row)) == expected
+
+
+@pytest.mark.parametrize(("name", "words"), [("go", "atomic"), ("rust", "without an await"), ("java", "lock-order")])
+def test_the_fault_model_names_the_races_that_are_not_simulated(name, words):
+    assert words in describe_fault_model(shared_program(name), "tcp")
 
 
 # --- the disks of the SDKs --------------------------------------------------------------------------------------------

@@ -133,6 +133,7 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 		program.Seeds = 1 << 16
 	}
 	shared.CrashEffect = cmp.Or(shared.CrashEffect, crashEffect())
+	shared.Races = "no races at plain or atomic memory accesses, or at global mutexes"
 	program.Partial = true // no state shows where the goroutines wait
 	program.New = func(first raftframe.Start) raftframe.Node { return &machine{first: first, start: start} }
 	program.Main()

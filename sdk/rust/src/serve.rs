@@ -17,6 +17,8 @@ extern "C" {
 thread_local! {
     /// What `restart` does to the disk, for the next announcement. A new field would break literals of `Program`.
     pub static CRASH_EFFECT: Cell<Option<&'static str>> = const { Cell::new(None) };
+    /// The races that are not simulated, likewise.
+    pub static RACES: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 impl Program {
@@ -64,7 +66,7 @@ impl Program {
         }
         json!({
             "version": 2, "nodes": self.nodes, "events": events, "settings": self.settings, "seeds": self.seeds,
-            "commands": self.commands, "partial": self.partial,
+            "commands": self.commands, "partial": self.partial, "races": RACES.take(),
         })
     }
 }

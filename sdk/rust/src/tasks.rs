@@ -41,7 +41,7 @@ use std::thread::{self, JoinHandle};
 
 use serde_json::{json, Value};
 
-use crate::serve::CRASH_EFFECT;
+use crate::serve::{CRASH_EFFECT, RACES};
 use crate::{Event, EventKind, Node, Program, Start, Step};
 pub use disk::Disk;
 use host::Identity;
@@ -109,6 +109,7 @@ impl Program {
             Value::Null => "loses unsynced writes (to let them survive or fail: Program::with_disk_faults)",
             _ => "loses or keeps unsynced writes (setting unsynced_writes)",
         }));
+        RACES.set(Some("no races without an await, as around std::sync::Mutex or atomics"));
         let has_own_resume = self.events.iter().any(|own| own.name == "resume");
         let orders = if has_own_resume { json!(["fixed", "drawn"]) } else { json!(["fixed", "drawn", "paused"]) };
         let optional = |kind, condition| EventKind { is_expected: false, condition: Some(condition), ..kind };

@@ -172,6 +172,7 @@ public final class Program {
             event(EventKind.of("resume").budget(null).optional().onlyIf("paused_tasks?"));
         }
         describeCrash();
+        announcement.put("races", "no races at plain fields or concurrent collections, and no lock-order deadlocks");
         seeds(announcement.path("seeds").asInt(SEEDS_OF_SERVICES));
         boolean hasCalls = hasEvent("fail_call");
         return start -> new Machine(start, factory, hasCalls);

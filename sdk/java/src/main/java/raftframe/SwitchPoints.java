@@ -9,7 +9,8 @@ import org.objectweb.asm.Opcodes;
 import org.objectweb.asm.Type;
 
 /**
- * Rewrites a method so that another task may run before each lock that it takes. Only the library uses this class.
+ * Rewrites a method so that another task may run before each lock that it takes, and before each atomic operation.
+ * Only the library uses this class.
  *
  * <p>The JVM takes the monitor of a synchronized method before its first instruction. So such a method becomes a plain
  * one with a synchronized block.
@@ -54,6 +55,14 @@ public final class SwitchPoints extends MethodVisitor {
         Host host = StandIns.host();
         if (host != null) {
             host.scheduler.countLocks(-1);
+        }
+    }
+
+    /** Is called before a method of {@code java.util.concurrent.atomic}. */
+    public static void beforeAtomic() {
+        Host host = StandIns.host();
+        if (host != null) {
+            host.scheduler.maySwitch();
         }
     }
 
@@ -107,6 +116,8 @@ public final class SwitchPoints extends MethodVisitor {
             } else if (RELEASES.matcher(name).matches()) {
                 callHook("beforeUnlock", "()V");
             }
+        } else if (owner.startsWith("java/util/concurrent/atomic/") && opcode == Opcodes.INVOKEVIRTUAL) {
+            callHook("beforeAtomic", "()V");
         }
         super.visitMethodInsn(opcode, owner, name, descriptor, isInterface);
     }

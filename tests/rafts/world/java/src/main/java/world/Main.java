@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.*;
 import raftframe.*;
 
@@ -20,6 +21,7 @@ public final class Main implements Service {
     private final long[] stored;
     private final ExecutorService clerk;
     private final Lock lock = new ReentrantLock();
+    private final AtomicLong counter = new AtomicLong();
     private final List<Long> tickets = new ArrayList<>();
     private CompletableFuture<Long> reply = CompletableFuture.completedFuture(0L);
     private long sold;
@@ -66,6 +68,7 @@ public final class Main implements Service {
             case "late_response" -> call.args();
             case "check_then_act" -> isFixed ? increment() : setSold(sold() + 1);
             case "explicit_lock" -> incrementUnderLock();
+            case "atomics" -> isFixed ? counter.incrementAndGet() : getThenSet();
             default -> clerk.submit(() -> issue(++sold)).get();
         };
     }
@@ -82,6 +85,12 @@ public final class Main implements Service {
         synchronized (this) {
             return setSold(sold() + 1);
         }
+    }
+
+    private long getThenSet() {
+        long ticket = counter.get() + 1;
+        counter.set(ticket);
+        return ticket;
     }
 
     private long incrementUnderLock() {
