@@ -20,7 +20,7 @@ from checker import lab_adapter
 
 raft = lab_adapter({folder!r}, fields={fields!r}, trial={trial}, features={features})
 '''
-_STRICT: Final = ("strict_recovery", "clock")
+_STRICT: Final = ("strict_recovery", "clock", "any_role")
 
 
 @click.command("lab")
@@ -38,7 +38,7 @@ _STRICT: Final = ("strict_recovery", "clock")
     metavar="N",
     help="Seconds of random simulation if the suite passes (default 30); 0 skips it.",
 )
-@click.option("--strict", is_flag=True, help="Turn on the opt-in checks strict_recovery and clock.")
+@click.option("--strict", is_flag=True, help="Turn on the opt-in checks strict_recovery, clock and any_role.")
 @click.option("--no-trial", is_flag=True, help="Continue even if the fault-free smoke test fails.")
 @click.option(
     "--reports",
@@ -64,7 +64,7 @@ def command(
     if "snapshots" not in solution.features:
         click.echo("snapshots are not checked: Raft has no method Snapshot(index int, snapshot []byte) with a body")
     if not strict:
-        click.echo(f"--strict turns on the opt-in checks {' and '.join(_STRICT)}")
+        click.echo(f"--strict turns on the opt-in checks {', '.join(_STRICT)}")
     if not no_trial:
         _validate(folder, fields)
     adapter = reports / "lab_solution.py"

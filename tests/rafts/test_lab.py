@@ -150,7 +150,7 @@ def test_only_the_opt_in_clock_fails_an_rpc_timeout_below_one_tick(timeout, feat
     assert result.verdict == verdict
 
 
-@pytest.mark.parametrize(("flags", "features"), [([], set()), (["--strict"], {"strict_recovery", "clock"})])
+@pytest.mark.parametrize(("flags", "features"), [([], set()), (["--strict"], {"strict_recovery", "clock", "any_role"})])
 def test_strict_turns_the_opt_in_checks_on(flags, features, tmp_path, monkeypatch):
     monkeypatch.setattr(lab, "_call", lambda *_: 0)
     write(tmp_path, {"raft1/raft.go": COPIER})
@@ -158,7 +158,8 @@ def test_strict_turns_the_opt_in_checks_on(flags, features, tmp_path, monkeypatc
 
     lab.command.main(["raft1", "--no-trial", *flags], standalone_mode=False)
 
-    assert runpy.run_path("reports/lab_solution.py")["raft"].features & {"strict_recovery", "clock"} == features
+    raft = runpy.run_path("reports/lab_solution.py")["raft"]
+    assert raft.features & {"strict_recovery", "clock", "any_role"} == features
 
 
 LAYOUTS = {
