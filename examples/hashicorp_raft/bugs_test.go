@@ -467,6 +467,48 @@ func TestTornVoteGoesToACandidateWithoutACommittedEntry(t *testing.T) {
 	}
 }
 
+// slowStore takes 10 ms to write a term. Writes complete in the order in which they began.
+type slowStore struct{ *raft.InmemStore }
+
+func (s slowStore) SetUint64(key []byte, value uint64) error {
+	time.Sleep(10 * time.Millisecond)
+	return s.InmemStore.SetUint64(key, value)
+}
+
+// The heartbeat is compared with the term that the main loop is replacing, and its own term is written last.
+func TestFastHeartbeatLowersTheTermAndTheServerVotesTwice(t *testing.T) {
+	for _, overlaps := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			p := pair{own: &fastTransport{}}
+			_, p.own.InmemTransport = raft.NewInmemTransport("s1")
+			_, p.s2 = raft.NewInmemTransport("s2")
+			p.own.Connect("s2", p.s2)
+			p.s2.Connect("s1", p.own.InmemTransport)
+			config, store, snapshots := raft.DefaultConfig(), slowStore{raft.NewInmemStore()}, raft.NewInmemSnapshotStore()
+			config.LocalID, config.Logger, config.PreVoteDisabled = "s1", hclog.NewNullLogger(), true
+			must(0, raft.BootstrapCluster(config, store, store, snapshots, p.own, voters))
+			p.s1 = must(raft.NewRaft(config, NewMachine(), store, store, snapshots, p.own))
+			defer func() { p.s1.Shutdown(); time.Sleep(time.Hour) }()
+			delay := 100 * time.Millisecond
+			if overlaps {
+				delay = time.Millisecond
+			}
+
+			time.AfterFunc(delay, func() { p.heartbeat(2) })
+			var vote raft.RequestVoteResponse
+			request := raft.RequestVoteRequest{RPCHeader: fromS2, Term: 3, LastLogIndex: 1, LastLogTerm: 1}
+			must(0, p.s2.RequestVote("s1", "s1", &request, &vote))
+			_, term := p.nextVoteRequest()
+			time.Sleep(100 * time.Millisecond)
+
+			candidate := string(must(store.Get([]byte("LastVoteCand"))))
+			if !vote.Granted || candidate != "s1" || (term == request.Term) != overlaps {
+				t.Errorf("overlaps: %v, granted: %v, then a vote for %s in term %d", overlaps, vote.Granted, candidate, term)
+			}
+		})
+	}
+}
+
 // failingStore fails one append.
 type failingStore struct {
 	*raft.InmemStore
