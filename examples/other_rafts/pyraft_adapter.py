@@ -17,7 +17,7 @@ from checker import ObjectSystem, RaftAdapter
 
 BONUS = 10
 library.random = SimpleNamespace(randint=max)  # the time for which a new candidate listens before it asks
-library.CONF_PING_TIMEOUT = 1  # seconds; each is a timer. Heartbeats are as far apart, so the opt-in clock is off
+library.CONF_PING_TIMEOUT = 1  # seconds; each is a timer
 
 
 class Stream(resp.resp_io):
@@ -101,7 +101,7 @@ raft = RaftAdapter(
     message=message,
     network="tcp",
     events={"restart": None},
-    features=["guarded_commands", "strict_recovery"],
+    features=["guarded_commands", "strict_recovery", "clock"],
     habits=["no_single_server"],
     trial=False,
 )
