@@ -60,7 +60,9 @@ def server(s: Server) -> dict[str, Any]:
     }
 
 
-def message(m: dict[str, Any]) -> dict[str, Any]:
+def message(m: dict[str, Any]) -> dict[str, Any] | None:
+    if m["kind"] == "LOG":  # a follower forwards a command
+        return None
     if m["kind"] == "VOTE" and "status" in m:
         return {"type": "RequestVoteResponse", "term": m["term"], "grant": m["status"] == VoteStatus.SUPPORTS}
     if m["kind"] == "VOTE":
@@ -80,5 +82,5 @@ def cluster(names: tuple[str, ...]) -> ObjectSystem:
     return ObjectSystem(names, make, Server.receive, events=events, control=["consensual"])
 
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role"]
 raft = RaftAdapter(cluster, server=server, message=message, events={"restart": None}, features=OPT_INS)
