@@ -48,6 +48,7 @@ class Cursor(sqlite3.Cursor):
     """A cursor that knows where it stands."""
 
     connection: DatabaseConnection
+    _earlier_changes: int  # by the earlier rows of `executemany`
     __slots__ = ("_earlier_changes", "_fetched", "_serial", "_statement")
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
@@ -95,7 +96,7 @@ class Cursor(sqlite3.Cursor):
 
     def _run(self, method: str, sql: str, *parameters: Any) -> Any:
         self.connection._settings.note_statement(sql)
-        self._earlier_changes = 0  # by the earlier rows of `executemany`
+        self._earlier_changes = 0
         if method == "execute":
             self._statement, self._fetched, self._serial = (sql, *parameters), 0, self.connection._settings.statements
         return getattr(super(), method)(sql, *parameters)

@@ -111,7 +111,7 @@ def note_sent_uptime(node: Node) -> None:
     """
     if node.memory.has_sent_uptime:
         return
-    packets = (send.message for send in node.sends if type(send.message) in PACKETS)
+    packets: list[Any] = [send.message for send in node.sends if type(send.message) in PACKETS]
     data = [one.rpc_frame.data or b"" if type(one) is RpcMessage else one.data for one in packets]
     times = [*_sent_times(node), *(time for one in data for time in times_in(one.decode("latin-1")))]
     if _of_clock(node, times, node.lead_s) or (node.has_read_uptime and not all(map(bytes.isascii, data))):
