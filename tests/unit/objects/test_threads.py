@@ -531,6 +531,7 @@ def test_the_variables_behind_a_computed_name_belong_to_the_node(tmp_path, monke
     assert (plain_step(system, "it", "go", "go").state.log, handlers.ITEMS) == ([1, 2], [])
 
 
+@pytest.mark.extended
 def test_another_thread_can_read_between_the_rows_of_executemany():
     def insert():
         with closing(sqlite3.connect("data", isolation_level=None)) as db:
