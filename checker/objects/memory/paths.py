@@ -156,7 +156,8 @@ def contents(
             elif (
                 identity(part) not in known and len(queue) < most and kind.__module__.partition(".")[0] not in stops_at
             ):
-                known.add(identity(part))
+                if kind is not tuple:  # equal tuples may be one object in one process, and two in another
+                    known.add(identity(part))
                 queue.append((path + name, part))
     return {path: texts[0] if len(texts) == 1 else ", ".join(sorted(texts)) for path, texts in found.items()}
 
