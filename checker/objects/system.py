@@ -192,6 +192,17 @@ class ObjectSystem:
         other._forget()
         return other
 
+    @property
+    def wrappers(self) -> Mapping[str, Callable[[Node, Callable[[], Any]], Any]]:
+        """The functions that `wrap_events` has got."""
+        return self._program.wrappers
+
+    def wrap_events(self, wrappers: Mapping[str, Callable[[Node, Callable[[], Any]], Any]]) -> None:
+        """Call wrappers[name](node, act) for each of these events. act() calls the event's own function."""
+        if new := {name: wrappers[name] for name in self._events if name in wrappers and name not in self.wrappers}:
+            self._program = evolve(self._program, wrappers={**self.wrappers, **new})
+            self._forget()
+
     def begin_connected(self, is_greeting: Callable[[Message], bool]) -> None:
         """Begin each run when the nodes have opened their connections, if all that they send meanwhile is_greeting."""
         with suppress(Exception):  # a run will show it

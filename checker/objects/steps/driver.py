@@ -14,7 +14,7 @@ from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, Final
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from checker.errors import CheckerError
 from checker.model.live import TimeIsUp
@@ -74,6 +74,7 @@ class UserProgram:
     interleave: str
     free_kinds: frozenset[str]  # of the user's events and `timer`, those without a budget
     shown: Callable[[Any], object] | None = None  # see `ObjectSystem.keep_whole`
+    wrappers: Mapping[str, Callable[[Node, Action], Any]] = field(factory=dict)  # see `ObjectSystem.wrap_events`
 
     def for_class(self, kind: type) -> UserProgram:
         """Return the program with the handlers that objects of the class *kind* have."""
@@ -481,10 +482,9 @@ class NodeDriver:
         if isinstance(event, ClientCommand):
             command = program.on_command
             return _impossible if command is None else partial(_always_possible, command, memory.object, event.text)
-        if event.kind in program.numbered:
-            return partial(program.events[event.kind], memory.object, event.number)
         if event.kind in program.events:
-            return partial(program.events[event.kind], memory.object)
+            act = partial(program.events[event.kind], memory.object, *[event.number] * (event.kind in program.numbered))
+            return partial(program.wrappers[event.kind], node, act) if event.kind in program.wrappers else act
         if event.kind == START:
             return lambda: bool(node.sends)
         return partial(jump, node) if event.kind == TIME_JUMP else _impossible
