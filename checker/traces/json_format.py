@@ -75,7 +75,7 @@ FORMAT = "raftframe trace"
 VERSION = 2
 PLAIN_VERSION: Final = 1
 LONGEST_TRACE: Final = 1 << 27  # characters
-_OPTIONAL_IN_STEP: Final = frozenset(fields_dict(TraceStep)) - {"kind", "name", "calls"}
+_OPTIONAL_IN_STEP: Final = frozenset(fields_dict(TraceStep)) - {"kind", "name", "calls", "own"}
 
 _T = TypeVar("_T")
 _Json = Any  # the boundary: what json.loads returns
@@ -103,7 +103,7 @@ def to_json(trace: Trace) -> str:
         "actors": list(trace.actors),
         "before": {actor: dict(fields) for actor, fields in trace.before.items()},
         "logs": _logs_out(trace.logs, logs),
-        "in_flight": [asdict(message) for message in trace.in_flight],
+        "in_flight": [_message_json(message) for message in trace.in_flight],
         "steps": [_step_out(step, logs) for step in trace.steps],
         "schedule": list(trace.schedule),
         "violation": None if trace.violation is None else _violation_out(trace.violation),
@@ -163,7 +163,7 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
         "actor": step.actor,
         "message": step.message,
         "line": step.line,
-        "sent": [asdict(message) for message in step.sent],
+        "sent": [_message_json(message) for message in step.sent],
         "lost": list(step.lost),
         "marks": list(step.marks),
         "outputs": list(step.outputs),
@@ -176,6 +176,10 @@ def _step_out(step: TraceStep, logs: dict[str, ActorLog]) -> dict[str, object]:
     }
     kept = {key: value for key, value in optional.items() if value not in (None, [], {})}
     return with_old_keys({"kind": step.kind.value, "name": step.name, **kept})
+
+
+def _message_json(message: SentMessage) -> dict[str, object]:
+    return asdict(message, filter=lambda field, _: field.name != "own")
 
 
 def _logs_out(changed: Mapping[str, ActorLog], logs: dict[str, ActorLog]) -> dict[str, object]:

@@ -34,7 +34,7 @@ from checker.traces.recording import (
     short_choice_text,
     with_change,
 )
-from checker.traces.trace import Departure, SentMessage, StepKind, Trace, TraceStep
+from checker.traces.trace import Departure, OwnFields, SentMessage, StepKind, Trace, TraceStep
 
 
 class NumberedMessage(Protocol):
@@ -50,9 +50,15 @@ class NumberedMessage(Protocol):
     def text(self) -> str: ...
 
 
-def sent_message(message: NumberedMessage) -> SentMessage:
-    """Return *message* as the trace shows it."""
-    return SentMessage(message.number, message.source, message.target, message.text)
+def sent_message(message: NumberedMessage, system: System | None = None) -> SentMessage:
+    """Return *message* as the trace shows it. With *system*, it has the own fields of the `message` that it holds."""
+    own = _own_message(system, message.message) if hasattr(message, "message") else getattr(message, "own", None)
+    return SentMessage(message.number, message.source, message.target, message.text, own)
+
+
+def _own_message(system: System | None, message: Message) -> OwnFields | None:
+    describe = getattr(system, "describe_own_message", None)
+    return None if describe is None else OwnFields(partial(describe, message))
 
 
 class Recorder:
@@ -74,6 +80,7 @@ class Recorder:
         self._application = system if isinstance(system, SupportsApplication) else None
         self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
         self._last_applied = 0
+        self._describe_own = getattr(system, "describe_own_state", None)
 
     def step(
         self,
@@ -90,8 +97,14 @@ class Recorder:
     ) -> None:
         """Record a step. *change* has the actor's states before and after it, *lost* the messages that it lost."""
         number = message.number if message is not None else None
-        sent_messages, lost_numbers = tuple(map(sent_message, sent)), tuple(one.number for one in lost)
-        step = TraceStep(kind, name, actor, number, sent_messages, marks, outputs, {}, self.line, lost_numbers)
+        messages, lost_numbers = (
+            tuple(sent_message(one, self.system) for one in sent),
+            tuple(one.number for one in lost),
+        )
+        own = None
+        if self._describe_own is not None and change is not None:
+            own = OwnFields(partial(self._describe_own, change[0])), OwnFields(partial(self._describe_own, change[1]))
+        step = TraceStep(kind, name, actor, number, messages, marks, outputs, {}, self.line, lost_numbers, own=own)
         self.steps.append(step if change is None or actor is None else self._with_change(step, actor, *change))
         if self._application is not None and change is not None:
             self._changes.setdefault(len(self.steps) - 1, change)
@@ -185,7 +198,8 @@ class MessagesInFlight:
     def send(self, source: ActorId, target: ActorId, message: Message) -> SentMessage:
         """Number one more message."""
         self._last += 1
-        sent = SentMessage(self._last, str(source), str(target), describe_message(self._system, message))
+        text, own = describe_message(self._system, message), _own_message(self._system, message)
+        sent = SentMessage(self._last, str(source), str(target), text, own)
         self.copies(source, target, message).append(sent)
         return sent
 

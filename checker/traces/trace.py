@@ -7,13 +7,15 @@ numbers. So a view needs neither the system nor its code, and a trace can be sto
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from enum import StrEnum
-from typing import Final
+from functools import partial
+from typing import Any, Final
 
 from attrs import evolve, field, frozen
 
 from checker.model.debugging import HandlerCall
+from checker.model.description import Description
 
 
 class StepKind(StrEnum):
@@ -31,6 +33,36 @@ class StepKind(StrEnum):
     NOTE = "note"  # a section or remark of a scenario; changes nothing
 
 
+class OwnFields:
+    """The user's own fields of a state or a message, if the system shows only a view of it.
+
+    Only pages show them. They are read on first use, since that can cost a replay.
+    """
+
+    __slots__ = ("_description", "_read")
+
+    def __init__(self, read: Callable[[], Description]) -> None:
+        self._read = read
+        self._description: Description | None = None
+
+    def description(self) -> Description:
+        """Return the fields. If the user's code raises, return only a text that says so."""
+        if self._description is None:
+            try:
+                self._description = self._read()
+            except (Exception, SystemExit) as error:
+                self._description = Description(f"reading the fields raised {type(error).__name__}")
+        return self._description
+
+    def skip(self) -> None:
+        """Leave the fields unread, because no page will show them."""
+        self._description = self._description or Description("")
+
+    def __reduce__(self) -> Any:
+        description = self.description()
+        return OwnFields, (partial(Description, description.text, description.parts),)
+
+
 @frozen
 class SentMessage:
     """One message of a trace.
@@ -42,6 +74,7 @@ class SentMessage:
     source: str
     target: str
     text: str  # one line, the message's type first
+    own: OwnFields | None = field(default=None, eq=False, repr=False)
 
 
 @frozen
@@ -156,6 +189,12 @@ class TraceStep:
     printed: tuple[str, ...] = ()  # what the actor printed and logged; only a run that is debugged keeps that
     calls: tuple[HandlerCall, ...] = field(default=(), eq=False, repr=False)  # of the user's code, in such a run
     applied: tuple[AppliedCommand, ...] = ()
+    own: tuple[OwnFields, OwnFields] | None = field(default=None, eq=False, repr=False)  # of `actor`: before, after
+
+    def skip_own_fields(self) -> None:
+        """Leave the own fields of this step unread. Otherwise pickling reads them."""
+        for own in filter(None, (*(self.own or ()), *(message.own for message in self.sent))):
+            own.skip()
 
 
 @frozen

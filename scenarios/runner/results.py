@@ -237,6 +237,8 @@ class InstanceResult:
         plain = evolve(self, failures=tuple(evolve(failure, explored=None) for failure in self.failures))
         if not keeps_trace or self.trace is None:
             return evolve(plain, make_trace=None, find_origins=tuple, log_steps=(), replayable_events=())
+        for step in () if self.failures else (*self.trace.steps, *self.log_steps):
+            step.skip_own_fields()
         return evolve(
             plain,
             make_trace=partial(copy, self.trace),  # a lambda cannot be pickled
