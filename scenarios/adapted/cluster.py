@@ -288,12 +288,18 @@ class AdaptedCluster(RaftCluster):
     def exchange_greetings(self) -> None:
         """Deliver the messages with which servers start, if this Raft elects nobody without them."""
         greetings, read = self.system.trial.greetings - {*VOTE_TYPES}, self.system.read_message
+        stepper = self.system.stepper
+        greetings |= stepper.timed_greetings
 
         def is_greeting(envelope: Envelope) -> bool:
             return not isinstance(envelope.message, Disconnected) and read(envelope.message).type in greetings
 
-        if greetings and self.system.shows(needs_greetings):
+        if stepper.timed_greetings or (greetings and self.system.shows(needs_greetings)):
             self.settle(self.names, is_greeting, lambda: False)
+            for name in filter(self.is_running, self.names):  # its greeting may have been lost
+                if any(stepper.greets(one.step) for one in self.outcomes(name, Local("timeout"))):
+                    self.work(name, "timeout")
+                    self.settle(self.names, is_greeting, lambda: False)
 
     def beat(self, group: Collection[str]) -> None:
         """Let every leader in *group* send a heartbeat."""

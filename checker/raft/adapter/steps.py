@@ -48,6 +48,7 @@ from checker.raft.adapter.timers import (
 from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation, Reader, Waiting, impossible_value
 from checker.raft.features import ELAPSE, EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES, FAIL_CALL
 from checker.raft.view import (
+    APPEND,
     APPENDED,
     CANDIDATE,
     FOLLOWER,
@@ -56,6 +57,7 @@ from checker.raft.view import (
     PRE_CANDIDATE,
     PRE_VOTE,
     REQUEST_VOTE,
+    SNAPSHOT,
     VOTE,
     ServerView,
     configuration_of,
@@ -85,8 +87,9 @@ class Stepper:
     ) -> None:
         self.system, self.reader, self.events = system, reader, events
         self.timer = find_timer(system, events)
-        self.clock: ServerClock | None = None  # the adapter sets these two
+        self.clock: ServerClock | None = None  # the adapter sets these three
         self.countdown: Countdown | None = None
+        self.timed_greetings: frozenset[str] = frozenset()  # the types that a timer sends before a server can campaign
         self.features, self.has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
         self._stored: dict[tuple[str, State], tuple[ServerView, ...]] = {}
@@ -361,7 +364,15 @@ class Stepper:
             return elections
         most = min(self._most_idle_timeouts, self.patience)
         elections = self._until(name, server.state, kind, self._asks_for_votes, most)
-        return elections or self._stands_when_stored(name, server.state)
+        elections = elections or self._stands_when_stored(name, server.state)
+        if elections or (self._first_elections and not self.timed_greetings):
+            return elections
+        return self._until(name, server.state, kind, lambda _, step: self.greets(step), most)
+
+    def greets(self, step: Step) -> bool:
+        """Check whether *step* sends only messages outside of Raft. A server may need answers before it campaigns."""
+        types = {self.reader.message(send.message).type.removesuffix("Response") for send in step.sends}
+        return bool(types) and types.isdisjoint((REQUEST_VOTE, PRE_VOTE, APPEND, SNAPSHOT))
 
     def _stands_when_stored(self, name: str, state: State) -> Steps:
         """Return a timeout together with the background work, such as a write, after which the server stands."""
