@@ -55,6 +55,7 @@ if TYPE_CHECKING:  # imported when they are first used
     from checker.objects import Node, ObjectSystem
     from checker.pipes import PipeSystem, build_program
     from checker.raft.adapter import AdapterError, RaftAdapter
+    from checker.raft.adapter.spellings import message_fields
     from checker.raft.application_contract import check_application
     from checker.raft.lab import lab_adapter
     from checker.raft.mutants import MUTANTS, find_mutant
@@ -134,6 +135,7 @@ __all__ = [
     "lab_adapter",
     "linearizable",
     "make_state",
+    "message_fields",
     "minimise",
     "open_cluster",
     "promised_properties",

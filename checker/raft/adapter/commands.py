@@ -27,7 +27,7 @@ class _Sequence(tuple[Any, ...]):
 
 def equal_after_json(command: Any) -> Any:
     """Return the frozen *command* with tuples that equal lists, since JSON returns a list for a tuple."""
-    if type(command) is tuple:
+    if isinstance(command, tuple):
         return _Sequence(map(equal_after_json, command))
     if type(command) is FrozenList:
         return FrozenList(map(equal_after_json, command))

@@ -5,12 +5,13 @@ from __future__ import annotations
 import copy
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from contextlib import suppress
+from functools import cached_property, partial
 from importlib import import_module
 from typing import Any, Final, cast
 
 from checker.errors import UsageError, did_you_mean
-from checker.model.description import shorten, show
+from checker.model.description import Description, show
 from checker.model.forward import FORWARD
 from checker.model.lanes import shared_nodes
 from checker.model.live import DEADLINE_SUFFIX, SteppedNodes, SupportsSettings
@@ -48,19 +49,27 @@ from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
 from checker.raft.adapter.countdown import Countdown
+from checker.raft.adapter.descriptions import own_message, own_state, shown_log, view_fields
 from checker.raft.adapter.events import events_left_out, find_events
 from checker.raft.adapter.faults import fault_features, fault_kinds
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft
+from checker.raft.adapter.ordinary import (
+    Wrapper,
+    begin_after_greetings,
+    may_read_clock,
+    refusal_wrappers,
+    tick_wrappers,
+)
 from checker.raft.adapter.properties import NEEDS, safety_properties, server_of
 from checker.raft.adapter.rules import RULES, Figure2
 from checker.raft.adapter.settings import OUTSIDERS, check_outsiders, check_settings, chosen_values
+from checker.raft.adapter.spellings import message_fields
 from checker.raft.adapter.steps import Stepper
 from checker.raft.adapter.ticks import PASS_TIME, Ticker, check_countdown, election_timeout_s, find_ticker
-from checker.raft.adapter.trial import TrialResult, run_trial
+from checker.raft.adapter.trial import TrialResult, grants_a_vote, run_trial
 from checker.raft.adapter.views import (
     FEATURE_FIELDS,
-    NO_OPS,
     OPT_IN_FIELDS,
     AdaptedServer,
     AdapterError,
@@ -82,13 +91,11 @@ from checker.raft.features import (
     declared_features,
 )
 from checker.raft.habits import HABITS
-from checker.raft.logs import describe_terms
 from checker.raft.view import MessageView
 from checker.traces.signature import FIGURE_2
-from checker.traces.trace import ActorLog, Departure, LogEntry, ResultDifference
+from checker.traces.trace import ActorLog, Departure, ResultDifference
 
 _HOOKS: Final = ("states_per_step", "hidden_difference", "read", "adopt_unpickled_states")
-_MOST_COMMAND_CHARACTERS: Final = 40
 _MOST_VARIANTS: Final = 16  # with settings, that are kept; each remembers the states that it has read
 
 
@@ -109,7 +116,8 @@ class RaftAdapter:
     reply(output) returns `{"command": n}` if a client learns that command n has succeeded, `{"read": n, "value": v}` if
     read n returns command v as the last one, and otherwise None. Without it, a command succeeds when its leader has
     applied it.
-    Without `server` or `message`, states or messages must have these fields themselves.
+    Without `server`, states must have these fields themselves. Without `message`, messages may also have the paper's
+    names, in their usual spellings: see `message_fields`.
 
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
@@ -227,13 +235,37 @@ class RaftAdapter:
             raise AdapterError(f"making the system of {names} raised {describe_error(error)}") from error
         if isinstance(system, ObjectSystem):
             system.keep_whole(shown_by(self._readers[0]))
+            system.wrap_events(refusal_wrappers(self._events))
         with OUTPUT.discarded():  # this makes the servers
             validate_system(system)
         if isinstance(system, ObjectSystem):
             system.owner = self
         if not self._is_made and len(system.actors) != len(names):
             raise AdapterError(f"the system for {names} has the actors {system.actors}; make one for each name")
+        if isinstance(system, ObjectSystem):
+            system.wrap_events(self._tick_wrappers(system))
         return system
+
+    def _tick_wrappers(self, system: ObjectSystem) -> Mapping[str, Wrapper]:
+        if self._original is not self:
+            return getattr(self._original.system, "wrappers", {})
+        if may_read_clock(system):
+            with OUTPUT.discarded(), suppress(AdapterError):  # `stepper` raises it again
+                return tick_wrappers(self._bare_stepper(system, self._readers[1] or message_fields))
+        return {}
+
+    def _bare_stepper(self, system: System, message: ReadFields | None) -> Stepper:
+        """Return a stepper for a probe, which reads messages with *message* alone."""
+        unread = [name for name, feature in FEATURE_FIELDS.items() if feature not in self._declared]
+        reader = Reader(system, self._readers[0], message, self._readers[2], self._first_index, self._outsiders, unread)
+        return Stepper(system, reader, find_events(system, self._events, self._declared), (), has_replies=True)
+
+    @cached_property
+    def _has_spellings(self) -> bool:
+        """False if a vote has the field `grant`. Such an adapter has always worked, and no more of it may be read."""
+        raft = self.with_servers(3)
+        with OUTPUT.discarded():
+            return not grants_a_vote(raft._bare_stepper(raft.system, None))
 
     @cached_property
     def stepper(self) -> Stepper:
@@ -247,10 +279,15 @@ class RaftAdapter:
         else:
             fields = OPT_IN_FIELDS if self._has_pipe_version_2 else FEATURE_FIELDS
             unread = [name for name, feature in fields.items() if feature not in self._declared]
-            reader = Reader(self.system, *self._readers, self._first_index, self._outsiders, unread)
+            has_spellings = partial(getattr, self._original, "_has_spellings")
+            reader = Reader(self.system, *self._readers, self._first_index, self._outsiders, unread, has_spellings)
         has_replies = self._readers[2] is not None or "reads" in self._declared
         kind: Any = HoldingStepper if self.has_threads else Stepper
-        stepper: Stepper = kind(self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
+        make = partial(kind, self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)
+        stepper: Stepper = make()
+        if greetings := begin_after_greetings(stepper):
+            stepper = make()  # the first one has measured servers that had not greeted
+            stepper.timed_greetings = greetings
         stepper.countdown = Countdown.of(self._ticks_left, self.system, events["timeout"])
         if "clock" in self._declared:
             if (tick := find_clock_event(self.system, events)) is None:
@@ -392,7 +429,7 @@ class RaftAdapter:
 
     def live(self) -> LiveRaft | None:
         """Return live servers, if the user's system has live nodes."""
-        nodes = shared_nodes(self.system)
+        nodes = shared_nodes(self.stepper.system)
         if isinstance(nodes, SteppedNodes):
             return None
         return LiveRaft(self.stepper, nodes, lambda: self.ticker)
@@ -604,35 +641,19 @@ class RaftAdapter:
 
     def describe_state(self, actor: ActorId, state: State) -> Mapping[str, str]:
         """Return the fields that pictures and traces show."""
-        server = server_of(state)
-        view, log = server.view, server.view.log
-        shown = {
-            "role": server.role,
-            "term": str(view.term),
-            "voted_for": view.vote or "-",
-            "log": describe_terms(log.terms),
-            "commit": str(view.commit),
-            "applied": None if view.applied is None else str(view.applied),
-            "snapshot": f"{log.base_index}/{log.base_term}" if log.base_index else None,
-            "config": f"[{' | '.join(' '.join(half) for half in (view.members, view.outgoing) if half)}]"
-            if "membership" in self._declared
-            else None,
-            "learners": f"[{' '.join(view.learners)}]" if "learners" in self._declared else None,
-            "app": None if view.data is None else show(view.data),
-        }
-        return {name: text for name, text in shown.items() if text is not None}
+        return view_fields(server_of(state), self._declared)
+
+    def describe_own_state(self, state: State) -> Description:
+        """Return the user's own fields of a server, for pages."""
+        return own_state(self.system, server_of(state).state)
+
+    def describe_own_message(self, message: Message) -> Description:
+        """Return a message with the user's own fields, for pages."""
+        return own_message(message)
 
     def log_of(self, actor: ActorId, state: State) -> ActorLog:
         """Return the log that traces and pages show."""
-        view = server_of(state).view
-        entries = tuple(LogEntry(entry.term, _describe_command(entry.command)) for entry in view.log)
-        return ActorLog(entries, view.commit, view.log.base_index, view.log.base_term)
-
-
-def _describe_command(command: object) -> str:
-    if command in NO_OPS:
-        return "no-op"
-    return shorten(command if isinstance(command, str) else show(command), _MOST_COMMAND_CHARACTERS)
+        return shown_log(server_of(state).view)
 
 
 def _calling_modules() -> tuple[str, ...]:

@@ -30,7 +30,6 @@ from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import describe_error
 from checker.model.system import Deliver, Event, Local, State, Step
 from checker.model.tracebacks import explanation_of
-from checker.objects.system import ObjectSystem
 from checker.objects.world.network.packets import Segment
 from checker.raft.adapter.commands import describe_difference
 from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun, first_leader
@@ -296,8 +295,7 @@ class _Trial(FaultFreeRun):
         self.expect(
             self.take("s1", "timeout") or self.view("s1").role == LEADER,
             f"s1 starts no election on the event {event!r}, however often it is repeated. The event must let the "
-            f"election timer fire; `role` and `term` in server= must then show a candidate in a later term"
-            + self.clock_advice(),
+            f"election timer fire; `role` and `term` in server= must then show a candidate in a later term",
         )
         self.finish_election()
         self.expect(
@@ -338,28 +336,19 @@ class _Trial(FaultFreeRun):
             self.restore(lost)
             del self.sent[known:]
 
-    def clock_advice(self) -> str:
-        """Return the way out for a timer event that only reads the clock, or "" if the servers never read it."""
-        system = self.stepper.system
-        if not isinstance(system, ObjectSystem) or not system.runner.driver.has_read_clock:
-            return ""
-        return (
-            ". The server reads the clock, which moves only when it sleeps: if the event compares it with a deadline, "
-            "begin the event with time.sleep(SECONDS), which takes no real time"
-        )
-
     def check_commands(self) -> None:
         self.expect(
             len(self.names) == 1 or self.take("s1", "heartbeat"),
             f"the leader s1 sends nothing on the event {self.stepper.events['heartbeat']!r}; it must let the heartbeat "
-            f"timer fire{self.clock_advice()}",
+            "timer fire",
         )
         commands = []
         for number in (0, 1):
             self.expect(
                 self.beat_until("s1", partial(self.take, "s1", "command")),
                 f"the leader s1 appends no entry on the event {self.stepper.events['command']!r}; the event must give "
-                f"it a command, and `log` in server= must show all entries, committed or not",
+                f"it a command directly, not in a message, and `log` in server= must show all entries, committed "
+                "or not",
             )
             log = self.view("s1").log
             self.expect(
@@ -461,7 +450,7 @@ class _Trial(FaultFreeRun):
 
     def _check_fields(self) -> None:
         for message, before, after in self.sent:
-            if message.type in (REQUEST_VOTE, VOTE, APPEND, APPENDED):
+            if message.type in (REQUEST_VOTE, VOTE, APPEND, APPENDED) and message.grant is not False:  # it may echo one
                 self.expect(
                     message.term in (None, before.term, after.term),
                     f"a server in term {after.term} sent {message}; check `term` in message= and in server=",
@@ -630,6 +619,16 @@ def needs_greetings(stepper: Stepper) -> bool:
     with suppress(Exception):  # a file will show it
         return not _ElectionProbe(stepper).elects("s1", stepper.names[1:], voters_stand=False)
     return False
+
+
+def grants_a_vote(stepper: Stepper) -> bool:
+    """Check whether the messages of a first election are read well enough to show a granted vote."""
+    probe = _Trial(stepper)
+    with suppress(Exception):  # validation will show it
+        probe.settle()
+        probe.take("s1", "timeout")
+        probe.finish_election()
+    return any(view.type == VOTE and view.grant for view, _, _ in probe.sent)
 
 
 def writes_in_background(stepper: Stepper) -> bool:

@@ -7,8 +7,6 @@ import marshal
 import re
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from enum import Enum
-from functools import lru_cache
 from operator import attrgetter
 from typing import Any, Final, TypeVar, cast
 
@@ -24,8 +22,8 @@ from checker.objects.memory.paths import identity
 from checker.objects.world.network.packets import PACKETS, content_of
 from checker.pipes.system import PipeState
 from checker.raft.adapter.commands import equal_after_json
+from checker.raft.adapter.spellings import canonical_type, message_fields, word_of
 from checker.raft.view import (
-    APPEND,
     APPENDED,
     CANDIDATE,
     DOWN,
@@ -33,10 +31,7 @@ from checker.raft.view import (
     LEADER,
     OTHER,
     PRE_CANDIDATE,
-    PRE_VOTE,
     PRE_VOTE_RESPONSE,
-    REQUEST_VOTE,
-    SNAPSHOT,
     VOTE,
     EventView,
     MessageView,
@@ -56,14 +51,6 @@ MESSAGE_FIELDS: Final = ("type", "term", "index", "log_term", "entries", "commit
 REPLY_FIELDS: Final = ("command", "read", "value")
 NO_OPS: Final[tuple[object, ...]] = (None, "", b"")  # as the command of an entry
 
-_REQUESTS: Final = {
-    **dict.fromkeys(("requestvote", "vote"), REQUEST_VOTE),
-    **dict.fromkeys(("prevote", "requestprevote"), PRE_VOTE),
-    **dict.fromkeys(("appendentries", "appendentry", "append"), APPEND),
-    **dict.fromkeys(("installsnapshot", "snapshot"), SNAPSHOT),
-    "timeoutnow": "TimeoutNow",
-}
-_TYPE_NAME: Final = re.compile(r"(?:msg)?(.*?)(?:request|req|args|(response|resp|reply|result))?(?:message|msg|rpc)?")
 _MOST_RECENT: Final = 4_096
 _BESIDE_ROLE_AND_LOG: Final = tuple(name for name in SERVER_FIELDS if name not in ("role", "log"))
 _TERM_AND_COMMAND: Final = attrgetter("term", "command")
@@ -153,23 +140,11 @@ class AdapterReader(RaftReader):
         return self._own.message(message)
 
 
-@lru_cache(maxsize=256)
-def canonical_type(name: str) -> str:
-    """Return the paper's name for a type of message: `request_vote_reply` is `RequestVoteResponse`.
-
-    Any other name is returned as one word with a capital.
-    """
-    match = _TYPE_NAME.fullmatch(re.sub(r"[^a-z]", "", name.lower()))
-    if match and match[1] in _REQUESTS:
-        return _REQUESTS[match[1]] + ("Response" if match[2] else "")
-    return "".join(word[:1].upper() + word[1:] for word in re.split(r"[\W_]+", name)) or OTHER
-
-
 class _Fields:
     """The result of a user's function: a dict, or an object with attributes. `get` returns a field or None."""
 
     def __init__(self, argument: str, read: ReadFields | None, thing: Any, known: Sequence[str]) -> None:
-        self._argument, self._thing, self._is_default = argument, thing, read is None
+        self._argument, self._thing, self.is_default = argument, thing, read is None
         try:
             self.given = thing if read is None else read(thing)
         except Exception as error:
@@ -217,7 +192,7 @@ class _Fields:
 
     def wrong(self, what: str, way_out: str) -> AdapterError:
         """Return the error that the fields have *what*."""
-        if self._is_default:
+        if self.is_default:
             way_out = f"write {self._argument}=FUNCTION to translate its fields, and {way_out}"
             return AdapterError(f"the {self._argument} {_named(self._thing)} has {what}; {way_out}")
         return AdapterError(f"the adapter's {self._argument}= returned {what} for {_named(self._thing)}; {way_out}")
@@ -246,6 +221,8 @@ class Reader:
     `server` and `message` remember hashable states and messages. `read_server` and `read_message` take any.
     The last *outsiders* actors begin outside the cluster, and the others are its `founders`.
     The server fields *unread* count only in a dict that *server* returns.
+    Without *message*, *has_spellings* decides whether `message_fields` reads the messages. It may run a cluster, so it
+    is asked only about a message that has such a spelling.
     """
 
     def __init__(
@@ -257,8 +234,10 @@ class Reader:
         first_index: int,
         outsiders: int = 0,
         unread: Collection[str] = (),
+        has_spellings: Callable[[], bool] | None = None,
     ) -> None:
-        self._unread = unread
+        self._unread, self._has_spellings = unread, has_spellings if message is None else None
+        self._is_spelled = False  # `has_spellings` has said so
         self.translate_server, self._message, self._reply, self.shift = server, message, reply, 1 - first_index
         self.ask = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
@@ -316,7 +295,7 @@ class Reader:
             return recent[1]
         if len(self._recent) == _MOST_RECENT:
             self._recent.clear()
-        is_plain = self._message is None and type(message) in (dict, FrozenDict)  # a dict is its own fields
+        is_plain = self._message is None and not self._is_spelled and type(message) in (dict, FrozenDict)
         view = self._read_plain_message(message) if is_plain else self.read_message(message)
         self._recent[key] = message, view
         return view
@@ -348,14 +327,41 @@ class Reader:
         content = content_of(message) if is_packet else unpack(message)
         if is_packet and content is None:
             return MessageView(OTHER)
-        fields = _Fields("message", self._message, content, MESSAGE_FIELDS)
+        if self._has_spellings is None:
+            return self._view_of(content, self._message)
+        if self._is_spelled:
+            return self._spelled_view(content)
+        try:
+            view = self._view_of(content, None)
+        except AdapterError:
+            if message_fields(content) is None and not self._has_spellings():
+                raise
+            self._is_spelled = self._has_spellings()
+            return self._spelled_view(content)
+        with suppress(AdapterError):
+            if _adds_to(view, spelled := self._spelled_view(content)) and self._has_spellings():
+                self._is_spelled = True
+                return spelled
+        return view
+
+    def _spelled_view(self, content: Any) -> MessageView:
+        """Return the view by `message_fields`. A message that is no part of Raft keeps its own type."""
+        fields = message_fields(content)
+        if fields is None and not isinstance(content, bytes | str | list | tuple):
+            with suppress(AdapterError):
+                return MessageView(self._view_of(content, None).type)
+        return self._view_of(content, lambda _: fields, is_default=True)
+
+    def _view_of(self, content: Any, read: ReadFields | None, *, is_default: bool = False) -> MessageView:
+        fields = _Fields("message", read, content, MESSAGE_FIELDS)
+        fields.is_default |= is_default
         if fields.given is None or isinstance(fields.given, MessageView):
             return fields.given or MessageView(OTHER)
         kind = fields.get("type")
         if kind is None:
-            is_object = self._message is None and not isinstance(content, Mapping)
+            is_object = read is None and not isinstance(content, Mapping)
             kind = type(content) if is_object else fields.need("type")
-        kind, *values = _word(kind), *map(fields.get, MESSAGE_FIELDS[1:])
+        kind, *values = word_of(kind), *map(fields.get, MESSAGE_FIELDS[1:])
         return self._message_views.result((kind, values), self._message_view, fields, canonical_type(kind), *values)
 
     def describe(self, message: Message) -> str:
@@ -381,7 +387,7 @@ class Reader:
     def _read_server(self, thing: Any) -> ServerView:
         fields = _Fields("server", self.translate_server, thing, SERVER_FIELDS)
         fields.hide(self._unread)
-        role, log = _word(fields.need("role")), _as_pairs(fields.need("log"))
+        role, log = word_of(fields.need("role")), _as_pairs(fields.need("log"))
         content = role, log, *map(fields.get, _BESIDE_ROLE_AND_LOG)
         return self._views.result(content, self._server_view, fields, role, log)
 
@@ -465,6 +471,12 @@ class Reader:
         )
 
 
+def _adds_to(view: MessageView, spelled: MessageView) -> bool:
+    """Check whether *spelled* has another type than *view*, or a field that *view* lacks."""
+    names = (name for name in MESSAGE_FIELDS if getattr(view, name) is None)
+    return spelled.type != view.type or any(getattr(spelled, name) is not None for name in names)
+
+
 def _open_requests(fields: _Fields) -> tuple[str, ...]:
     given = fields.get("open_requests")
     if isinstance(given, str | bytes) or not isinstance(given, Collection):
@@ -486,11 +498,6 @@ def _named(thing: Any) -> str:
     """Return *thing* as text, without the address that Python's default has."""
     kind: Any = type(thing)
     return f"<{kind.__name__}>" if kind.__repr__ is object.__repr__ else show(thing)
-
-
-def _word(value: Any) -> str:
-    """Return a role or a type as text. It may be a member of an enumeration, or a class."""
-    return value.name if isinstance(value, Enum) else value.__name__ if isinstance(value, type) else str(value)
 
 
 def _as_pairs(log: Any) -> Any:

@@ -7,9 +7,12 @@ import pytest
 
 from checker import RaftAdapter
 from checker.objects.memory.messages import pack
+from checker.objects.memory.paths import contents
 from checker.raft.adapter.commands import equal_after_json
+from checker.raft.adapter.ordinary import is_refusal
 from checker.raft.adapter.views import AdapterError
 from examples.small_raft import Server, cluster, server
+from tests.unit.adapter import calling_rafts, ordinary_rafts
 
 
 def adapt(program, view=server):
@@ -69,10 +72,89 @@ class ReadsTheClock(Server):
         (Greeting, "elections/first_election"),
         (SilentAfterStart, "elections/first_election"),
         (TupleCommands, "persistence/acknowledged_entry_survives"),
+        (ordinary_rafts.NamedTupleCommands, "persistence/acknowledged_entry_survives"),
+        (ReadsTheClock, "elections/first_election"),
+        (ordinary_rafts.HasDeadlines, "elections/heartbeat_restarts_the_timer"),
+        (ordinary_rafts.HasLongDeadlines, "elections/heartbeat_restarts_the_timer"),
+        (ordinary_rafts.PacesHeartbeatsByTheClock, "elections/first_election"),
+        (ordinary_rafts.WaitsAfterItsStart, "persistence/candidate_restarts"),
+        (ordinary_rafts.GreetsUntilAnswered, "persistence/whole_cluster_restarts"),
+        (ordinary_rafts.GreetsFromItsStart, "elections/two_servers_need_both_votes"),
+        (ordinary_rafts.RejectsInTheCandidatesTerm, "elections/first_election"),
+        (ordinary_rafts.AsksAgain, "elections/split_vote"),
     ],
 )
 def test_a_correct_raft_passes(result_of, program, file):
     assert result_of(adapt(program), file).verdict == "pass"
+
+
+@pytest.mark.extended
+def test_a_raft_that_retries_its_calls_passes(result_of):
+    raft = calling_rafts.adapt(ordinary_rafts.RetriesCalls)
+
+    assert result_of(raft, "elections/candidate_concedes").verdict == "pass"
+
+
+class KeepsItsDeadline(ordinary_rafts.HasDeadlines):
+    receive = Server.receive
+
+
+@pytest.mark.extended
+def test_a_deadline_that_no_heartbeat_moves_still_fails(result_of):
+    assert result_of(adapt(KeepsItsDeadline), "elections/heartbeat_restarts_the_timer").verdict == "fail"
+
+
+class StampsItsTicks(Server):
+    def tick(self):
+        self.stamp = time.time()
+        super().tick()
+
+
+@pytest.mark.extended
+def test_no_time_passes_for_a_raft_that_counts_its_ticks():
+    assert "tick" not in adapt(StampsItsTicks).system.wrappers
+    assert "tick" in adapt(ReadsTheClock).system.wrappers
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("program", "causes"),
+    [
+        (ordinary_rafts.RaisesOnReads, []),
+        (ordinary_rafts.RaisesInACoroutine, []),
+        (ordinary_rafts.CrashesOnReads, ["no_handler_error"]),
+    ],
+)
+def test_only_an_exception_that_refuses_a_read_is_allowed(result_of, tmp_path, program, causes):
+    (tmp_path / "t").mkdir()
+    lines = "elect s1\nclient c1 write to s1 as x => ok\nclient c1 read to s2 as r\nclient c2 read to s1 => ok x\n"
+    (tmp_path / "t" / "a.scenario").write_text(f"scenario: a\nsystem: raft\n\n{lines}")
+
+    result = result_of(ordinary_rafts.with_reads(program), "t/a", tmp_path)
+
+    assert [failure.check for failure in result.failures[:1]] == causes
+    assert result.verdict == ("fail" if causes else "pass")
+
+
+@pytest.mark.parametrize(
+    ("error", "refuses"),
+    [
+        (ordinary_rafts.NotLeaderError(), True),
+        (RuntimeError("s2 is not the leader"), True),
+        (type("RedirectError", (Exception,), {})("s1"), True),
+        (RuntimeError("the leader's log is corrupt"), False),
+        (ConnectionRefusedError(), False),
+        (AssertionError("not leader"), False),
+    ],
+)
+def test_which_exceptions_are_refusals(error, refuses):
+    assert is_refusal(error) == refuses
+
+
+def test_a_shared_tuple_has_the_same_contents_as_its_copy():
+    address = ("s1", 7000)  # a server that connects to itself has it at both ends
+
+    assert contents([address, address]) == contents([address, (*address[:1], 7000)])
 
 
 def test_a_tuple_equals_only_the_list_of_the_same_items():
@@ -94,7 +176,6 @@ def test_an_entry_that_a_restart_changes_is_shown_with_both_values(result_of):
 @pytest.mark.parametrize(
     ("program", "fields", "text"),
     [
-        (ReadsTheClock, lambda s: {}, "begin the event with time.sleep"),
         (Server, lambda s: {"data": s.name}, "'s1' at s1, 's2' at s2"),
         (Server, lambda s: {"log": [(term, s.name) for term, _ in s.log]}, "'s1' of term 1 at s1, and 's2' of term 1"),
     ],

@@ -1,0 +1,190 @@
+"""Fits ordinary Python servers to the adapter.
+
+An exception can refuse a request, time passes before a tick that reads the clock, and servers that greet each other on
+a timer begin each run when they have done so.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Callable, Coroutine, Mapping
+from contextlib import suppress
+from functools import partial
+from types import CoroutineType
+from typing import Any, Final, cast
+
+from attrs import frozen
+
+from checker.errors import CheckerError
+from checker.model.forward import FORWARD
+from checker.model.preemption import PREEMPTION
+from checker.model.system import ActorId, Deliver, Event, Local, State, Step, Steps, as_steps
+from checker.objects.runtimes.base import TIMER
+from checker.objects.steps.timed_event import TimedEvent
+from checker.objects.system import ObjectSystem
+from checker.objects.world.node import Node
+from checker.objects.world.output import OUTPUT
+from checker.raft.adapter.fault_free import MOST_MESSAGES, FaultFreeRun
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.timers import MOST_TICKS, Test, sequences
+from checker.raft.view import FOLLOWER, LEADER, VOTE_TYPES
+
+Wrapper = Callable[[Node, Callable[[], Any]], Any]
+
+TICK_LENGTHS_S: Final = (0.001, 0.01, 0.1, 1.0, 10.0)
+_MOST_TICKS_UNTIL: Final = {"timeout": 50, "heartbeat": 4}  # a tick is the shortest time for which so many suffice
+_MOST_GREETING_ROUNDS: Final = 2
+_CLOCKS: Final = re.compile(r"(time|monotonic|perf_counter)(_ns)?|(utc)?now")
+_REQUESTS: Final = ("command", "retry", "read", "transfer", "add", "remove", "demote", "change_voters")
+_NO_LEADER: Final = re.compile(
+    r"no(t.{0,5}|.?)leader|lost.?leader|leader(ship)?.?(lost|changed|unknown)", re.IGNORECASE
+)
+_REFUSALS: Final = re.compile("Redirect|Refus|Reject|Unavailable|NotReady|TryAgain")  # in the name of a class
+_BUGS: Final = (AssertionError, AttributeError, LookupError, NameError, OSError, TypeError, CheckerError)
+
+
+def is_refusal(error: Exception) -> bool:
+    """Check whether *error* tells a client to try elsewhere or later, as `NotLeader` does."""
+    name = type(error).__name__
+    return not isinstance(error, _BUGS) and bool(_REFUSALS.search(name) or _NO_LEADER.search(f"{name}: {error}"))
+
+
+def refusal_wrappers(events: Mapping[str, str | None]) -> dict[str, Wrapper]:
+    """Return a wrapper for each request of a client, by the system's name for it.
+
+    A refused read is impossible, so its client tries again. Any other request keeps its effects, since it may have
+    changed the log before it raised.
+    """
+    return {events.get(event) or event: _read_or_refuse if event == "read" else _run_or_refuse for event in _REQUESTS}
+
+
+def _run_or_refuse(_node: Node, act: Callable[[], Any], refused: bool | None = None) -> Any:
+    try:
+        result = act()
+    except Exception as error:
+        if is_refusal(error):
+            return refused
+        raise
+    if type(result) is not CoroutineType:
+        return result
+    wrapped: Any = _await_or_refuse(result, refused)
+    wrapped.__name__, wrapped.__qualname__ = result.__name__, result.__qualname__  # traces name the task by them
+    return wrapped
+
+
+_read_or_refuse: Final = partial(_run_or_refuse, refused=False)
+
+
+async def _await_or_refuse(request: Coroutine[Any, Any, Any], refused: bool | None) -> Any:
+    try:
+        return await request
+    except Exception as error:
+        if is_refusal(error):
+            return refused
+        raise
+
+
+def may_read_clock(system: ObjectSystem) -> bool:
+    """Check whether the code of *system* has the name of a clock."""
+    return any(map(_CLOCKS.fullmatch, system.runner.control.finder.names))
+
+
+def tick_wrappers(stepper: Stepper) -> dict[str, Wrapper]:
+    """Return wrappers that advance the clock before each timer event, or none if the servers do without.
+
+    A simulated clock moves only during a sleep, so a `tick` that compares it with a deadline would never act.
+    """
+    kinds = {stepper.events["timeout"], stepper.events["heartbeat"]} - {TIMER}
+    with suppress(Exception), FORWARD, PREEMPTION.only_if(False):  # validation will show it
+        if kinds and (works := _test_of_ticks(stepper)) is not None:
+            return dict.fromkeys(kinds, partial(_tick, next(filter(works, TICK_LENGTHS_S))))
+    return {}
+
+
+def _started(stepper: Stepper) -> FaultFreeRun:
+    """Return a new cluster that has exchanged all messages that need no timer."""
+    cluster = FaultFreeRun(stepper, [kind for kind in stepper.free_kinds if kind != TIMER])
+    cluster.settle()
+    return cluster
+
+
+def _campaigns(cluster: FaultFreeRun, stepper: Stepper) -> bool:
+    """Let the first server time out, and check whether that has done more than to send greetings."""
+    cluster.take(stepper.names[0], "timeout")
+    asks = any(stepper.reader.message(packet.message).type in VOTE_TYPES for packet in cluster.run.sent)
+    return asks or cluster.view(stepper.names[0]).role != FOLLOWER
+
+
+def _test_of_ticks(stepper: Stepper) -> Callable[[float], bool] | None:
+    """Return a test for the length of a tick, if a server reads its clock, and never campaigns or sends a heartbeat."""
+    cluster, name, system = _started(stepper), stepper.names[0], cast(ObjectSystem, stepper.system)
+    first = cluster.server(name).state
+    campaigns = _campaigns(cluster, stepper)
+    cluster.settle()
+    leader = cluster.server(name)
+    is_silent = leader.role == LEADER and len(stepper.names) > 1 and not cluster.take(name, "heartbeat")
+
+    def works(length_s: float) -> bool:
+        def acts(state: State, event: str, happens: Test) -> bool:
+            ticking: Any = _Ticking(system, length_s)
+            kind, most = stepper.events[event], _MOST_TICKS_UNTIL[event]
+            return any(sequences(ticking, system.actors[0], state, kind, happens, most))
+
+        if is_silent:
+            return acts(leader.state, "heartbeat", lambda _, step: bool(step.sends))
+        return acts(first, "timeout", stepper.campaigns)
+
+    return works if (is_silent or not campaigns) and system.runner.driver.has_read_clock else None
+
+
+@frozen
+class _Ticking:
+    """Takes the steps that *system* would take with `_tick`."""
+
+    system: ObjectSystem
+    length_s: float
+
+    def step(self, actor: ActorId, state: State, event: Local) -> Step | Steps | None:
+        step = self.system.step(actor, state, TimedEvent(event.kind, shift_s=self.length_s))
+        return step or self.system.step(actor, state, TimedEvent("", shift_s=self.length_s))
+
+
+def _tick(length_s: float, node: Node, act: Callable[[], Any]) -> Any:
+    node.advance(length_s)
+    result = act()
+    return None if result is False else result  # nothing was due, but the time has passed
+
+
+def begin_after_greetings(stepper: Stepper) -> frozenset[str]:
+    """Let runs begin after the greetings that timers send, if no server campaigns before them. Return their types."""
+    system = stepper.system
+    if not isinstance(system, ObjectSystem) or stepper.events["timeout"] != stepper.timer or system.opening:
+        return frozenset()
+    with suppress(Exception), OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False):  # validation will show it
+        if not stepper._first_elections and not _campaigns(_started(stepper), stepper):
+            system.opening, types = _greetings(stepper)
+            return types
+    return frozenset()
+
+
+def _greetings(stepper: Stepper) -> tuple[dict[ActorId, list[Event]], frozenset[str]]:
+    """Return the events of each server until it can campaign, and the types of their messages."""
+    system, timer, types = stepper.system, stepper.events["timeout"], set()
+    states = {actor: system.initial(actor) for actor in system.actors}
+    taken: dict[ActorId, list[Event]] = {actor: [] for actor in states}
+
+    def ticks_until(actor: ActorId, happens: Callable[[Any, Step], bool]) -> int:
+        return next((count for count, _, _ in sequences(system, actor, states[actor], timer, happens, MOST_TICKS)), 0)
+
+    for server in [*states] * _MOST_GREETING_ROUNDS:
+        count = 0 if ticks_until(server, stepper.campaigns) else ticks_until(server, lambda _, step: bool(step.sends))
+        waiting: deque[tuple[ActorId, Event]] = deque([(server, Local(timer))] * count)
+        while waiting and len(taken[server]) < MOST_MESSAGES:
+            actor, event = waiting.popleft()
+            for step in as_steps(system.step(actor, states[actor], event))[:1]:
+                states[actor] = step.state
+                taken[actor].append(event)
+                waiting += [(send.target, Deliver(actor, send.message)) for send in step.sends]
+                types |= {stepper.reader.message(send.message).type for send in step.sends}
+    return (taken, frozenset(types)) if ticks_until(system.actors[0], stepper.campaigns) else ({}, frozenset())
