@@ -22,6 +22,7 @@ from checker.traces.lines import contrast, loop_text, one_line
 from checker.traces.trace import Departure, Trace, Violation
 from checker.views.diagram import Diagram, build_diagram
 from checker.views.embedding import escaped, hash_for_policy, read_asset
+from checker.views.own_fields import with_own_fields
 from checker.views.page_data import page_data
 from checker.views.waiting import what_waits
 
@@ -50,7 +51,7 @@ class Landmark:
 
 def render_html(trace: Trace) -> str:
     """Return *trace* as a self-contained page."""
-    diagram = build_diagram(trace)
+    diagram = build_diagram(with_own_fields(trace))
     title = trace.title if trace.violation is None else headline(trace.violation)
     style, script = read_asset("cluster.css") + read_asset("trace.css"), _script()
     slots = {

@@ -9,7 +9,8 @@ of a log. So the size grows with what happens, not with the number of steps time
      "entries": [[TERM, T], ...],              an E below is a place in this list of log entries
      "before": {ACTOR: {T: T}},                the fields of each actor at the start; an ACTOR is a place in "lanes"
      "logs": {ACTOR: LOG},
-     "messages": [[SOURCE, TARGET, T, T, STEP], ...]    the type, the rest of its line, and the step that sent it
+     "messages": [[SOURCE, TARGET, T, T, STEP], ...]    the type, the rest of its line, and the step that sent it;
+                                               a further T has the user's own fields
      "described": BOOLEAN,                     whether the system describes its states itself
      "opens": STEP, "headline": TEXT,
      "loop": STEP or null,                     the steps after this one repeat for ever
@@ -138,7 +139,8 @@ class _Writer:
             kind = kind_of(message.text)
             rest = message_line(message)[len(kind) :].strip()
             ends = self._lane(message.source), self._lane(message.target)
-            rows.append([*ends, self._text(kind), self._text(rest), flight.sent_at])
+            own = "" if message.own is None else message.own.description().text
+            rows.append([*ends, self._text(kind), self._text(rest), flight.sent_at, *self._all([own] * bool(own))])
         return rows
 
     def _step(self, before: DrawnStep, after: DrawnStep) -> dict[str, object]:

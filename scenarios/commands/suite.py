@@ -5,31 +5,20 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import Final
-from urllib.parse import quote
 
 import click
 from attrs import define, field, frozen
 
-from checker.model.properties import without_states
 from checker.model.system_info import summarize_systems
 from checker.traces.files import write_file
 from checker.traces.lines import first_departure
 from checker.traces.signature import Signature
-from checker.views.embedding import escaped, hash_for_policy
 from scenarios.adapted.portable import is_in_suite, short_name
+from scenarios.commands.suite_page import SuitePage
 from scenarios.language.diagnostics import render
 from scenarios.runner.results import InstanceResult
-
-_STYLE: Final = """
-:root { color-scheme: light dark; font: 16px/1.5 system-ui, sans-serif }
-body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem; overflow-wrap: anywhere }
-h1 { font-size: 1.3rem } h2 { font-size: 1.1rem; margin: 2rem 0 .3rem; color: light-dark(#b3261e, #ff8a80) }
-pre { padding: .5rem .8rem; background: #8882; white-space: pre-wrap } summary { cursor: pointer; margin-top: .8rem }
-"""
-_TITLES: Final = {"action": "a line cannot be carried out", "setup": "the system cannot be made"}
 
 
 @frozen
@@ -112,7 +101,9 @@ class SuitePrinter:
 
     def write_index(self, place: Path, headline: str) -> None:
         """Write the index page of the results so far."""
-        write_file(place, _index_page(place, headline, self._results, self._pages, self._commands))
+        groups = [(group.signature, group.instances) for group in groups_of(self._results)]
+        pages = {name: Path(os.path.relpath(page, place.parent)) for name, page in self._pages.items()}
+        write_file(place, SuitePage(self._results, groups, pages, self._commands).render(headline))
         click.echo(f"index: {place}", err=not self.is_text)
 
 
@@ -129,49 +120,3 @@ def _print_details(result: InstanceResult, failures: Sequence[str]) -> None:
         lines += [*failures, *(() if result.trace is None else first_departure(result.trace))]
     for line in lines:
         click.echo(line)
-
-
-def _index_page(
-    place: Path,
-    headline: str,
-    results: Sequence[InstanceResult],
-    pages: Mapping[str, Path],
-    commands: Mapping[str, str],
-) -> str:
-    """Return the page for the file *place*. *pages* and *commands* have the picture and the replay of each instance."""
-
-    def link(result: InstanceResult) -> str:
-        name = escaped(short_name(result.id))
-        if result.id not in pages:
-            return name
-        return f'<a href="{quote(Path(os.path.relpath(pages[result.id], place.parent)).as_posix())}">{name}</a>'
-
-    def listed(title: str, members: Sequence[InstanceResult]) -> Iterator[str]:
-        if members:
-            items = (f"<li>{link(one)}{escaped(f': {one.reason}') if one.reason else ''}</li>" for one in members)
-            yield f"<details><summary>{len(members)} {title}</summary><ul>{''.join(items)}</ul></details>"
-
-    body = [f"<h1>{escaped(headline)}</h1>"]
-    body += [f"<p>{escaped(line)}</p>" for line in summarize_systems(result.system_info for result in results)]
-    for group in groups_of(results):
-        first, *others = group.instances
-        assert first.cause is not None
-        title = _TITLES.get(first.cause.check, str(group.signature))
-        body += [f"<h2>{escaped(title)} ({len(group.instances)})</h2>"]
-        body += [
-            f"<p>{escaped(without_states(first.cause.violation.reason))}</p>",
-            f"<p>The shortest run: {link(first)}</p>",
-        ]
-        body += [f"<pre>{escaped(commands[first.id])}</pre>", *listed("more with this cause", others)]
-    body += ["<hr>"]
-    for verdict, title in (
-        ("unknown", "unknown"),
-        ("known-bug", "with a known bug"),
-        ("skip", "skipped"),
-        ("pass", "passed"),
-    ):
-        body += listed(title, [one for one in results if one.verdict == verdict])
-    policy = f"default-src 'none'; style-src 'sha256-{hash_for_policy(_STYLE)}'"
-    head = f'<meta charset="utf-8"><meta http-equiv="Content-Security-Policy" content="{policy}">'
-    head += f'<meta name="viewport" content="width=device-width"><title>raftframe run</title><style>{_STYLE}</style>'
-    return "\n".join(["<!doctype html>", f'<html lang="en"><head>{head}</head><body>', *body, "</body></html>\n"])

@@ -4,7 +4,7 @@ import { html } from "./preact.js";
 import { Calls } from "./calls.js";
 import { Cluster, classNames, roleClass } from "./cluster.js";
 import { Commands } from "./commands.js";
-import { eventOf, messageLine } from "./run.js";
+import { eventOf, isOwn, messageLine } from "./run.js";
 import { tellStep } from "./sentences.js";
 
 const SHORT = 24; // characters of a value that is shown beside the one that replaced it
@@ -62,7 +62,8 @@ function Rest({ run, step }) {
   const { sent = [], lost = [], marks = [], outputs = [], line } = step;
   const tellMessage = (number) => {
     const { kind, rest } = messageLine(run, number);
-    return html`<b>${kind}</b> ${rest}`;
+    const { own } = run.messages[number];
+    return html`<b>${kind}</b> ${rest}${own && html`<br /><small>${own}</small>`}`;
   };
   const rows = [
     ...sent.map((message) => ["sends", tellMessage(message)]),
@@ -94,11 +95,14 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
   const names = [...new Set(actors.flatMap(({ fields }) => Object.keys(fields)))];
   const hasLogs = actors.some((actor) => actor.log);
   const shown = hasLogs ? [] : names.filter((name) => varying.has(name) || varying.size === 0);
-  const folded = names.filter((name) => !shown.includes(name));
+  const own = names.filter((name) => isOwn(name) && varying.has(name) && !shown.includes(name));
+  const folded = names.filter((name) => !shown.includes(name) && !own.includes(name));
+  const ownMessage = run.messages[step.message]?.own;
   const broken = run.violations.filter(([at]) => at === number);
   const heading = number > 0 ? `after step ${number}` : "at the start";
   return html`<section class="moment" aria-label="the selected step">
     <h2>${verb && `${verb} `}${kind} ${rest}</h2>
+    ${ownMessage && html`<p class="own-message">${ownMessage}</p>`}
     <p class="told">${number > 0 && tellStep(run, number, actors)}</p>
     ${broken.map(([, property, reason, ...details]) => html`
       <p class="reason">✗ breaks <b>${property}</b>${reason !== run.headline && `: ${reason}`}</p>
@@ -111,8 +115,10 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}
     ${shown.length > 0 && html`<${FieldTable} actors=${actors} names=${shown} />`}
     <${Rest} run=${run} step=${step} />
+    ${own.length > 0 && html`<details open><summary>Own fields <small>${own.length}</small></summary>
+      <${FieldTable} actors=${actors} names=${own} /></details>`}
     ${folded.length > 0 && html`<details>
-      <summary>${hasLogs ? "All fields" : "Fields that never change"} <small>${folded.length}</small></summary>
+      <summary>${hasLogs ? own.length > 0 ? "Other fields" : "All fields" : "Fields that never change"} <small>${folded.length}</small></summary>
       <${FieldTable} actors=${actors} names=${folded} /></details>`}
     ${run.about.length > 0 && html`<details><summary>About this run</summary><${Pairs} rows=${run.about} /></details>`}
     <${Legend} hasLogs=${hasLogs} hasDepartures=${hasDepartures} hasLandmarks=${hasLandmarks} />

@@ -2,11 +2,14 @@
 
 const CONDITION_AFTER = { crash: "down", restart: "up", pause: "paused", resume: "up" };
 
+/** Check whether a field is one of the user's own, which `checker/views/own_fields.py` adds. */
+const isOwn = (name) => name.startsWith("self.");
+
 /** Return the run with texts in place of their numbers. The fields of a step keep their compact form. */
 function readRun(data) {
   const text = (place) => data.texts[place];
-  const messages = data.messages.map(([source, target, kind, rest, sent]) => (
-    { source, target, kind: text(kind), rest: text(rest), sent, endings: [] }));
+  const messages = data.messages.map(([source, target, kind, rest, sent, own]) => (
+    { source, target, kind: text(kind), rest: text(rest), own: text(own), sent, endings: [] }));
   data.steps.forEach(({ kind, message, lost = [] }, place) => {
     const end = (number, arrived) => messages[number].endings.push({ step: place + 1, arrived });
     if (message !== undefined && ["deliver", "drop"].includes(kind)) end(message, kind === "deliver");
@@ -124,4 +127,4 @@ const messageLine = (run, message) => {
   return { kind, rest: rest.replace(" -> ", " → ") };
 };
 
-export { clusterAfter, eventOf, hasChanged, messageLine, readRun };
+export { clusterAfter, eventOf, hasChanged, isOwn, messageLine, readRun };

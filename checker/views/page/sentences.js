@@ -1,6 +1,6 @@
 /* Says in words what a step did: "s2 voted for s1, term 1". */
 
-import { eventOf, hasChanged } from "./run.js";
+import { eventOf, hasChanged, isOwn } from "./run.js";
 
 const SHORT = 40; // characters of a value in a sentence
 const VERBS = { role: "is", voted_for: "voted for", leader: "follows", commit: "committed up to" };
@@ -27,10 +27,11 @@ function tellActor({ name, fields, changed, log, previousLog }) {
   const deeds = Object.entries(VERBS).filter(([field]) => news.includes(field))
     .map(([field, verb]) => `${verb} ${fields[field]}`);
   const isInLog = (field) => log && ["log", "snapshot"].includes(field);
-  const others = news.filter((field) => !(field in VERBS) && !isInLog(field))
-    .map((field) => `${field} ${fields[field].length > SHORT ? "changed" : fields[field]}`);
+  const tell = (field) => `${field} ${(fields[field] ?? "").length > SHORT ? "changed" : fields[field] ?? "absent"}`;
+  const others = news.filter((field) => !(field in VERBS) && !isInLog(field) && !isOwn(field)).map(tell);
   const told = [...deeds, ...(previousLog ? tellLog({ log, previousLog }) : []), ...others];
-  if (told.length === 0) return "";
+  const own = changed.filter(isOwn);
+  if (told.length === 0) return own.length === 0 ? "" : `${name}: ${own.map(tell).join(", ")}`;
   return `${name}${told[0] === others[0] ? ":" : ""} ${told.join(", ")}`;
 }
 

@@ -75,7 +75,7 @@ def test_the_index_page_links_to_the_page_of_each_failure(call, source, form):
     call("run", *LOSERS, "<b>#1.scenario", "tests/vote.scenario", "--html", "out/index.html", "--format", form)
 
     page = Path("out/index.html").read_text()
-    links = [Path("out", unquote(link)) for link in re.findall(r'href="([^"]+)"', page)]
+    links = {Path("out", unquote(link)) for link in re.findall(r'href="([^"]+)"', page)}
     assert len(links) == 3 and all(link.is_file() for link in links)
     assert "election_restriction (2)" in page and "1 passed" in page and "<b>" not in page
 

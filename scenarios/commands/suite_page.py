@@ -1,0 +1,130 @@
+"""Renders the index page of `raftframe run`: the systems, the failures by cause, and a row for each scenario.
+
+The page has no script. Its filters are radio buttons, which its style sheet reads.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from attrs import frozen
+
+from checker.model.properties import without_states
+from checker.model.system_info import summarize_systems
+from checker.traces.signature import Signature
+from checker.views.embedding import escaped, read_asset, static_page
+from scenarios.adapted.portable import is_in_suite, short_name
+from scenarios.language.project import split_instance_id
+from scenarios.runner.results import InstanceResult
+
+_TITLES: Final = {"action": "a line cannot be carried out", "setup": "the system cannot be made"}
+_RESULTS: Final = ("failed", "unknown", "known bug", "passed", "not exercised", "skipped")
+_VERDICTS: Final = {"pass": "passed", "skip": "skipped", "known-bug": "known bug", "unknown": "unknown"}
+
+
+@frozen
+class SuitePage:
+    """The page of `results`. `groups` has the failures by cause, each with its shortest run first.
+
+    `pages` has the relative path of each trace page, and `commands` the command that replays each instance.
+    """
+
+    results: Sequence[InstanceResult]
+    groups: Sequence[tuple[Signature, Sequence[InstanceResult]]]
+    pages: Mapping[str, Path]
+    commands: Mapping[str, str]
+
+    def render(self, headline: str) -> str:
+        """Return the page."""
+        counts, topics = Counter(map(_result_of, self.results)), Counter(map(_topic_of, self.results))
+        results = {name: counts[name] for name in _RESULTS if counts[name]}
+        look, sign = ("broken", "✗ ") if counts["failed"] else ("fine", "<span>✓</span> " * _is_pass(counts))
+        systems = [line.partition(": ") for line in summarize_systems(one.system_info for one in self.results)]
+        body = [
+            f'<header><h1 class="{look}">{sign}{escaped(headline)}</h1>',
+            *(
+                f'<p><span class="name">{escaped(name + colon)}</span>{escaped(text)}</p>'
+                for name, colon, text in systems
+            ),
+            *_filter("result", results),
+            *_filter("topic", topics),
+            "</header><main>",
+            *(self._cause(signature, members, [*results], [*topics]) for signature, members in self.groups),
+            '<table class="suite"><thead><tr><th>result</th><th>scenario</th><th>reason</th><th>steps</th></tr>',
+            "</thead><tbody>",
+            *(self._row(one, [*results], [*topics]) for one in sorted(self.results, key=_rank)),
+            "</tbody></table></main>",
+        ]
+        rules = [
+            f"body:has(#{name}{place}:checked) .item:not(.{name}{place}) {{ display: none; }}"
+            for name, choices in (("result", results), ("topic", topics))
+            for place in range(len(choices))
+        ]
+        named = ", ".join(text for name, _, text in systems if name == "system") or "raftframe run"
+        return static_page(escaped(named), read_asset("cluster.css") + read_asset("index.css") + "\n".join(rules), body)
+
+    def _cause(
+        self, signature: Signature, members: Sequence[InstanceResult], results: list[str], topics: list[str]
+    ) -> str:
+        first = members[0]
+        assert first.cause is not None
+        return (
+            f'<section class="{_classes(members, results, topics)}">'
+            f"<h2>{escaped(_TITLES.get(first.cause.check, str(signature)))} ({len(members)})</h2>"
+            f"<p>{escaped(without_states(first.cause.violation.reason))}</p>"
+            f"<p>The shortest run: {self._link(first)}</p><pre>{escaped(self.commands[first.id])}</pre></section>"
+        )
+
+    def _row(self, one: InstanceResult, results: list[str], topics: list[str]) -> str:
+        result = _result_of(one)
+        reason = one.reason if one.ok or one.cause is None else str(one.signature_of(one.cause))
+        look = {"failed": "new", "unknown": "warning", "passed": "passed"}.get(result, "")
+        cells = result, self._link(one), escaped(reason), str(one.steps or "")
+        return f'<tr class="{_classes([one], results, topics)} {look}"><td>{"</td><td>".join(cells)}</td></tr>'
+
+    def _link(self, one: InstanceResult) -> str:
+        name = escaped(short_name(one.id))
+        if one.id not in self.pages:
+            return name
+        return f'<a href="{quote(self.pages[one.id].as_posix(), errors="surrogateescape")}">{name}</a>'
+
+
+def _is_pass(counts: Counter[str]) -> bool:
+    return counts["passed"] > 0 and not counts["unknown"]
+
+
+def _result_of(one: InstanceResult) -> str:
+    if one.verdict == "skip" and one.unmet_premise:
+        return "not exercised"
+    return _VERDICTS.get(one.verdict, "failed")
+
+
+def _rank(one: InstanceResult) -> int:
+    return _RESULTS.index(_result_of(one))
+
+
+def _topic_of(one: InstanceResult) -> str:
+    """Return the folder of the scenario. That of a conformance scenario is its topic."""
+    folder = Path(split_instance_id(one.id)[0]).parent
+    return folder.name if is_in_suite(one.id) else folder.as_posix()
+
+
+def _classes(members: Sequence[InstanceResult], results: list[str], topics: list[str]) -> str:
+    """Return the classes by which the filters find an element about *members*. They contain no text of the user's."""
+    names = [f"result{results.index(_result_of(one))} topic{topics.index(_topic_of(one))}" for one in members]
+    return " ".join(["item", *dict.fromkeys(" ".join(names).split())])
+
+
+def _filter(name: str, counts: Mapping[str, int]) -> Iterator[str]:
+    """Yield a radio button for each choice in *counts*, unless there is nothing to choose."""
+    if len(counts) > 1:
+        yield f'<div class="filter" role="radiogroup" aria-label="{name}"><span>{name}</span><div>'
+        yield f'<label><input type="radio" name="{name}" checked>all</label>'
+        for place, (choice, count) in enumerate(counts.items()):
+            button = f'<input type="radio" name="{name}" id="{name}{place}">'
+            yield f"<label>{button}{escaped(choice)} <small>{count}</small></label>"
+        yield "</div></div>"

@@ -1,0 +1,54 @@
+"""The page of an adapted Raft has the user's own fields. Other views, and passing runs, do not read them."""
+
+import pickle
+
+import pytest
+
+from checker import Bounds, RaftAdapter, check
+from checker.model.description import Description
+from checker.traces.trace import OwnFields
+from checker.views import render_html, render_text
+from checker.views.own_fields import with_own_fields
+from examples.small_raft import Server, cluster, server
+
+
+class Marked(Server):
+    note = "none"
+
+    def tell(self, peer, kind, **fields):
+        super().tell(peer, kind, stamp="<i>stamp</i>", **fields)
+
+    def receive(self, sender, message):
+        self.note = message.pop("stamp")
+        super().receive(sender, message)
+
+
+def nobody_leads(servers):
+    return all(one.role != "leader" for one in servers.values())
+
+
+def election():
+    raft = RaftAdapter(lambda names: cluster(names, Marked), server=server)
+    return check(raft, properties=[nobody_leads], bounds=Bounds({"timeouts": 1})).violations[0].trace
+
+
+@pytest.mark.extended
+def test_only_the_page_has_own_fields_and_their_changes():
+    trace = election()
+
+    page, changes = render_html(trace), [str(change) for change in with_own_fields(trace).steps[-1].changes]
+
+    assert "self.votes: {s1} -> {s1, s2}" in changes and "role: candidate -> leader" in changes
+    assert "self.votes" in page and "stamp: " in page and "<i>stamp" not in page
+    assert "votes" not in render_text(trace) and "stamp" not in render_text(trace)
+    assert render_html(pickle.loads(pickle.dumps(trace))) == page
+
+
+def test_own_fields_are_read_once_and_only_on_demand():
+    calls = []
+    read, skipped = (OwnFields(lambda: calls.append(1) or Description("a")) for _ in range(2))
+    skipped.skip()
+
+    texts = [one.description().text for one in (read, read, pickle.loads(pickle.dumps(skipped)))]
+
+    assert (texts, calls) == (["a", "a", ""], [1])
