@@ -23,6 +23,7 @@ from scenarios.deprecated.command_line import with_current_flags
 
 COMMANDS: dict[str, str] = {
     "init": "Write a small project with scenarios, a test and a CI workflow.",
+    "draft": "Watch an election of your Python Raft, and print its adapter.",
     "run": "Run scenarios, or the Raft conformance suite.",
     "check": "Find bugs by random simulation or exhaustive model checking.",
     "explore": "Step through a run interactively in the browser.",

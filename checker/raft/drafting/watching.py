@@ -1,0 +1,209 @@
+"""Runs servers about which nothing is known yet, and copies their attributes."""
+
+from __future__ import annotations
+
+import keyword
+import re
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from enum import Enum
+from typing import Any, Final
+
+from attrs import frozen
+
+from checker.errors import CheckerError, UsageError
+from checker.model.description import CARRIERS
+from checker.model.step_runner import describe_error
+from checker.model.system import ActorId, Deliver, Event, Local, Message, State, as_steps
+from checker.model.tracebacks import explanation_of
+from checker.objects.ground.libraries import is_service_module
+from checker.objects.memory.messages import unpack
+from checker.objects.runtimes.base import TIMER
+from checker.objects.steps.timed_event import TimedEvent
+from checker.objects.system import ObjectSystem
+from checker.objects.world.network.calls import CALL_KINDS
+from checker.objects.world.network.fields import is_protobuf
+from checker.objects.world.network.packets import PACKETS, content_of
+from checker.raft.adapter.spellings import members_of, word_of
+
+_DEEPEST: Final = 3  # attributes on the way to a value
+_MOST_MESSAGES: Final = 500  # until the cluster is quiet
+_MOST_POLLS: Final = 3  # timers of a server that has not answered
+_ROLE_CLASS: Final = re.compile("follower|candidate|leader", re.IGNORECASE)
+
+
+@frozen
+class Named:
+    """A member of an enumeration or a class, by its name. An adapter can return it as a role."""
+
+    name: str
+
+
+@frozen
+class Entries:
+    """A list, or the values of a dict by index. Each item has its parts by the way to them, such as `.term`."""
+
+    items: tuple[Mapping[str, Any], ...]
+
+
+Values = dict[str, Any]  # by the Python expression that reads each from the server `s`
+
+
+def values_of(server: Any) -> Values:
+    """Return copies of the numbers, strings and lists that the attributes of *server* lead to, the nearest first."""
+    found: Values = {}
+    waiting, seen = deque([("s", server, 0)]), {id(server)}
+    while waiting:
+        path, thing, depth = waiting.popleft()
+        for step, value in _parts(thing, with_properties=True):
+            if _is_atom(value) or (type(value) is tuple and value and all(map(_is_atom, value))):
+                found[path + step] = _copy(value)
+            elif isinstance(value, list | deque | tuple):
+                found[path + step] = Entries(tuple(map(_entry, value)))
+            elif isinstance(value, dict) and all(type(key) is int for key in value):
+                items = tuple(_entry(value[key]) for key in sorted(value))
+                found[f"[{path}{step}[i] for i in sorted({path}{step})]"] = Entries(items)
+            elif depth < _DEEPEST - 1 and id(value) not in seen and _is_users(value):
+                if _ROLE_CLASS.search(type(value).__name__):
+                    found[f"type({path}{step})"] = Named(type(value).__name__)
+                seen.add(id(value))
+                waiting.append((path + step, value, depth + 1))
+    return found
+
+
+def _is_atom(value: Any) -> bool:
+    return value is None or isinstance(value, int | str | bytes | Enum | type)
+
+
+def _is_users(value: Any) -> bool:
+    module = type(value).__module__
+    is_own = is_service_module(module) and module.partition(".")[0] not in CARRIERS
+    return isinstance(value, Mapping) or module == "types" or (is_own and not hasattr(type(value), "IS_ENVIRONMENT"))
+
+
+def _copy(value: Any) -> Any:
+    return Named(word_of(value)) if isinstance(value, Enum | type) else value if _is_atom(value) else repr(value)
+
+
+def _parts(thing: Any, *, with_properties: bool = False) -> Iterator[tuple[str, Any]]:
+    """Yield each attribute or item of *thing*, with the Python that reads it."""
+    members = members_of(thing)
+    if members is None and isinstance(thing, list | tuple):
+        yield from ((f"[{place}]", value) for place, value in enumerate(thing))
+    for name, value in (members or {}).items():
+        if isinstance(thing, Mapping):
+            yield f"[{literal(name)}]", value
+        elif name.isidentifier() and not keyword.iskeyword(name):
+            yield f".{name}", getattr(thing, name) if is_protobuf(thing) else value
+    kinds = type(thing).__mro__ if with_properties else ()
+    for name in (name for kind in kinds for name, member in vars(kind).items() if isinstance(member, property)):
+        try:
+            yield f".{name}", getattr(thing, name)
+        except Exception:  # it may have no value in this role
+            continue
+
+
+def _entry(entry: Any) -> dict[str, Any]:
+    """Return the parts of an entry. A line of text has the numbers at its ends."""
+    words = entry.split() if isinstance(entry, str) else []
+    numbers = {f".split()[{end}]": int(words[end]) for end in (0, -1) if words and words[end].isdecimal()}
+    return {step: _copy(value) for step, value in _parts(entry)} or {"": _copy(entry), **numbers}
+
+
+def literal(value: object) -> str:
+    """Return *value* as Python, with double quotes where possible."""
+    text = repr(value)
+    return text if '"' in text or "\\" in text else text.replace("'", '"')
+
+
+class UnknownServers:
+    """Runs *system* without faults. `history` has the values of the first server after each of its steps."""
+
+    def __init__(self, system: ObjectSystem) -> None:
+        self.system, self.first = system, system.actors[0]
+        self.states: dict[ActorId, State] = {actor: system.initial(actor) for actor in system.actors}
+        self.history = [self.values(self.first)]
+        self.messages: list[Message] = []
+        self.sent_by_first: list[tuple[Any, Values]] = []  # each content, with the values after its step
+        self._flight: deque[tuple[ActorId, ActorId, Message]] = deque()
+        kinds = [kind.name for kind in system.local_kinds if kind.budget is None]
+        self._background = [kind for kind in kinds if kind not in (TIMER, *CALL_KINDS)]
+
+    def values(self, actor: ActorId) -> Values:
+        """Return the values of *actor* now."""
+        values: Values = self.system.read(self.states[actor], values_of)
+        return values
+
+    def everybody(self) -> list[Values]:
+        """Return the values of each server now."""
+        return [self.values(actor) for actor in self.states]
+
+    def contents(self) -> list[Any]:
+        """Return the messages so far, as the `message=` of an adapter gets them."""
+        return _contents(self.messages)
+
+    def take(self, actor: ActorId, event: Event) -> bool:
+        """Let *actor* take *event*, and check whether it has sent something."""
+        try:
+            steps = as_steps(self.system.step(actor, self.states[actor], event))
+        except CheckerError:
+            raise
+        except Exception as error:
+            raise UsageError(f"{actor} raised {describe_error(error)}{explanation_of(error)}") from error
+        for step in steps[:1]:
+            self.states[actor] = step.state
+            self._flight += [(actor, send.target, send.message) for send in step.sends]
+            self.messages += [send.message for send in step.sends]
+            if actor == self.first:
+                self.history.append(self.values(actor))
+                self.sent_by_first += [
+                    (one, self.history[-1]) for one in _contents(send.message for send in step.sends)
+                ]
+            return bool(step.sends)
+        return False
+
+    def settle(self, poll: str | None) -> None:
+        """Deliver all messages. A server may handle them only in its event *poll*, which then happens a few times."""
+        for _ in range(_MOST_MESSAGES):
+            for actor in self.states:
+                for kind in self._background:
+                    self.take(actor, Local(kind))
+            if not self._flight:
+                return
+            source, target, message = self._flight.popleft()
+            if target not in self.states:
+                raise UsageError(f"{source} sends to {target!r}; send to one of {', '.join(map(str, self.states))}")
+            before = self.values(target) if poll and target != self.first else None
+            is_answered = self.take(target, Deliver(source, message))
+            for _ in range(_MOST_POLLS if poll and not is_answered and _has_queued(before, self, target) else 0):
+                if self.take(target, Local(str(poll))):
+                    break
+
+    @property
+    def _has_clock(self) -> bool:
+        return self.system.runner.driver.has_read_clock
+
+    def run_until(self, kind: str, holds: Callable[[], bool], rounds: int, *, polls: bool) -> bool:
+        """Repeat the timer event *kind* at the first server until *holds*. Its clock moves ever faster."""
+        for number in range(rounds):
+            self.settle(kind if polls else None)
+            if holds():
+                return True
+            shift_s = 0.0 if kind == TIMER else min(1.0, 0.002 * 1.1**number)
+            if shift_s and self._has_clock:
+                self.take(self.first, TimedEvent("", shift_s=shift_s))
+            before = self.states[self.first]
+            if not self.take(self.first, Local(kind)) and self.states[self.first] is before and not self._has_clock:
+                return holds()  # it would never change
+        return False
+
+
+def _contents(messages: Iterable[Any]) -> list[Any]:
+    contents = (content_of(one) if type(one) in PACKETS else unpack(one) for one in messages)
+    return [content for content in contents if content is not None]
+
+
+def _has_queued(before: Values | None, cluster: UnknownServers, target: ActorId) -> bool:
+    """Check whether a message has left the numbers and strings of *target* as they were."""
+    after = cluster.values(target)
+    return before is not None and all(after.get(path) == one for path, one in before.items() if _is_atom(one))

@@ -1,0 +1,98 @@
+"""`raftframe draft` prints an adapter that runs as it is, or says what is missing."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from checker.raft.drafting.guesses import Observation, guess_server
+from checker.raft.drafting.watching import values_of
+
+START = """from tests.unit.adapter import ordinary_rafts
+from examples.small_raft import Server, cluster
+print("imported")
+
+class Positional(Server):
+    def tell(self, peer, kind, **fields):
+        self.send(peer, [*fields.values(), [*fields], self.term, kind])
+    def receive(self, sender, message):
+        super().receive(sender, unpacked(message))
+
+def unpacked(message):
+    *values, names, term, kind = message
+    return dict(zip(names, values), term=term, type=kind)
+
+def start(name, names, node):
+    return PROGRAM(name, names, node.send)
+"""
+
+
+@pytest.fixture
+def draft(call):
+    def run(program, more="", name="start"):
+        sys.modules.pop("drafted", None)
+        Path("drafted.py").write_text(START.replace("PROGRAM", program) + more)
+        return call("draft", f"drafted.py:{name}")
+
+    yield run
+    sys.modules.pop("drafted", None)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("program", "more", "name", "has_message"),
+    [
+        ("ordinary_rafts.SendsJson", "", "start", False),
+        ("ordinary_rafts.HasDeadlines", "", "start", False),
+        ("Positional", "decode = unpacked\n", "start", True),
+        ("Server", "", "cluster", False),
+    ],
+)
+def test_the_draft_runs_when_it_is_appended(call, draft, program, more, name, has_message):
+    code, output, errors = draft(program, more, name)
+    Path(f"whole_{program[-4:]}.py").write_text(Path("drafted.py").read_text() + output)
+
+    assert code == 0, errors
+    assert '"commit": s.commit,  # guess: it was 0, 1, 2' in output and ("message=raft" in output) == has_message
+    assert call("run", "portable/elections/first_election", "--system", f"whole_{program[-4:]}.py:raft")[0] == 0
+
+
+@pytest.mark.extended
+def test_messages_that_are_not_understood_are_shown(draft):
+    code, output, errors = draft("Positional")
+
+    assert code == 1 and "fill in decode(data)" in errors
+    assert "[0, 0, ['index', 'log_term'], 1, 'request_vote']" in output
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("program", "more", "name", "text"),
+    [
+        ("Missing", "", "start", "start raised NameError"),
+        ("Server", "def tick(s): pass\n", "start", "s1 was not elected by the event 'tick'; it sent nothing"),
+        ("Server", "def command(s, number): 1 / 0\n", "start", "s1 raised ZeroDivisionError"),
+        ("Server", "", "ordinary_rafts", "must be a function"),
+        ("Server", "def listed(names): return [*names]\n", "listed", "return an ObjectSystem"),
+    ],
+)
+def test_a_mistake_is_named_and_nothing_is_printed(draft, program, more, name, text):
+    code, output, errors = draft(program, more, name)
+
+    assert (code, output) == (2, "") and text in errors
+
+
+def test_numbers_for_roles_and_servers_and_a_placeholder_are_translated():
+    def server(me, state=0, epoch=0, voted=-1, commands=(), done=0):
+        log = [{"t": 0, "i": 0}, *({"t": 1, "i": i, "op": op} for i, op in enumerate(commands, 1))]
+        return {"me": me, "state": state, "store": {"epoch": epoch, "voted": voted, "log": log}, "committed": done}
+
+    steps = [server(0), server(0, 1, 1, 0), server(0, 2, 1, 0), server(0, 2, 1, 0, "ab", 2)]
+    history, voter = [*map(values_of, steps)], values_of(server(1, 0, 1, 0))
+    seen = Observation([history[0], values_of(server(1))], [history[2], voter], [history[3], voter], history, [])
+
+    guess = guess_server(seen)
+
+    read = {name: eval(one.code, {"s": steps[-1]}) for name, one in guess.fields.items()}
+    assert read == {"role": "leader", "term": 1, "vote": "s1", "log": [(1, "a"), (1, "b")], "commit": 2}
+    assert eval(guess.fields["vote"].code, {"s": steps[0]}) is None and guess.first_index == 1
