@@ -8,14 +8,14 @@ misread one would blame a correct Raft.
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from enum import Enum
 from functools import lru_cache
 from typing import Any, Final
 
 from checker.objects.world.network.fields import Fields, fields_of, is_protobuf
 from checker.objects.world.network.packets import RpcMessage
-from checker.raft.adapter.wire import decode
+from checker.raft.adapter.wire import frames, values_in
 from checker.raft.view import APPEND, APPENDED, INSTALLED, OTHER, PRE_VOTE, REQUEST_VOTE, SNAPSHOT, VOTE
 
 _REQUESTS: Final = {
@@ -81,17 +81,22 @@ def word_of(value: Any) -> str:
     return value.name if isinstance(value, Enum) else value.__name__ if isinstance(value, type) else str(value)
 
 
-def message_fields(message: Any) -> dict[str, Any] | None:
+def message_fields(message: Any, decode: Callable[[Any], Any] | None = None) -> dict[str, Any] | None:
     """Return the fields of a Raft message as `RaftAdapter(message=...)` does, or None if it is no such message.
 
     *message* is a dict, an object, a protobuf or gRPC message, a pair (type, fields), or bytes with JSON, msgpack,
     pickle or HTTP. Of several messages in the same bytes, return the last successful response, or else the last one.
+
+    *decode* turns any other format into a dict or an object. It gets each message without the length in front of it.
     """
-    if isinstance(message, bytes | bytearray | str):
-        values = decode(message.encode(errors="replace") if isinstance(message, str) else bytes(message))
-        found = [fields for value in values if (fields := _read(value)) is not None]
-        return max(reversed(found), key=lambda fields: bool(fields.get("grant")), default=None)
-    return _read(message)
+    if decode is not None:
+        values = [decode(one) for one in (frames(message) if isinstance(message, bytes) else [message])]
+    elif isinstance(message, bytes | bytearray | str):
+        values = values_in(message.encode(errors="replace") if isinstance(message, str) else bytes(message))
+    else:
+        return _read(message)
+    found = [fields for value in values if (fields := _read(value)) is not None]
+    return max(reversed(found), key=lambda fields: bool(fields.get("grant")), default=None)
 
 
 def members_of(thing: Any) -> dict[str, Any] | None:

@@ -27,7 +27,7 @@ _PICKLE_START: Final = re.compile(rb"\x80[\x02-\x05]")
 _CHUNK: Final = re.compile(rb"(?:\r\n)?([0-9a-fA-F]+)\r\n")
 
 
-def decode(data: bytes) -> list[Any]:
+def values_in(data: bytes) -> list[Any]:
     """Return the values in *data*, or none if its format is unknown. An HTTP request is the pair (path, body)."""
     request = HTTP_REQUEST.match(data)
     if request is None and not data.startswith(b"HTTP/1."):
@@ -39,6 +39,11 @@ def decode(data: bytes) -> list[Any]:
     url = urlsplit(request[2].decode("latin-1"))
     form = {name: _from_form(text) for name, text in parse_qsl(url.query or body.decode("latin-1"))}
     return [(url.path.rstrip("/").rpartition("/")[2], value) for value in _values(body) or [form]]
+
+
+def frames(data: bytes) -> list[bytes]:
+    """Return the pieces of *data* without their lengths, or *data* itself if it has no lengths."""
+    return next(filter(None, (_split(data, size, order) for size, order in _LENGTHS)), [data])
 
 
 def _from_form(text: str) -> object:

@@ -42,7 +42,7 @@ class MessageDraft:
 
     def _fields(self, content: Any) -> dict[str, Any] | None:
         try:
-            return message_fields(content if self.decode is None else self.decode(content))
+            return message_fields(content, self.decode)
         except Exception as error:
             raise UsageError(f"decode raised {describe_error(error)} on {sample_of(content)}") from error
 
@@ -91,5 +91,5 @@ class MessageDraft:
         """Return the function `raft_message`, or no lines if the adapter needs none."""
         if self.decode is None and not self._corrections:
             return []
-        first = f"    f = message_fields({'m' if self.decode is None else 'decode(m)'})"
+        first = f"    f = message_fields({'m' if self.decode is None else 'm, decode'})"
         return ["def raft_message(m):", first, *self._corrections, "    return f", "", ""]

@@ -86,6 +86,13 @@ def test_anything_else_is_no_message_of_raft(message):
     assert message_fields(message) is None
 
 
+def test_decode_gets_each_message_without_its_length():
+    def decode(data):
+        return {"term": int(data[1:]), "success": data[:1] == b"+"}
+
+    assert message_fields(b"\0\0\0\2+7\0\0\0\3-10", decode)["term"] == message_fields(b"+7", decode)["term"] == 7
+
+
 def test_a_grpc_response_acknowledges_the_entries_of_its_request():
     frame = CallFrame(
         "/R/AppendEntries", 0, False, 0, fields=Fields({"term": 3, "success": True}), request=Fields(PAPER)
