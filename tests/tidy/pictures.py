@@ -12,11 +12,13 @@ import hashlib
 import html
 import os
 import re
+import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
+from unittest.mock import patch
 
 from tests.browser.serving import after_a_vote, served
 
@@ -96,7 +98,8 @@ def draw(documents: Iterable[Path]) -> None:
                 folder = Path(place)
                 lay_out(folder, document)
                 os.chdir(folder)
-                run_page(document, folder)
+                with patch.object(sys, "path", [place, *sys.path]):
+                    run_page(document, folder)
                 for name in names:
                     (FOLDER / f"{name}.txt").write_text(_text(name, folder), encoding="utf-8")
                     with _page(name, folder) as address:
