@@ -32,4 +32,5 @@ def test_a_step_shows_the_own_fields_of_its_message_and_what_it_changed(page, tm
 
     assert "<i>stamp</i>" in page.locator(".own-message").inner_text()
     assert "{s1} → {s1, s2}" in page.locator(".parts tr", has_text="self.votes").inner_text()
+    assert page.locator(".cluster ~ .parts", has_text="self.votes").count() == 1
     assert page.locator(".field-table:visible tr", has_text="self.votes").locator(".changed").count() == 1

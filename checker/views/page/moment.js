@@ -54,7 +54,7 @@ function Parts({ run, parts }) {
     const [name, before, after] = texts.map(run.text);
     return [`${run.lanes[lane]} ${name}`, html`${before} → <b>${after}</b>`];
   });
-  return html`<${Pairs} rows=${rows} look="parts" />`;
+  return rows.length > 0 && html`<${Pairs} rows=${rows} look="parts" />`;
 }
 
 /** Lines that are folded: messages, marks, outputs and the line of the scenario. */
@@ -97,6 +97,8 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
   const shown = hasLogs ? [] : names.filter((name) => varying.has(name) || varying.size === 0);
   const own = names.filter((name) => isOwn(name) && varying.has(name) && !shown.includes(name));
   const folded = names.filter((name) => !shown.includes(name) && !own.includes(name));
+  const { parts = [] } = step;
+  const isOwnPart = ([, name]) => isOwn(run.text(name)); // there may be many, which would push the logs out of view
   const ownMessage = run.messages[step.message]?.own;
   const broken = run.violations.filter(([at]) => at === number);
   const heading = number > 0 ? `after step ${number}` : "at the start";
@@ -108,12 +110,13 @@ function Moment({ run, number, actors, varying, hasLandmarks, hasDepartures }) {
       <p class="reason">✗ breaks <b>${property}</b>${reason !== run.headline && `: ${reason}`}</p>
       ${details.length > 0 && html`<pre class="lines" aria-label="details">${details.join("\n")}</pre>`}`)}
     ${step.printed && html`<pre class="lines" aria-label="printed">${step.printed.map(run.text).join("\n")}</pre>`}
-    ${step.parts && html`<${Parts} run=${run} parts=${step.parts} />`}
+    <${Parts} run=${run} parts=${parts.filter((part) => !isOwnPart(part))} />
     ${step.departure && html`<${Departure} run=${run} departure=${step.departure} />`}
     <${Calls} run=${run} number=${number} />
     ${run.commands.length > 0 && html`<${Commands} run=${run} number=${number} actors=${actors} />`}
     ${hasLogs && html`<${Cluster} heading=${heading} actors=${actors} longest=${run.longest} />`}
     ${shown.length > 0 && html`<${FieldTable} actors=${actors} names=${shown} />`}
+    <${Parts} run=${run} parts=${parts.filter(isOwnPart)} />
     <${Rest} run=${run} step=${step} />
     ${own.length > 0 && html`<details open><summary>Own fields <small>${own.length}</small></summary>
       <${FieldTable} actors=${actors} names=${own} /></details>`}
