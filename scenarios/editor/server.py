@@ -8,6 +8,7 @@ import json
 import re
 import sys
 import tempfile
+from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -74,6 +75,7 @@ class _OpenFile:
     words: SystemWords = field(factory=SystemWords)
     workers: dict[str, asyncio.subprocess.Process] = field(factory=dict)
     is_running: bool = False
+    stops: Counter[str] = field(factory=Counter)  # by command
 
     def problems(self) -> list[EditorProblem]:
         """Return the mistakes in the text, and the failures of the run."""
@@ -102,7 +104,8 @@ class _OpenFile:
         self.document = document
 
     def stop(self, *commands: str) -> None:
-        """End the workers of *commands*."""
+        """End the workers of *commands*, also those that are just being started."""
+        self.stops.update(commands)
         for worker in filter(None, (self.workers.pop(command, None) for command in commands)):
             with suppress(ProcessLookupError):
                 worker.kill()
@@ -381,6 +384,8 @@ class ScenarioServer(LanguageServer):
         """Return the answer of a new worker, which replaces the last one of *command*. Return None if it has none."""
         program = f"import sys; sys.path[:] = {sys.path!r}; from scenarios.editor.worker import serve; serve()"
         folder = project_of(Path(file.document.path))
+        file.stop(command)
+        stops, file.is_running = file.stops[command], file.is_running or command == RUN
         with tempfile.TemporaryFile() as printed:
             worker = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-c", program),
@@ -391,8 +396,11 @@ class ScenarioServer(LanguageServer):
                 limit=LARGEST_ANSWER,
             )
             assert worker.stdin is not None and worker.stdout is not None, "they are pipes"
-            file.stop(command)
-            file.workers[command], file.is_running = worker, file.is_running or command == RUN
+            if file.stops[command] != stops:  # while the process was starting
+                worker.kill()
+                await worker.communicate()
+                return None
+            file.workers[command] = worker
             worker.stdin.write(json.dumps({"path": file.document.path, **request}).encode() + b"\n")
             answer = await worker.stdout.readline()
             if file.workers.get(command) is not worker:

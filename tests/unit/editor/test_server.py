@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Iterator
 from contextlib import closing
@@ -11,6 +12,9 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 from lsprotocol import types as lsp
+
+from scenarios.editor import server
+from scenarios.editor.document import ScenarioDocument
 
 from .client import PATIENCE_S, WHOLE, Editor
 
@@ -165,3 +169,18 @@ def test_the_states_come_as_diagnostics_on_request(tmp_path: Path) -> None:
         found = {one.range.start.line + 1: one.message for one in editor.diagnostics()}
 
         assert ([*found], found[1], editor.hints()) == ([1, 4, 5, 7, 8], "pass", {})
+
+
+def test_a_run_stops_while_its_process_is_starting(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    path, start = tmp_path / "a.scenario", asyncio.create_subprocess_exec
+    file = server._OpenFile(path.as_uri(), ScenarioDocument(path, VOTE))
+
+    async def start_and_stop(*command, **options):
+        file.stop(server.RUN)
+        return await start(*command, **options)
+
+    monkeypatch.setattr(asyncio, "create_subprocess_exec", start_and_stop)
+
+    answer = asyncio.run(server.ScenarioServer()._ask_worker(file, server.RUN, {"texts": {file.document.path: VOTE}}))
+
+    assert (answer, file.is_running, file.workers) == (None, False, {})
