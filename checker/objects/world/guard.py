@@ -166,18 +166,26 @@ class StepGuard:
 
     def note(self, interruption: BaseException) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
-        if self.interruption is None and self._thread == real_thread():
+        if self._thread != real_thread():
+            return
+        if self.interruption is None:
             self.interruption, self._tracer = interruption, sys.gettrace()
-            sys.settrace(_trace_call)
-            frame: types.FrameType | None = sys._getframe(1)
-            places: list[tuple[bool, int, str]] = []
-            while frame is not None and frame is not self.caller:
-                frame.f_trace, code = _trace_call(frame), frame.f_code
-                if frame.f_trace is not None:
-                    text = f" ({Path(code.co_filename).name}:{frame.f_lineno} in {code.co_name})"
-                    places.append((not is_user_file(code.co_filename), len(places), text))
-                frame = frame.f_back
-            self._place = min(places)[-1] if places else ""  # the innermost line of the user, or else of a library
+            self._place = self._set_tripwires()
+        elif isinstance(interruption, _Overdue):  # the last one may have hit a tripwire that was being set again
+            self._set_tripwires()
+
+    def _set_tripwires(self) -> str:
+        """Trace the frames of the step. Return the innermost line of the user, or else of a library."""
+        sys.settrace(_trace_call)
+        frame: types.FrameType | None = sys._getframe(1)
+        places: list[tuple[bool, int, str]] = []
+        while frame is not None and frame is not self.caller:
+            frame.f_trace, code = _trace_call(frame), frame.f_code
+            if frame.f_trace is not None:
+                text = f" ({Path(code.co_filename).name}:{frame.f_lineno} in {code.co_name})"
+                places.append((not is_user_file(code.co_filename), len(places), text))
+            frame = frame.f_back
+        return min(places)[-1] if places else ""
 
     def stop_timer(self) -> None:
         """Stop the timer and the watchdog. The next step starts them again."""
@@ -238,6 +246,8 @@ class StepGuard:
                 self._has_timer = False
                 original(signal.setitimer)(signal.ITIMER_VIRTUAL, 0)  # the world of a node outlasts its watch
         elif not self.is_paused and (self._overdue_step == self._steps or count * self._tick_s >= self.limit_s):
+            if self.interruption is not None and _is_in_guard(frame):
+                return  # an exception would leave the tripwires unset, and the next tick comes soon
             if _place_of(frame) or self.interruption is not None:
                 raise StepAborted(self._text_of(frame))
             StepAborted(self._text_of(None))  # the event loop runs: the user's next line raises it
@@ -252,8 +262,7 @@ class _Tripwire:
     Python stops tracing when a trace function raises, and drops that function. So its finalizer starts tracing again.
     """
 
-    def __init__(self) -> None:
-        self._tripped: types.FrameType | None = None
+    _tripped: types.FrameType | None = None
 
     def __call__(self, frame: types.FrameType, event: str, _argument: object) -> _Tripwire:
         interruption = GUARD.interruption
@@ -277,6 +286,15 @@ def _trace_call(frame: types.FrameType, _event: str = "call", _argument: object 
     package = str(frame.f_globals.get("__name__")).partition(".")[0]
     is_spared = package in _SPARED or package in sys.stdlib_module_names or "generated" in file
     return None if is_spared and file.startswith(NOT_USER_CODE) else _Tripwire()
+
+
+def _is_in_guard(frame: types.FrameType | None) -> bool:
+    """Check whether a signal has arrived in the code that sets or trips a tripwire."""
+    while frame is not None and frame is not GUARD.caller and frame.f_code.co_filename.startswith(NOT_USER_CODE):
+        if frame.f_globals is globals():
+            return True
+        frame = frame.f_back
+    return False
 
 
 def _release_locks(frame: types.FrameType | None) -> None:

@@ -16,6 +16,7 @@ import pytest
 
 from checker import Bounds, ObjectSystem, UsageError, check
 from checker.model.second_process import SWITCH
+from checker.objects.world import guard
 from checker.objects.world.guard import GUARD
 
 TWICE = Bounds({"add": 2})
@@ -215,6 +216,27 @@ def test_a_step_that_does_not_return_is_ended_although_another_tool_has_the_alar
         assert sys.exception() is None
     finally:
         signal.signal(signal.SIGALRM, before)
+
+
+def test_a_signal_while_the_guard_sets_a_tripwire_raises_nothing(short_limit, monkeypatch):
+    results = []
+
+    def signalled(_frame):
+        results.append(GUARD._on_signal(0, sys._getframe(1)))
+
+    def step():
+        GUARD._set_tripwires()
+
+    monkeypatch.setattr(guard, "_trace_call", signalled)
+    monkeypatch.setattr(GUARD, "_thread", guard.real_thread())
+    monkeypatch.setattr(GUARD, "_overdue_step", GUARD._steps)
+    monkeypatch.setattr(GUARD, "interruption", KeyError())
+    monkeypatch.setattr(GUARD, "caller", sys._getframe())
+    monkeypatch.setattr(sys, "settrace", lambda _: None)
+
+    step()
+
+    assert results == [None]
 
 
 @pytest.mark.parametrize("act", [swallow_everything, wait_for_ever])
