@@ -9,7 +9,7 @@ import pytest
 from tests.rafts.tools import check_sources, run
 from tests.tidy.repository import ROOT
 
-SOURCES = {"go": "*.go", "rust": "src/*.rs", "java": "*.java"}
+SOURCES = {"go": "*.go", "rust": "src/*.rs", "java": "src/main/**/*.java"}
 ACTIONLINT = "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12"
 
 
