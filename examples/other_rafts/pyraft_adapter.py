@@ -2,7 +2,8 @@
 
 The library departs far from the paper. A winner adds 10 to its term, so terms are shown without that. A voter never
 takes over the candidate's term, so requests for votes are shown without one. For the same reason,
-it fails the trial.
+it fails the trial. A candidate that loses is shown with a term that is 10 too low, so a violation of `monotonic_term`
+may be this adapter's fault.
 """
 
 import socket
