@@ -18,3 +18,6 @@ def pytest_collection_modifyitems(items):
             f"RAFTS has {', '.join(sorted(wanted - known))}; choose from {', '.join(sorted(known))}"
         )
     items[:] = [item for item in items if not wanted or wanted & _names(item)]
+
+
+collect_ignore = ["gotest"]  # `go test` runs its scenarios, on a system of its own
