@@ -307,10 +307,9 @@ class ObjectRunner:
             try:
                 for earlier in reversed(events):
                     self._driver.handle(node, earlier, self._unpack)
+                    node.begin_step()
             finally:
                 node.choices.is_repeating = False
-            if events:
-                node.begin_step()
             result = act(node)
             if may_park and self._can_park:
                 self._prepare_parking(node, history)

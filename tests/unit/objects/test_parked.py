@@ -132,3 +132,25 @@ def test_parked_nodes_reach_the_states_that_replays_do(seed, monkeypatch):
     monkeypatch.setattr(runner, "LONG_REPLAY", 10**9)
 
     assert with_parking == walk(seed)
+
+
+class Announcer(Counter):
+    def __init__(self, _name, node):
+        super().__init__()
+        self.node = node
+
+    def add(self):
+        super().add()
+        self.node.send("it", self.count)
+
+
+def test_a_replayed_event_sees_no_message_of_the_events_before(monkeypatch):
+    earlier, handle = [], NodeDriver.handle
+    monkeypatch.setattr(
+        NodeDriver, "handle", lambda self, node, *rest: earlier.append(len(node.sends)) or handle(self, node, *rest)
+    )
+
+    after(ObjectSystem(["it"], Announcer, events={"add": Announcer.add}), *["add"] * 4)
+
+    assert len(earlier) > 4
+    assert not any(earlier)
