@@ -2,27 +2,35 @@
 
 Each trial applies the same commands to several objects of the application, as the servers of a cluster would:
 
-1. Two replicas give the same answers. The second one has other clocks, and skips the reads before the snapshot.
+1. Two replicas give the same answers, and reach the same state. The second one has other clocks, and skips the reads
+   before the snapshot.
 2. The commands after a snapshot do not change it, neither at its own server nor at one that has restored it.
 3. A server that has applied other commands, and then restores the snapshot, answers like one that has replayed the log.
+
+The order of a set, `hash` and global variables differ only between processes. Replicas in new processes, each with its
+own hash seed, therefore repeat the first trials.
 """
 
 from __future__ import annotations
 
 import copy
+import os
+import pickle
+import pickletools
 import sys
-import time
+import warnings
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, ExitStack
 from functools import partial
-from itertools import product
+from itertools import islice, product, takewhile
 from random import Random
-from types import SimpleNamespace
 from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
 from checker.model.description import shorten, show
 from checker.model.properties import as_tuple
+from checker.model.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare, SecondProcess
+from checker.model.system import Local, Step
 from raftframe.api.app import AppAPI, SupportsChunkedState, SupportsReadOnlyOperations
 from raftframe.checked_app import CheckedApp
 from raftframe.values import copy_of, key_of, text_of
@@ -32,7 +40,9 @@ TRIALS: Final = 300
 LONGEST: Final = 16  # commands before a snapshot, and after it
 MOST_SHOWN: Final = 300  # characters of a value
 CLOCK_SKEW_S: Final = 400 * 86_400 + 3_661  # every unit of a date differs
-_CLOCKS: Final = {"time": 1, "monotonic": 1, "perf_counter": 1, "time_ns": 10**9, "monotonic_ns": 10**9}
+MOST_SKEWS: Final = 24  # multiples of it, which reach every hour of the day and every day of the week
+PROCESS_TRIALS: Final = 60
+PROCESSES: Final = 3  # a state with a set gets all of `SEEDS`: two elements have the same order under every second seed
 
 
 class ContractTrial(NamedTuple):
@@ -41,22 +51,23 @@ class ContractTrial(NamedTuple):
     before: tuple[str, ...]
     after: tuple[str, ...]
     applied: int = 0
+    skew_s: int = CLOCK_SKEW_S
 
     def shorter(self) -> Iterator[ContractTrial]:
         """Yield the trials with one command less."""
-        before, after, applied = self
+        before, after, applied, skew_s = self
         for place in reversed(range(len(after))):
-            yield ContractTrial(before, after[:place] + after[place + 1 :], applied)
+            yield ContractTrial(before, after[:place] + after[place + 1 :], applied, skew_s)
         for place in reversed(range(len(before))):
-            yield ContractTrial(before[:place] + before[place + 1 :], after, applied - (place < applied))
+            yield ContractTrial(before[:place] + before[place + 1 :], after, applied - (place < applied), skew_s)
         if applied:
-            yield ContractTrial(before, after, applied - 1)
+            yield ContractTrial(before, after, applied - 1, skew_s)
 
 
 class ContractBreach(NamedTuple):
     """The `rule` that an application breaks in `trial`, and a sentence with both values."""
 
-    rule: int
+    rule: str
     reason: str
     trial: ContractTrial
 
@@ -64,8 +75,8 @@ class ContractBreach(NamedTuple):
 def check_application(app: Any, commands: Iterable[Hashable], *, trials: int = TRIALS, seed: int = 0) -> None:
     """Raise AssertionError if the application *app*, a class or an object, breaks its contract on *commands*.
 
-    Replicas must give the same answers, a snapshot must never change, and restoring it must equal a replay. The
-    module's `parse_operation` reads the commands that are texts. An exception of the application is passed on.
+    Replicas must agree in answers and state, a snapshot must never change, and restoring it must equal a replay.
+    The module's `parse_operation` reads the commands that are texts. An exception of the application is passed on.
     """
     __tracebackhide__ = True  # pytest then shows the test, not this function
     made = app() if isinstance(app, type) else app
@@ -78,7 +89,8 @@ def check_application(app: Any, commands: Iterable[Hashable], *, trials: int = T
     for text, operation in operations.items():
         if (problem := made.problem_with(operation)) is not None:
             raise UsageError(f"the application rejects the command `{text}`: {problem}")
-    if (breach := ContractCheck(made, operations).find_breach(trials, Random(seed))) is not None:
+    check = ContractCheck(app, operations)
+    if breach := check.find_breach(trials, Random(seed)) or check.compare_processes(Random(seed)):
         raise AssertionError(breach.reason)
 
 
@@ -90,8 +102,9 @@ class _AppInstance:
             self.app = copy.deepcopy(unused)
         except Exception:  # it has a lock, say
             self.app = copy.copy(unused)
+        if isinstance(unused, type):
+            self.app = unused()
         self.state = copy_of(self.app.initial_state())
-        self._has_parts = isinstance(unused, SupportsChunkedState)
 
     def apply(self, operation: Hashable) -> object:
         applied = self.app.apply(self.state, operation)
@@ -100,29 +113,83 @@ class _AppInstance:
 
     def snapshot(self) -> tuple[object, ...]:
         state = copy_of(self.state)
-        return tuple(self.app.parts_of(state)) if self._has_parts else (state,)
+        return tuple(self.app.parts_of(state)) if isinstance(self.app, SupportsChunkedState) else (state,)
 
     def restore(self, snapshot: tuple[object, ...]) -> None:
         parts = copy_of(snapshot)
-        self.state = self.app.joined(parts) if self._has_parts else parts[0]
+        self.state = self.app.joined(parts) if isinstance(self.app, SupportsChunkedState) else parts[0]
+
+
+class _Outcome(NamedTuple):
+    """The answers of a replica by their place in the log, and its last state."""
+
+    answers: Mapping[int, object]
+    state: object
 
 
 class ContractCheck:
-    """The trials of *app* with *operations*, which it has by their texts."""
+    """The trials of *app*, a class or an object, with *operations*, which it has by their texts."""
 
-    def __init__(self, app: AppAPI, operations: Mapping[str, Hashable]) -> None:
+    def __init__(self, app: Any, operations: Mapping[str, Hashable]) -> None:
         self._app, self._operations = app.app if isinstance(app, CheckedApp) else app, operations
-        reader = self._app if isinstance(self._app, SupportsReadOnlyOperations) else None
+        made = app() if isinstance(app, type) else self._app
+        reader = made if isinstance(made, SupportsReadOnlyOperations) else None
         self._reads = {text for text, one in operations.items() if reader is not None and reader.only_reads(one)}
 
     def find_breach(self, trials: int, random: Random, stop: Callable[[], bool] = bool) -> ContractBreach | None:
         """Return the first breach in so many *trials*, shrunk, or None. *stop* ends the trials when it returns True."""
-        for _, trial in zip(range(trials), self._trials(trials, random), strict=False):
+        from checker.raft.application_clocks import SkewedClocks  # slow to import, and `import checker` needs none
+
+        clocks = SkewedClocks()
+        if clocks.problem:
+            warnings.warn(f"the application's use of clocks was not checked: {clocks.problem}", stacklevel=3)
+        attempt = partial(self._breach, clocks.ahead)
+        for number, trial in enumerate(islice(self._trials(trials, random), trials)):
             if stop():
                 break
-            if (breach := self._breach(trial)) is not None:
-                return self._shrunk(breach)
+            if breach := attempt(trial._replace(skew_s=CLOCK_SKEW_S * (1 + number % MOST_SKEWS))):
+                return _shrunk(breach, attempt)
         return None
+
+    def compare_processes(self, random: Random) -> ContractBreach | None:
+        """Return a shrunk difference between replicas in new processes, or None. Warn if they cannot run.
+
+        This process is none of them: its hash seed is random, and a test may have patched its code.
+        """
+        if os.environ.get(SWITCH) == "off":
+            return None
+        trials = list(islice(self._trials(0, random), PROCESS_TRIALS))
+        try:
+            with ExitStack() as stack:
+                first, *others = (_start_process(stack, seed) for seed in SEEDS[:PROCESSES])
+                expected = self._outcomes_in(first, trials)
+                if _has_set(expected):
+                    others += [_start_process(stack, seed) for seed in SEEDS[PROCESSES:]]
+                for other in others:
+                    for breach in filter(None, map(_disagreement, trials, expected, self._outcomes_in(other, trials))):
+                        shrunk = _shrunk(breach, partial(self._breach_between, first, other))
+                        hint = " in a new process; look for set order, `hash` or a global variable"
+                        return shrunk._replace(reason=shrunk.reason + hint)
+        except (CannotCompare, OSError) as why:
+            warnings.warn(f"the application's use of set order was not checked: {why}", stacklevel=3)
+        return None
+
+    def _breach_between(self, one: SecondProcess, other: SecondProcess, trial: ContractTrial) -> ContractBreach | None:
+        return _disagreement(trial, *self._outcomes_in(one, [trial]), *self._outcomes_in(other, [trial]))
+
+    def _outcomes_in(self, process: SecondProcess, trials: Sequence[ContractTrial]) -> list[_Outcome]:
+        """Let *process* call `step`. It returns the result, which differs from the expected None."""
+        system: Any = self
+        process.prepare(system)
+        (result,) = process.compare(system, [("replica", tuple(trials), Local("replay"), None)], TIMEOUT_S)
+        if isinstance(result.there, str):
+            raise CannotCompare(f"in another process, {result.there}")
+        outcomes: list[_Outcome] = pickle.loads(result.there.state)
+        return outcomes
+
+    def step(self, _actor: object, trials: Sequence[ContractTrial], _event: object) -> Step:
+        """Return the pickled outcomes of *trials* as a step, which is the unit of work of a `SecondProcess`."""
+        return Step(pickle.dumps([self._replay(trial) for trial in trials]))
 
     def _trials(self, count: int, random: Random) -> Iterator[ContractTrial]:
         """Yield all pairs of commands if they are few, and then random trials. Each prefers other commands."""
@@ -134,18 +201,18 @@ class ContractCheck:
             before, after = (tuple(random.choices(texts, weights, k=random.randint(1, LONGEST))) for _ in range(2))
             yield ContractTrial(before, after, random.randint(0, len(before)))
 
-    def _shrunk(self, breach: ContractBreach) -> ContractBreach:
-        while True:
-            attempts = map(self._breach, breach.trial.shorter())
-            shorter = next((one for one in attempts if one is not None and one.rule == breach.rule), None)
-            if shorter is None:
-                return breach
-            breach = shorter
+    def _replay(self, trial: ContractTrial) -> _Outcome:
+        """Apply the commands to a new replica, apart from the reads before the snapshot."""
+        replica, log = _AppInstance(self._app), enumerate((*trial.before, *trial.after))
+        kept = [(place, text) for place, text in log if place >= len(trial.before) or text not in self._reads]
+        return _Outcome({place: replica.apply(self._operations[text]) for place, text in kept}, replica.state)
 
     def _answers(self, server: _AppInstance, commands: Iterable[str]) -> list[object]:
         return [server.apply(self._operations[text]) for text in commands]
 
-    def _breach(self, trial: ContractTrial) -> ContractBreach | None:
+    def _breach(
+        self, clocks_ahead: Callable[[int], AbstractContextManager[None]], trial: ContractTrial
+    ) -> ContractBreach | None:
         before, after, earlier = trial.before, trial.after, trial.before[: trial.applied]
         first = _AppInstance(self._app)
         expected = self._answers(first, before)
@@ -153,58 +220,74 @@ class ContractCheck:
         taken = copy.deepcopy(snapshot)
         expected += self._answers(first, after)
         log = (*before, *after)
-        places = [place for place, text in enumerate(log) if place >= len(before) or text not in self._reads]
-        with _skewed_clocks(type(self._app)):
-            answers = self._answers(_AppInstance(self._app), (log[place] for place in places))
-        for place, answer in zip(places, answers, strict=True):
-            if _differ(expected[place], answer):
-                values = f"{_shown(expected[place])} at one replica, and {_shown(answer)} at another"
-                return ContractBreach(1, f"after {_listed(log[:place])}, `{log[place]}` answers {values}", trial)
+        with clocks_ahead(trial.skew_s):
+            second = self._replay(trial)
+        if breach := _disagreement(trial, _Outcome(dict(enumerate(expected)), first.state), second):
+            return breach
         used = _AppInstance(self._app)
         self._answers(used, earlier)
         if not _differ(taken, snapshot):
             used.restore(snapshot)
             answers = self._answers(used, after)
         if _differ(taken, snapshot):
-            values = f"was {_shown(taken)}, and is {_shown(snapshot)} after {_listed(after)}"
-            return ContractBreach(2, f"the snapshot after {_listed(before)} {values}", trial)
+            values = "was {}, and is {} after {}".format(*_shown(taken, snapshot), _listed(after))
+            return ContractBreach("snapshot", f"the snapshot after {_listed(before)} {values}", trial)
         for place, answer in enumerate(answers, len(before)):
             if _differ(expected[place], answer):
-                values = f"{_shown(expected[place])} after a replay, and {_shown(answer)} after a restore"
+                values = "{} after a replay, and {} after a restore".format(*_shown(expected[place], answer))
                 where = f" into a server that has applied {_listed(earlier)}" * bool(earlier)
                 story = f"snapshot after {_listed(before)}{where}"
                 story += f"; then {_listed(log[len(before) : place])}" * (place > len(before))
-                return ContractBreach(3, f"`{log[place]}` answers {values} ({story})", trial)
+                return ContractBreach("restore", f"`{log[place]}` answers {values} ({story})", trial)
         return None
+
+
+def _shrunk(breach: ContractBreach, attempt: Callable[[ContractTrial], ContractBreach | None]) -> ContractBreach:
+    while True:
+        attempts = map(attempt, breach.trial.shorter())
+        shorter = next((one for one in attempts if one is not None and one.rule == breach.rule), None)
+        if shorter is None:
+            return breach
+        breach = shorter
+
+
+def _disagreement(trial: ContractTrial, one: _Outcome, other: _Outcome) -> ContractBreach | None:
+    """Return the first difference between two replicas. The *other* one may lack answers."""
+    log, both = (*trial.before, *trial.after), "{} at one replica, and {} at another"
+    for place, answer in other.answers.items():
+        if _differ(one.answers[place], answer):
+            values = both.format(*_shown(one.answers[place], answer))
+            return ContractBreach("answers", f"after {_listed(log[:place])}, `{log[place]}` answers {values}", trial)
+    if _differ(one.state, other.state):
+        values = both.format(*_shown(one.state, other.state))
+        return ContractBreach("state", f"after {_listed(log)}, the state is {values}", trial)
+    return None
+
+
+def _start_process(stack: ExitStack, seed: str) -> SecondProcess:
+    process = SecondProcess(seed)
+    stack.callback(process.end)
+    return process
+
+
+def _has_set(value: object) -> bool:
+    return any(code.name in ("EMPTY_SET", "FROZENSET") for code, _, _ in pickletools.genops(pickle.dumps(value)))
 
 
 def _differ(one: object, other: object) -> bool:
     """Check whether a client could tell two values apart. The order of a dict does not count."""
-    return key_of(one) != key_of(other) and not (type(one) in (dict, list, tuple) and one == other)
+    return key_of(one) != key_of(other) and (one == other) is not True
 
 
-def _shown(value: object) -> str:
-    return shorten(repr(value) if isinstance(value, str) else text_of(value), MOST_SHOWN)
+def _shown(*values: object) -> list[str]:
+    """Return the texts of *values*. Long ones begin shortly before their first difference."""
+    texts = [repr(value) if isinstance(value, str) else text_of(value) for value in values]
+    common = takewhile(lambda letters: len(set(letters)) == 1, zip(*texts, strict=False))
+    start = len(list(common)) - MOST_SHOWN // 4
+    if start > 0 and max(map(len, texts)) > MOST_SHOWN:
+        texts = [f"...{text[start:]}" for text in texts]
+    return [shorten(text, MOST_SHOWN) for text in texts]
 
 
 def _listed(commands: Sequence[str]) -> str:
     return ", ".join(f"`{text}`" for text in commands) or "no command"
-
-
-@contextmanager
-def _skewed_clocks(kind: type) -> Iterator[None]:
-    """Let the module of the class *kind* read clocks that are ahead. All other modules keep the real ones."""
-    names = getattr(sys.modules.get(kind.__module__), "__dict__", {})
-    real = {name: getattr(time, name) for name in _CLOCKS}
-    skewed = {name: partial(_read_ahead, clock, CLOCK_SKEW_S * _CLOCKS[name]) for name, clock in real.items()}
-    twins = [(time, SimpleNamespace(**vars(time) | skewed)), *((real[name], skewed[name]) for name in real)]
-    changes = {name: (value, twin) for name, value in names.items() for own, twin in twins if value is own}
-    names.update({name: twin for name, (_, twin) in changes.items()})
-    try:
-        yield
-    finally:
-        names.update({name: value for name, (value, _) in changes.items()})
-
-
-def _read_ahead(clock: Callable[[], float], lead: int) -> float:
-    return clock() + lead

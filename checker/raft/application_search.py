@@ -28,7 +28,7 @@ from checker.model.state_space import Action, Delivery, GlobalState, LocalEvent,
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.model.system import ActorId, Bounds
 from checker.raft import application, fair
-from checker.raft.application_contract import CONTRACT, TRIALS, ContractCheck
+from checker.raft.application_contract import CONTRACT, TRIALS, ContractBreach, ContractCheck
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.search.alone import Findings
 from checker.search.confirm import CounterexampleReplay
@@ -73,6 +73,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     search.check_contract(Random(seed))
     search.breadth_first()
     search.at_random(Random(seed))
+    search.compare_processes(Random(seed))
     return tuple(search.found.values()), search.coverage
 
 
@@ -131,11 +132,20 @@ class _CommandSearch:
 
     def check_contract(self, random: Random) -> None:
         """Look for a breach of the contract that a `CheckedApp` does not see. It raises for the others, in any run."""
+        self._find_breach(lambda check: check.find_breach(TRIALS, random, partial(self._is_over, CONTRACT_SHARE)))
+
+    def compare_processes(self, random: Random) -> None:
+        """Compare replicas in new processes. This comes last, because their start would use up the time of the rest."""
+        is_decided = CONTRACT in self.found or (self.found and self._problem.stop_at_first)
+        if not is_decided and self._problem.watch.check_time() is None:
+            self._find_breach(lambda check: check.compare_processes(random))
+
+    def _find_breach(self, find: Callable[[ContractCheck], ContractBreach | None]) -> None:
         requests = self._cluster.system.requests
         kinds = {requests[kind].text: kind for kind in self.operations}
         check = ContractCheck(self._app, {text: self.operations[kind] for text, kind in kinds.items()})
         try:
-            breach = check.find_breach(TRIALS, random, partial(self._is_over, CONTRACT_SHARE))
+            breach = find(check)
         except (Exception, SystemExit):  # the other searches find an exception, with a run that a scenario repeats
             return
         if breach is None:

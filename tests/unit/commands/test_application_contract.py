@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import os
+import random
 import time
+import uuid
+from datetime import UTC, date, datetime
+from email.utils import formatdate
 
 import pytest
 
 from bank_app.app import BankingApp
 from checker import UsageError, check_application
+from checker.model.second_process import SWITCH
 from raftframe import Applied
 
 from .calling import Call
@@ -126,3 +132,106 @@ def test_check_finds_a_breach_without_the_option_snapshots(call: Call) -> None:
 
     assert code == 1
     assert "application_contract: `get a` answers ('1', 1) after a replay, and ('1', 0) after a restore" in out
+
+
+BOOT_ID = uuid.uuid4().hex
+IN_ONE_PROCESS = {
+    "now": lambda: datetime.now().year,
+    "now in a zone": lambda: datetime.now(UTC).date(),
+    "today": date.today,
+    "weekend": lambda: datetime.today().weekday() > 4,
+    "strftime": lambda: time.strftime("%Y"),
+    "gmtime": lambda: time.gmtime().tm_year,
+    "monotonic": lambda: time.monotonic_ns() // 10**15,
+    "clock of another module": lambda: formatdate()[:16],
+    "random": lambda: random.random() < 0.1,
+    "uuid": uuid.uuid4,
+}
+BETWEEN_PROCESSES = {
+    "set order": lambda: next(iter({"ann", "bob", "eve", "joe"})),
+    "hash": lambda: hash("a") % 64,
+    "pid": os.getpid,
+    "global": lambda: BOOT_ID,
+}
+
+
+class Stamps(Store):
+    """Keeps a value that no answer shows, behind a long one."""
+
+    def __init__(self, source="set order"):
+        self.source = source
+
+    def apply(self, state, command):
+        if command == "delete a":
+            state["stamp"] = "x" * 400, (IN_ONE_PROCESS | BETWEEN_PROCESSES)[self.source]()
+        return super().apply(state, command)
+
+
+class NamesItself(Store):
+    def __init__(self):
+        self.name = uuid.uuid4().hex
+
+    def apply(self, state, command):
+        return Applied(state, self.name)
+
+
+class SortsItsSet(Store):
+    def apply(self, state, command):
+        if not self.only_reads(command):
+            state["data"] = {word: set(command.split()) for word in {*state["data"], *command.split()}}
+        return Applied(state, sorted(state["data"]))
+
+
+@pytest.mark.parametrize(
+    "source", [*IN_ONE_PROCESS, *(pytest.param(one, marks=pytest.mark.extended) for one in BETWEEN_PROCESSES)]
+)
+def test_a_nondeterministic_state_is_shown_where_it_differs(source: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(SWITCH, "on" if source in BETWEEN_PROCESSES else "off")
+
+    with pytest.raises(
+        AssertionError, match=r"`delete a`.*, the state is (.+) at one replica, and (?!\1).+ at another"
+    ):
+        check_application(Stamps(source), COMMANDS, trials=100)
+
+
+def test_the_clocks_are_real_again_after_an_exception() -> None:
+    now = vars(datetime)["now"]
+    deadline = time.time() + 86_400
+
+    class Expires(Store):
+        def apply(self, state, command):
+            return Applied(state, 1 / (time.time() < deadline))
+
+    with pytest.raises(ZeroDivisionError):
+        check_application(Expires, COMMANDS)
+
+    assert (time.time() < deadline, vars(datetime)["now"]) == (True, now)
+
+
+def test_each_replica_is_constructed_anew() -> None:
+    with pytest.raises(AssertionError, match="at one replica"):
+        check_application(NamesItself, COMMANDS)
+
+
+@pytest.mark.extended
+def test_a_set_whose_order_no_client_sees_passes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv(SWITCH)
+
+    assert check_application(SortsItsSet, COMMANDS, trials=10) is None
+
+
+@pytest.mark.extended
+def test_an_application_that_no_other_process_can_import_gets_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv(SWITCH)
+
+    with pytest.warns(UserWarning, match="set order was not checked"):
+        check_application(type("Local", (Store,), {}), COMMANDS, trials=1)
+
+
+@pytest.mark.extended
+def test_check_compares_replicas_in_other_processes(call: Call, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv(SWITCH)
+
+    code, out, _ = call("check", "--app", f"{__name__}:Stamps", "--command", "delete a", "--runs", "1")
+
+    assert (code, "application_contract: after `delete a`, the state is" in out) == (1, True)
