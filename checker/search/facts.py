@@ -33,6 +33,7 @@ class GapKind(Enum):
     LONGER_LOGS = auto()  # count: the entries of the longest log that was checked
     HOLDS_INITIALLY = auto()  # subject: the property; detail: the name of its condition
     NO_SUCCESS = auto()  # of an operation of a workload
+    NO_RECOVERY = auto()
 
 
 VACUOUS = frozenset(

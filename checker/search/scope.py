@@ -39,9 +39,11 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     unused = [feature for feature in features if seen.isdisjoint(feature.signs)]
     named_by_features = {sign for feature in unused for sign in feature.signs}
     events = (one for one in _missed_events(report, space) if report.sampling or one.name not in named_by_features)
-    no_property = () if names or problem.predicates.watched else (Gap(GapKind.NO_PROPERTY),)
+    has_recovered = report.sampling is not None and report.sampling.recoveries > 0
+    no_property = () if names or problem.predicates.watched or has_recovered else (Gap(GapKind.NO_PROPERTY),)
     excluded = {event.name for event in _missed_events(report, space) if event.why in (Why.NO_BUDGET, Why.NOT_ALLOWED)}
     nothing, no_success = tuple(_nothing_happened(report, space)), tuple(_no_success(report, problem, seen))
+    no_success += () if has_recovered else tuple(_no_recovery(report, space, has_property=not no_property))
     is_void = report.verdict == "pass" and bool(no_success or (nothing and temporal and space.start is None))
     return evolve(
         report,
@@ -76,6 +78,14 @@ def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Itera
     may_pass = report.verdict == "pass" or not problem.stop_at_first  # a baseline may accept all violations
     if mark is not None and may_pass and is_whole_story and mark not in {*seen, *report.unconfirmed}:
         yield Gap(GapKind.NO_SUCCESS)
+
+
+def _no_recovery(report: Report, space: StateSpace, *, has_property: bool) -> Iterator[Gap]:
+    """Yield a gap if the unchecked condition of a `Service` is all that was asked, or if its checks never ended."""
+    was_wanted = not has_property or (report.sampling is not None and report.sampling.inconclusive > 0)
+    is_service = hasattr(space.system, "success_mark")
+    if report.verdict == "pass" and was_wanted and is_service and getattr(space.system, "recovered", None):
+        yield Gap(GapKind.NO_RECOVERY)
 
 
 def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:

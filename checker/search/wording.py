@@ -64,11 +64,14 @@ _GAPS: Final = {
     GapKind.LOOP_DOES_NOT_REPEAT: "a run that seems to violate {subject} does not repeat with its real terms",
     GapKind.LONGER_LOGS: "no run was checked beyond a log of {count} entries",
     GapKind.NO_SUCCESS: "no operation has succeeded, so no history could be wrong",
+    GapKind.NO_RECOVERY: "no recovery check has ended, so the condition was never checked",
 }
 _VOID_PASSES: Final = {
+    GapKind.NO_RECOVERY: "run a random simulation with unbounded timers, and look for messages that never cease",
     GapKind.NO_SUCCESS: "allow more calls and timers, or see why a call fails: run `client c1 ... => ok`",
     GapKind.NOTHING_HAPPENED: (
-        "give events a --bound; or let random simulation check recovery, with Service(system, recovered=CONDITION)"
+        "give events a --bound; or let random simulation check recovery, with --recovered or "
+        "Service(system, recovered=CONDITION)"
     ),
 }
 """The next step after each gap that turns a pass into `unknown`."""
@@ -99,6 +102,7 @@ def summary(report: ReportFacts, bounds: str) -> str:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
         doubt = "no operation has succeeded" if any(gap.kind is GapKind.NO_SUCCESS for gap in report.gaps) else doubt
+        doubt = "recovery is unchecked" if any(gap.kind is GapKind.NO_RECOVERY for gap in report.gaps) else doubt
         nothing = "nothing new" if report.known else "nothing"
         return f"{nothing} was found in {report.seconds:.0f} s of random simulation{ending}; {doubt}"
     bounds = bounds or "its bounds"

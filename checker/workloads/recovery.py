@@ -7,7 +7,7 @@ workload's probes at one node after the other.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
 from itertools import count
 from operator import ne
@@ -15,6 +15,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
+from checker.model.properties import AnyPredicate, as_predicate
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId
 from checker.model.write_faults import REPAIR_DISK
@@ -143,11 +144,13 @@ class ServiceRecovery:
 
     # Demands
 
-    def _hold(self, condition: Callable[[Any], object]) -> Iterator[str]:
-        name = getattr(condition, "__name__", "").strip("<>").replace("lambda", "") or "recovered"
+    def _hold(self, given: AnyPredicate) -> Iterator[str]:
+        condition = as_predicate(given)
+        name = condition.name if condition.name.replace(" ", "_").isidentifier() else "recovered"
         while True:
+            nodes = zip(self._service.servers, self._run.states, strict=False)
             try:
-                answer = condition(dict(zip(self._service.servers, self._run.states, strict=False)))
+                answer: object = condition.holds({node: condition.view(node, state) for node, state in nodes}, None)
             except (Exception, SystemExit) as error:
                 raise UsageError(f"the condition {name} raised {describe_error(error)}") from error
             if answer is None or isinstance(answer, str):

@@ -21,7 +21,16 @@ from checker.model.description import show
 from checker.model.lanes import shared_nodes
 from checker.model.live import Chooser, LiveNodes, SteppedNodes
 from checker.model.network import rules_of
-from checker.model.properties import AnyProperty, Monitor, Property, StepRule, as_property, as_tuple
+from checker.model.properties import (
+    AnyPredicate,
+    AnyProperty,
+    Monitor,
+    Predicate,
+    Property,
+    StepRule,
+    as_property,
+    as_tuple,
+)
 from checker.model.state_space import validate_system
 from checker.model.system import (
     ActorId,
@@ -40,6 +49,7 @@ from checker.model.system import (
     as_steps,
 )
 from checker.model.system_info import crash_effects_of, system_name, variable_name
+from checker.model.temporal import STRENGTHS, AlwaysEventually, Eventually
 from checker.model.write_faults import FINISH_WRITE, REPAIR_DISK, armed_by
 from checker.objects.ground.values import freeze
 from checker.traces.recording import describe_message
@@ -64,7 +74,7 @@ _FAULTS: Final = frozenset({"crash", "restart", "power_failure", "wipe", "time_j
 _FAULT_BUDGETS: Final = frozenset({"crashes", "restarts", "power_failures", "wipes", "tears", "failed_writes"})
 _BACKGROUND: Final = ("start", "loop_turn", FINISH_WRITE)
 _PASSED_ON: Final = frozenset(
-    {"advice", "counts_writes", "forget_states", "ignored", "not_explored", "settings", "states_per_step"}
+    {"advice", "counts_writes", "forget_states", "ignored", "settings", "states_per_step"}
     | {"take_warnings", "validate_network", "close", "adopt_unpickled_states"}
 )
 _READERS: Final = frozenset({"read", "read_description", "hidden_difference", "describe_state"})
@@ -98,7 +108,7 @@ class Service:
         clients: int = 3,
         retries: bool = False,
         faults_at: Iterable[ActorId] | None = None,
-        recovered: Callable[[Mapping[Any, Any]], object] | None = None,
+        recovered: AnyPredicate | None = None,
         recovery_rounds: int = 100,
         timers: Iterable[str] | Mapping[str, int] | None = None,
         background: Iterable[str] = (),
@@ -117,6 +127,9 @@ class Service:
         self.faults_at = frozenset(self._some_servers("faults_at", faults_at))
         if workload is not None and not self.nodes:
             raise UsageError("nodes is empty; name those that take requests")
+        is_predicate = isinstance(recovered, Predicate) and recovered.monitor is None
+        if recovered is not None and not callable(recovered) and not is_predicate:
+            raise UsageError(f"recovered is a {type(recovered).__name__}; write a function of the nodes")
         self.recovered, self.recovery_rounds = recovered, recovery_rounds
         self._timers = timers if timers is None or isinstance(timers, Mapping) else as_tuple("timers", timers)
         self._background, self.weights = as_tuple("background", background), dict(weights or {})
@@ -298,6 +311,16 @@ class Service:
             str(message) if type(message) in (OperationRequest, ClientReply) else describe_message(self.system, message)
         )
 
+    def not_explored(self) -> str | None:
+        """Return the gaps of the system, and a warning if recovery may take a client's action for a timer."""
+        lines = [self.system.not_explored()] if hasattr(self.system, "not_explored") else []
+        if self.recovered is not None and self.workload is None and self._timers is None and self.timers:
+            lines.append(
+                f"recovery repeated {', '.join(self.timers)}; a client's action among them can hide a hang: "
+                "exclude it with --fairness EVENT=none, or name the timers of a Service"
+            )
+        return "\n".join(filter(None, lines)) or None
+
     def crash_effects(self) -> Mapping[str, str]:
         """Return what each kind of crash does to the disk, and where it happens."""
         names = ", ".join(str(one) for one in self.servers if one in self.faults_at)
@@ -324,6 +347,19 @@ class Service:
         if self._has_start:
             raise TypeError("a Service travels by its name: assign it to a global variable of its module")
         return object.__new__, (type(self),), vars(self)
+
+
+def recovering(system: System, condition: Any, fairness: Mapping[str, str]) -> Service:
+    """Return *system* with a recovery check for *condition*. Events with the *fairness* `none` end with the faults."""
+    events = Service(system).timers
+    for name, strength in fairness.items():
+        if name not in events:
+            raise UsageError(f"recovery repeats no event {name!r}; {did_you_mean(name, events)}")
+        if strength not in STRENGTHS:
+            raise UsageError(f"the fairness of {name} is {strength!r}; write none, weak or strong")
+    timers = [name for name in events if fairness.get(name) != "none"] if fairness else None
+    is_temporal = isinstance(condition, Eventually | AlwaysEventually)
+    return Service(system, recovered=condition.condition if is_temporal else condition, timers=timers)
 
 
 def _validate_arguments(system: Any, workload: object, start: object, **numbers: object) -> None:

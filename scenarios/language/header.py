@@ -43,14 +43,17 @@ KEYS: Mapping[str, str] = {
     "state_map": "the variant of the protocol to run",
     "invariant": "properties of your own, as FILE.py:NAME",
     "eventually": "temporal properties of your system that each `explore` checks, as FILE.py:NAME",
-    "fairness": "the fairness of events for `eventually:`, as EVENT=none|weak|strong",
+    "recovered": "the condition that `recovers` awaits, as FILE.py:NAME",
+    "fairness": "the fairness of events, as EVENT=none|weak|strong",
     "known-bug": "the check that must fail",
     "generated": "the command that wrote the file",
     "from": "the source of a counterexample",
     "minimised": "how a counterexample was shortened",
 }
 REPEATABLE = frozenset({"param", "assume", "known-bug"})
-OPTIONAL_KEYS = frozenset({"covers", "app", "options", "state_map", "network", "eventually", "fairness", "settings"})
+OPTIONAL_KEYS = frozenset(
+    {"covers", "app", "options", "state_map", "network", "eventually", "recovered", "fairness", "settings"}
+)
 """The headers that only some dialects have."""
 
 _ITEM = re.compile(r"[^,\s](?:[^,]*[^,\s])?")
@@ -263,6 +266,14 @@ def _read_system(header: HeaderText, _context: _Context) -> dict[str, Any]:
     return {"system": word}
 
 
+def _read_recovered(header: HeaderText, _context: _Context) -> dict[str, Any]:
+    word = header.text.strip()
+    if not _REFERENCE.fullmatch(word):
+        header.error(f"`{word}` is not the path of a condition", "write: FILE.py:NAME", 0, len(word))
+        return {}
+    return {"recovered": word}
+
+
 def _read_network(header: HeaderText, _context: _Context) -> dict[str, Any]:
     word = header.text.strip()
     if word not in NETWORKS:
@@ -351,6 +362,7 @@ _READERS: Mapping[str, Read] = {
     "system": _read_system,
     "network": _read_network,
     "eventually": _read_invariants,
+    "recovered": _read_recovered,
     "fairness": _read_fairness,
     "settings": _read_settings,
     "seed": _read_seed,

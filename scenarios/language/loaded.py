@@ -44,6 +44,7 @@ class Header:
     network: str | None = None
     without: tuple[str, ...] = ()  # of the settings: budgets whose events happen only if a line asks for them
     temporal: tuple[str, ...] = ()
+    recovered: str | None = field(default=None, kw_only=True)
     fairness: tuple[tuple[str, str], ...] = ()
     settings: tuple[tuple[str, str], ...] = ()  # of the system, with their values as text
     replaced_settings: tuple[tuple[str, str], ...] = ()  # those of them that `--setting` has given

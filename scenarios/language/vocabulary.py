@@ -78,7 +78,7 @@ class Vocabulary:
     invariants: Collection[str] = ("no_handler_error", "deterministic_step")
     facets: tuple[str, ...] = ("state", "messages")
 
-    headers: Collection[str] = ("network", "eventually", "fairness", "settings")  # beside those of every file
+    headers: Collection[str] = ("network", "eventually", "recovered", "fairness", "settings")  # the optional ones
     features: Collection[str] = ()
     built: frozenset[str] = frozenset()  # the features that the system has; a file that needs another is skipped
     opt_ins_off: tuple[str, ...] = ()  # the opt-in checks that the system has not turned on

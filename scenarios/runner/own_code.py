@@ -22,7 +22,14 @@ from attrs import frozen
 from checker.errors import did_you_mean
 from scenarios.runner.errors import SetupError
 
-WANTED: Final = {"app": "Class", "state_map": "Class", "invariant": "function", "system": "name", "eventually": "name"}
+WANTED: Final = {
+    "app": "Class",
+    "state_map": "Class",
+    "invariant": "function",
+    "system": "name",
+    "eventually": "name",
+    "recovered": "name",
+}
 """The headers that name code, and the kind of object that each needs."""
 WITHOUT_SOURCE: Final = (*EXTENSION_SUFFIXES, *BYTECODE_SUFFIXES)
 MADE_LATE: Final = (b"globals(", b"sys.modules", b"exec(")

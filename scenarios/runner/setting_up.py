@@ -59,6 +59,7 @@ def _references(header: Header, path: str) -> list[tuple[str, str]]:
     properties = [("invariant", each) for each in header.invariants] + [
         ("eventually", each) for each in header.temporal
     ]
+    properties += [("recovered", header.recovered)] if header.recovered else []
     return [("system", _system_of(header, path)), *((key, located(each, path)) for key, each in properties)]
 
 
@@ -147,7 +148,23 @@ def _load_system(header: Header, path: str) -> System:
         raise UsageError(f"two actors of {header.system} have the same name as a text")
     if header.server_count not in (None, len(system.actors)) and not takes_servers and not header.is_system_replaced:
         raise UsageError(f"{header.system} takes no `servers`, and has {len(system.actors)} actors: remove `servers:`")
-    return system
+    return with_recovery(system, header, path)
+
+
+def with_recovery(system: System, header: Header, path: str) -> System:
+    """Return *system*, or a `Service` of it if *header* has the condition `recovered`. Raise UsageError."""
+    if header.recovered is None:
+        return system
+    from checker.workloads.service import recovering  # slow to import
+
+    if dialect_reference(system) is not None:
+        raise UsageError(f"{header.system} has its own recovery check; `recovered` is for a plain system")
+    reference = located(header.recovered, path)
+    try:
+        check_reference("recovered", reference, _folders(header, path))
+    except SetupError as error:
+        raise UsageError(error.problem) from error
+    return recovering(system, load_name(reference, "a condition"), dict(header.fairness))
 
 
 def dialect_of(instance: Instance, overrides: Overrides = NO_OVERRIDES) -> Dialect:
@@ -210,7 +227,7 @@ def own_dialect(
     with _about("network" if header.network else "system"):
         if isinstance(system, SupportsNetworkValidation):
             system.validate_network(dialect.network, Bounds())
-    for key, reference in _references(header, path)[1:]:
+    for key, reference in _references(evolve(header, recovered=None), path)[1:]:
         with _about(key):
             given, name = load_name(reference, "a property"), property_name(reference)
             if key == "eventually":

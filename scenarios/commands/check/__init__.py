@@ -62,7 +62,7 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.known_findings import baseline_of, compare, record_findings
     from scenarios.commands.check.printing import announce, print_files, print_report, report_as_json
-    from scenarios.commands.check.searching import search
+    from scenarios.commands.check.searching import instead_of_liveness, search
     from scenarios.commands.check.subject import subject_of
 
     context = click.get_current_context()
@@ -80,6 +80,8 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
         context.with_resource(OUTPUT.discarded())
     with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
         subject = context.with_resource(subject_of(options))
+        if (sampled := instead_of_liveness(options, subject)) is not None:
+            options, subject = sampled, context.with_resource(subject_of(sampled))
         with redirect_stdout(printed):
             options, report = search(
                 options,
@@ -90,6 +92,8 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
                 on_finding=on_finding,
                 loading_s=time.perf_counter() - begin_s,
             )
+    if (sampled := instead_of_liveness(options, subject, report)) is not None:
+        return _check(sampled, form)
     report = evolve(report, system=subject.name)
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)

@@ -165,9 +165,12 @@ class CheckOptions:
         "Check a liveness property (raftframe help checking): leader, majority or equal_logs for Raft, or "
         "FILE.py:NAME for your --system.",
         searches=BOUNDED, sources=NO_SCENARIO, is_common=True)
+    recovered: str | None = _flag(
+        None, "--recovered FILE.py:NAME", HOLDS, "A condition that must come to hold after the faults.",
+        searches=SearchKind.SAMPLED, sources=Source.SYSTEM)
     fairness: tuple[str, ...] = _flag(
-        (), "--fairness EVENT=KIND", HOLDS, "For --eventually: none, weak or strong.",
-        searches=BOUNDED & NO_RECOVERY, sources=NO_SCENARIO)
+        (), "--fairness EVENT=KIND", HOLDS, "For --eventually and --recovered: none, weak or strong.",
+        searches=NO_RECOVERY, sources=NO_SCENARIO)
     goal: str | None = _flag(
         None, "--goal FILE.py:NAME", HOLDS, "Find the shortest run to a state that this function accepts.",
         searches=NO_RECOVERY)

@@ -27,6 +27,8 @@ from checker.explore import (
 from checker.model.properties import Predicate, as_predicate
 from checker.model.state_space import FAULTS
 from checker.model.system import Bounds, expect_events
+from checker.model.temporal import AlwaysEventually, Eventually
+from checker.search.facts import GapKind
 from checker.search.phases import CLOCK_BUDGETS, RECOVERS
 from checker.search.phases.search import time_limit_s
 from checker.search.strategy import Strategy
@@ -34,6 +36,7 @@ from checker.traces.signature import Signature
 from scenarios.commands.check.flags import CheckOptions, SearchKind, Source
 from scenarios.commands.check.subject import Subject
 from scenarios.commands.common import pairs
+from scenarios.dialects import dialect_reference
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.crashed import WithCrashed, seeing_through
 from scenarios.runner.user_code import load_name
@@ -78,7 +81,7 @@ def search(
         "system": subject.system,
         "properties": subject.properties,
         "network": subject.network,
-        "fairness": pairs(options.fairness, "--fairness", "timeout=weak"),
+        "fairness": None if options.recovered else pairs(options.fairness, "--fairness", "timeout=weak"),
         "bounds": bounds,
         "goal": _goal(options, subject),
         "stop_at_first": not options.keep_going,
@@ -102,6 +105,27 @@ def search(
     if isinstance(strategy, RandomWalks):  # a later release may have other defaults
         return evolve(options, walk_length=strategy.length, walk_seed=strategy.seed), report
     return options if report.sampling is None else evolve(options, seed=report.sampling.seed), report
+
+
+def instead_of_liveness(options: CheckOptions, subject: Subject, report: Report | None = None) -> CheckOptions | None:
+    """Return the options that check one `--eventually` as recovery, if nothing can happen for lack of bounds.
+
+    If some events need no budget, only the *report* of the exhaustive search can tell.
+    """
+    if report is None:
+        is_void = {kind.budget is None for kind in subject.system.local_kinds} == {False}
+    else:
+        is_void = report.verdict == "unknown" and any(gap.kind is GapKind.NOTHING_HAPPENED for gap in report.gaps)
+    if not is_void or len(options.eventually) != 1 or dialect_reference(subject.system) is not None:
+        return None
+    if not isinstance(subject.properties[-1], Eventually | AlwaysEventually):  # the others demand more than that
+        return None
+    try:
+        sampled = evolve(options, eventually=(), recovered=options.eventually[0]).validated()
+    except UsageError:  # another flag asks for a bounded search
+        return None
+    click.echo(f"without --bound, random simulation checks --recovered {sampled.recovered}", err=True)
+    return sampled
 
 
 def _goal(options: CheckOptions, subject: Subject) -> Predicate | None:

@@ -57,7 +57,7 @@ class Subject:
 @contextmanager
 def subject_of(options: CheckOptions) -> Iterator[Subject]:
     """Yield the subject that *options* name, while the user's modules can be imported. Raise UsageError."""
-    named = (options.reference, options.goal, *options.invariants, *options.eventually)
+    named = (options.reference, options.goal, options.recovered, *options.invariants, *options.eventually)
     with importing_from(folders_of_files(filter(None, named))):
         if options.start_file is not None:
             yield from _after_scenario(options, options.start_file)
@@ -85,7 +85,7 @@ def _invariants(options: CheckOptions) -> dict[str, Any]:
 
 
 def _own(options: CheckOptions) -> Subject:
-    from scenarios.runner.setting_up import named_settings, own_dialect
+    from scenarios.runner.setting_up import named_settings, own_dialect, with_recovery
 
     assert options.reference is not None
     system = load_system(options.reference, options.servers)
@@ -97,8 +97,10 @@ def _own(options: CheckOptions) -> Subject:
         network=options.network,
         invariants=tuple(_invariants(options)),
         temporal=options.eventually,
+        recovered=options.recovered,
         fairness=tuple(pairs(options.fairness, "--fairness", "timeout=weak").items()),
     )
+    system = with_recovery(system, header, "")
     pinned = named_settings(system, header.settings)
     setup = own_dialect(header, "", system=system, renames=False)
     offered = setup.system.settings if pinned and isinstance(setup.system, SupportsSettings) else {}
