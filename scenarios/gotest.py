@@ -10,14 +10,14 @@ import json
 import os
 import re
 from collections.abc import Mapping
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any, Final
 
 from attrs import frozen
 
 from checker.errors import CannotCheckError, UsageError, did_you_mean
-from checker.model.properties import Invariant, Property, Reason
+from checker.model.properties import Invariant, Predicate, Property, Reason
 from checker.model.system import ActorId, State, System
 from checker.pipes.build import build_go_tests
 from checker.pipes.program import Program, ProgramError
@@ -27,7 +27,7 @@ from checker.raft.adapter.live import Moment
 from checker.raft.adapter.system import RaftAdapter
 from checker.raft.adapter.views import AdaptedServer
 from checker.raft.service import TIMERS, RaftService, is_on_raft
-from checker.workloads import WORKLOADS, KeyValue, Service
+from checker.workloads import WORKLOADS, KeyValue, Service, Workload
 from checker.workloads.clients import ClientState
 from scenarios.adapted.dialect import AdaptedRaft
 from scenarios.language.vocabulary import Vocabulary
@@ -105,8 +105,8 @@ def _system_of(name: str) -> System:
         raft = GoRaft(lambda names: PipeSystem(nodes, nodes=names), network=network or "unordered", **arguments)
         raft.invariants = invariants
         return raft
-    if described["workload"] is not None:
-        service = _service(PipeSystem(nodes), described["workload"], network or None)
+    if any(described[key] is not None for key in ("workload", "recovered", "timers", "faults_at")):
+        service = _service(PipeSystem(nodes), judge, described)
         service.properties += invariants
         return service
     system = GoProgram(nodes)
@@ -124,19 +124,31 @@ def run_pattern(name: str) -> str:
     return "/".join(f"^{level}$" for level in quoted)
 
 
-def _service(system: PipeSystem, given: Mapping[str, Any], network: str | None) -> Service:
-    name, operations = given["name"], given["operations"]
+def _workload(name: str, operations: list[str] | None) -> Workload:
     if name not in WORKLOADS:
         raise UsageError(f"Workload.Name is {name!r}; {did_you_mean(name, WORKLOADS)}")
     if operations and WORKLOADS[name] is not KeyValue:
         raise UsageError(f"the workload {name} has fixed operations; leave Workload.Operations out")
-    workload = KeyValue(operations=operations) if operations else WORKLOADS[name]()
-    background = [kind.name for kind in system.local_kinds if kind.budget is None]
-    is_raft = is_on_raft(system)
-    timers = given["timers"] or (TIMERS if is_raft else None)
+    return KeyValue(operations=operations) if operations else WORKLOADS[name]()
+
+
+def _service(system: PipeSystem, judge: tuple[str, ...], described: Mapping[str, Any]) -> Service:
+    clients, names, is_raft = described["workload"], described["recovered"] or [], is_on_raft(system)
+    checks = [_GoCheck(judge, at, name) for at, name in enumerate(names, len(described["invariants"] or []))]
     return (RaftService if is_raft else Service)(
-        system, workload, retries=given["retries"], timers=timers, background=background, network=network
+        system,
+        clients and _workload(clients["name"], clients["operations"]),
+        retries=bool(clients and clients["retries"]),
+        faults_at=described["faults_at"],
+        recovered=Predicate(" and ".join(names), partial(_all_hold, checks), _fields_text) if names else None,
+        timers=TIMERS if is_raft and described["timers"] is None else described["timers"],
+        background=[kind.name for kind in system.local_kinds if kind.budget is None],
+        network=described["network"] or None,
     )
+
+
+def _all_hold(checks: list[_GoCheck], views: Mapping[ActorId, str | None], history: object) -> bool:
+    return all(check(views, history) is None for check in checks)
 
 
 def _invariants(judge: tuple[str, ...], names: list[str]) -> tuple[Property, ...]:

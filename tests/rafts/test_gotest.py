@@ -45,6 +45,8 @@ def test_a_library_is_no_program():
         ("TestMisspelt", 1, ["no node shows its field Mots; they show most"]),
         ("TestPanic", 1, ["panic: in the invariant, at ", "main_test.go"]),
         ("TestNoVerdict", 1, ["unknown: "]),
+        ("TestTime", 1, ["below_two violated"]),
+        ("TestRecovered", 1, ["recovers violated: below_two does not hold", "replay: raftframe replay"]),
         ("TestTwice", 1, ["only once"]),
     ],
 )
@@ -74,7 +76,6 @@ def test_an_unknown_test_is_a_usage_error():
     ("bug", "test", "text"),
     [
         ("local_read", "TestSearch", "linearizable violated"),
-        ("local_read", "TestScenarios", "deposed_leader.scenario fails"),
         ("omitted_field", "TestTable", "does not restore the whole state"),
         ("aliased_snapshot", "TestTable", "a later Apply changes a snapshot"),
         ("merging_restore", "TestTable", "does not discard the earlier state"),
@@ -86,6 +87,23 @@ def test_a_seeded_bug_of_the_store_is_found(bug, test, text, monkeypatch):
     monkeypatch.setenv("SEEDED_BUG", bug)
 
     assert text in go_test(STORE, test, code=1)
+
+
+@pytest.mark.parametrize(("version", "module"), [("v1.7.", STORE), ("v1.8.", STORE.with_name("hashicorp_raft"))])
+def test_the_store_runs_on_each_version_of_the_library(version, module, tmp_path, monkeypatch):
+    folder = shutil.copytree(STORE, tmp_path / "store", ignore=shutil.ignore_patterns("reports"))
+    for name in ("go.mod", "go.sum"):
+        (folder / name).write_text((module / name).read_text().replace("../../sdk", str(ROOT / "sdk")))
+    assert version in run(folder, "go", "list", "-m", "github.com/hashicorp/raft")
+
+    correct = go_test(folder, "TestScenarios" if module == STORE else "Test", code=0)  # test_sources.py has the rest
+    monkeypatch.setenv("SEEDED_BUG", "local_read")
+    broken = go_test(folder, "TestScenarios", code=1)
+
+    assert "2 passed, 0 failed" in correct
+    assert "late_snapshot.scenario: warning" in correct
+    assert "the transport has dropped an InstallSnapshot" in correct
+    assert "deposed_leader.scenario fails" in broken
 
 
 @pytest.mark.skipif(not OLDEST_GO, reason="RAFTFRAME_OLDEST_GO names no installation of Go 1.25")

@@ -3,6 +3,7 @@ package hashicorp
 import (
 	"encoding/json"
 	"io"
+	"maps"
 	"raftframe/internal/shared"
 	"slices"
 	"strconv"
@@ -93,7 +94,7 @@ func referenceService(workload string, verifiesReads bool) Start {
 
 // resultOf returns the result of the last command. A retry has the result of its first copy.
 func resultOf(workload string, commands []string) (result any) {
-	state, results := referenceState{values: map[string]string{}, added: []int{}}, map[string]any{}
+	state, results := referenceState{values: map[string]string{}, added: []int{}, balances: map[string]int{"x": 10, "y": 10}}, map[string]any{}
 	for _, command := range commands {
 		if _, isRetry := results[command]; !isRetry {
 			var operation Operation
@@ -106,9 +107,10 @@ func resultOf(workload string, commands []string) (result any) {
 }
 
 type referenceState struct {
-	values map[string]string
-	added  []int
-	total  int
+	values   map[string]string
+	added    []int
+	total    int
+	balances map[string]int
 }
 
 func (s *referenceState) apply(workload string, o Operation) any {
@@ -117,6 +119,8 @@ func (s *referenceState) apply(workload string, o Operation) any {
 		return s.values[o.Text(0)]
 	case "key-value put":
 		s.values[o.Text(0)] = o.Text(1)
+	case "key-value append":
+		s.values[o.Text(0)] += o.Text(1)
 	case "key-value delete":
 		delete(s.values, o.Text(0))
 	case "key-value cas":
@@ -125,6 +129,13 @@ func (s *referenceState) apply(workload string, o Operation) any {
 		}
 		s.values[o.Text(0)] = o.Text(2)
 		return true
+	case "transfers transfer":
+		if amount := o.Int(2); s.balances[o.Text(0)] >= amount {
+			s.balances[o.Text(0)] -= amount
+			s.balances[o.Text(1)] += amount
+		}
+	case "transfers read":
+		return maps.Clone(s.balances)
 	case "set add":
 		s.added = append(s.added, o.Int(0))
 	case "set read":

@@ -10,6 +10,8 @@ import (
 func TestTheReferenceHasTheResultsOfEachWorkload(t *testing.T) {
 	for _, example := range []struct{ workload, operations, results string }{
 		{"key-value", `get "x"; put "x",1; cas "x",2,3; cas "x",1,3; get "x"; delete "x"; get "x"`, `["" 0 false true "3" 0 ""]`},
+		{"key-value", `append "x",1; append "x",2; get "x"`, `[0 0 "12"]`},
+		{"transfers", `transfer "x","y",6; transfer "x","y",6; read `, `[0 0 {"x":4,"y":16}]`},
 		{"counter", `add 2; add 3; read `, `[2 5 5]`},
 		{"set", `read ; add 2; add 3; read `, `[[] 0 0 [2,3]]`},
 		{"unique-ids", `generate ; generate `, `[1 2]`},

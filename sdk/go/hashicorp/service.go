@@ -84,10 +84,14 @@ func (s *service) Compact() {
 	s.raft.Snapshot()
 }
 
+const lateSnapshot = "the transport has dropped an InstallSnapshot that was older than its receiver's state: " +
+	"hashicorp/raft would roll the state machine back, and may panic, which is a failure of the library"
+
 // Serve fails a late InstallSnapshot, as a network may. The library would roll the state machine back, and then panic
 // for lack of the entries in between.
 func (s *service) Serve(from string, args any) (any, error) {
 	if snapshot, ok := args.(*snapshotRequest); ok && snapshot.LastLogIndex < s.raft.AppliedIndex() {
+		shared.Warnings = append(shared.Warnings, shared.Problem{Error: lateSnapshot})
 		return nil, errors.New("the snapshot is older than the state machine")
 	}
 	return s.transport.Serve(from, args)

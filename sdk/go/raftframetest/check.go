@@ -2,6 +2,7 @@ package raftframetest
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,7 @@ import (
 type Search struct {
 	// Runs is the number of random runs. With one seed, they give the same result on each machine.
 	Runs int
-	// Time limits the search instead, which then uses all cores.
+	// Time limits the search instead, which then uses all cores. It is rounded up to seconds.
 	Time time.Duration
 	Seed int
 	// Flags are further flags of raftframe check, such as "--without=drops" or "--bound=buy=2".
@@ -111,7 +112,7 @@ func (c command) search(search Search) (result searchResult) {
 	if search.Runs > 0 {
 		flags = append(flags, fmt.Sprint("--runs=", search.Runs), "--workers=1")
 	} else if search.Time > 0 {
-		flags = append(flags, fmt.Sprintf("--limit=time=%.3f", search.Time.Seconds()))
+		flags = append(flags, fmt.Sprintf("--limit=time=%.0f", math.Ceil(search.Time.Seconds())))
 	}
 	if search.Seed != 0 {
 		flags = append(flags, fmt.Sprint("--seed=", search.Seed))

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,7 +34,14 @@ type System struct {
 	Network string `json:"network"`
 	// Workload adds clients, and checks their results and the recovery after faults.
 	Workload *Workload `json:"workload"`
-	// Raft adds Raft's properties and the conformance suite. It excludes Workload.
+	// Recovered has conditions that must come to hold together after the faults. They need no Workload.
+	Recovered []Invariant `json:"recovered"`
+	// Timers names the events that fire during recovery. The default is every event that is no fault, or on
+	// package adapter "elapse" and "fail_call".
+	Timers []string `json:"timers"`
+	// FaultsAt names the nodes that crash and restart. If it is nil, all do.
+	FaultsAt []string `json:"faults_at"`
+	// Raft adds Raft's properties and the conformance suite. It excludes the four fields above.
 	Raft *Raft `json:"raft"`
 	// References are like Main, with correct code in place of yours on the same library. A failure that one of them
 	// repeats is logged as the library's, and does not fail the test.
@@ -48,9 +56,6 @@ type Workload struct {
 	Operations []string `json:"operations"`
 	// Retries lets clients send a request again, with the same client and ID.
 	Retries bool `json:"retries"`
-	// Timers names the events that fire during recovery. The default is every event that is no fault, or on
-	// package adapter "elapse" and "fail_call".
-	Timers []string `json:"timers"`
 }
 
 // Raft has the arguments of RaftAdapter with these names.
@@ -80,8 +85,8 @@ func enter(t *testing.T, system System) bool {
 		t.Fatal("a test can call Check or Run only once; put each call into its own t.Run")
 	} else if system.Main == nil {
 		t.Fatal("System.Main is nil; give the function that serves the nodes")
-	} else if system.Workload != nil && system.Raft != nil {
-		t.Fatal("System has a Workload and a Raft; test them in separate calls")
+	} else if system.Raft != nil && (system.Workload != nil || system.Recovered != nil || system.Timers != nil || system.FaultsAt != nil) {
+		t.Fatal("System has a Raft, and a Workload, Recovered, Timers or FaultsAt; test them in separate calls")
 	}
 	return true
 }
@@ -99,6 +104,7 @@ func (s System) serve(role string) {
 // serveInvariants prints the system. It then answers each request to evaluate an invariant.
 func (s System) serveInvariants() {
 	requests, answers := json.NewDecoder(bufio.NewReader(os.Stdin)), json.NewEncoder(os.Stdout)
+	conditions := slices.Concat(s.Invariants, s.Recovered)
 	os.Stdout = os.Stderr
 	for err := answers.Encode(s); err == nil; {
 		var request struct {
@@ -106,7 +112,7 @@ func (s System) serveInvariants() {
 			Nodes     json.RawMessage
 		}
 		if err = requests.Decode(&request); err == nil {
-			err = answers.Encode(s.Invariants[request.Invariant].answer(request.Nodes))
+			err = answers.Encode(conditions[request.Invariant].answer(request.Nodes))
 		}
 	}
 }

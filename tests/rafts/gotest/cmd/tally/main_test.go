@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"raftframe/raftframetest"
 	"testing"
+	"time"
 )
 
 var belowTwo = raftframetest.NewInvariant("below_two", func(nodes map[string]struct{ Most int }) error {
@@ -65,4 +66,13 @@ func TestNoVerdict(t *testing.T) {
 func TestTwice(t *testing.T) {
 	raftframetest.Run(t, raftframetest.System{Main: main}, "testdata")
 	raftframetest.Run(t, with(belowTwo), "testdata")
+}
+
+func TestTime(t *testing.T) {
+	raftframetest.Check(t, with(belowTwo), raftframetest.Search{Time: time.Hour + time.Millisecond})
+}
+
+func TestRecovered(t *testing.T) {
+	system := raftframetest.System{Main: main, Recovered: []raftframetest.Invariant{belowTwo}, Timers: []string{"user"}}
+	raftframetest.Check(t, system, search())
 }
