@@ -110,8 +110,8 @@ class ServiceRecovery:
         """Yield the name of each demand, and an iterator that yields why it is unmet before each round."""
         service, workload = self._service, self._service.workload
         if workload is not None:
-            for number, probe in enumerate(workload.probes, 1):
-                if workload.converges and number == len(workload.probes):
+            for probe in workload.probes:
+                if workload.converges and probe == workload.probes[-1]:
                     yield "convergence", self._converge(probe)
                 else:
                     yield str(probe[0]), self._succeed(probe)

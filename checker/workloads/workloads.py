@@ -32,7 +32,7 @@ class Workload:
     without_result: tuple[str, ...] = ()
     """The operations whose results are ignored."""
     converges = False
-    """If True, the last probe is called at every node, until `disagreement` accepts the results."""
+    """If True, each probe like the last is called at every node, until `disagreement` accepts the results."""
 
     def __init__(self, templates: Iterable[str], probes: Iterable[str] | None = None) -> None:
         texts = as_tuple("operations", templates)
@@ -280,7 +280,8 @@ class GrowingSet(Workload):
     converges = True
 
     def __init__(self) -> None:
-        super().__init__([f"add {NEW}", "read"], [f"add {NEW}", "read"])
+        # The nodes must agree before the write too, because it may spread the elements that lost messages had.
+        super().__init__([f"add {NEW}", "read"], ["read", f"add {NEW}", "read"])
 
     def read_result(self, operation: Operation, result: Any) -> Any:
         """Return the elements that `read` has returned, in order."""

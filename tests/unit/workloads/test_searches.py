@@ -13,7 +13,7 @@ from checker.runs.run import SampledRun
 from checker.search.known import without_known
 from checker.search.phases.guide import guide_of
 from checker.views.calls import call_bars
-from checker.workloads import AtomicCounter, KeyValue, Service
+from checker.workloads import AtomicCounter, GrowingSet, KeyValue, Service
 from examples import primary_backup
 
 from . import services, threaded
@@ -94,6 +94,31 @@ def test_an_exhaustive_search_checks_the_workload_without_being_asked() -> None:
     report = check(services.plain_system(True), bounds=Bounds({"calls": 2, "retries": 1}))
 
     assert [found.property for found in report.violations] == ["linearizable"]
+
+
+class Flooder:
+    """Sends its whole set whenever that grows, and never again."""
+
+    def __init__(self, name, node):
+        self.peer, self.send, self.elements = "b" if name == "a" else "a", node.send, set()
+
+    def merge(self, sender, elements):
+        if not self.elements.issuperset(elements):
+            self.elements.update(elements)
+            self.send(self.peer, sorted(self.elements))
+
+    def start(self, request):
+        self.merge(request.client, request.args)
+        request.ok(self.elements)
+
+
+@extended
+def test_a_set_must_converge_without_a_further_write() -> None:
+    system = ObjectSystem(["a", "b"], Flooder, Flooder.merge)
+
+    report = simulate(Service(system, GrowingSet(), start=Flooder.start, faults_at=[], recovery_rounds=3))
+
+    assert ["still lacks" in found.reason for found in report.violations] == [True]
 
 
 def refusing() -> Service:
