@@ -28,7 +28,6 @@ type searchResult struct {
 	States     int
 	Seconds    float64
 	Warnings   []string
-	Gaps       string `json:"not_explored"`
 	NextStep   string `json:"next_step"`
 	Sampling   *struct{ Runs, Events int }
 	Violations []violation
@@ -129,7 +128,7 @@ func (c command) reportSearch(result searchResult) {
 	if result.Sampling != nil {
 		summary = fmt.Sprintf("%s: %d random runs with %d events", result.Verdict, result.Sampling.Runs, result.Sampling.Events)
 	}
-	lines := slices.Concat([]string{summary}, result.Warnings, []string{result.Gaps, result.NextStep})
+	lines := slices.Concat([]string{summary}, result.Warnings, []string{result.NextStep})
 	text := strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
 	if result.Verdict == "pass" || result.Verdict == "known-bug" {
 		c.t.Log(text)
