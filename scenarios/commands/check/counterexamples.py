@@ -11,6 +11,7 @@ from attrs import evolve
 from checker.model.properties import Property, as_property
 from checker.model.temporal import Eventually
 from checker.raft.adapter import RaftAdapter
+from checker.raft.application_contract import CONTRACT
 from checker.raft.system import RaftSystem
 from checker.raft.unbounded.cluster import retried_serial
 from checker.search.phases import RECOVERS
@@ -68,6 +69,8 @@ def scenario_of_run(
 ) -> str:
     """Return the scenario of the events *given* and then those of *failure*, which violate the property *name*."""
     where: dict[str, Any] = {"handlers": HANDLERS, "headers": {"generated": generated}, "place": place}
+    if name == CONTRACT:
+        raise ValueError("`checker.check_application` repeats a breach of the contract, given these commands")
     if name == RECOVERS:
         return str(recovery_scenario(setup, failure, given=given, **where))
     events = replayable_events_of(setup, failure.schedule, given=given)

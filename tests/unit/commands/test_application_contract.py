@@ -134,6 +134,15 @@ def test_check_finds_a_breach_without_the_option_snapshots(call: Call) -> None:
     assert "application_contract: `get a` answers ('1', 1) after a replay, and ('1', 0) after a restore" in out
 
 
+@pytest.mark.extended
+def test_write_says_how_to_repeat_a_breach(call: Call, tmp_path) -> None:
+    flags = "--command=put a 1", "--runs=1", f"--write={tmp_path}/f.scenario"
+
+    _, _, err = call("check", f"--app={__name__}:ReadsTheClock", *flags)
+
+    assert "`checker.check_application` repeats a breach" in err
+
+
 BOOT_ID = uuid.uuid4().hex
 IN_ONE_PROCESS = {
     "now": lambda: datetime.now().year,
