@@ -23,6 +23,7 @@ from attrs import evolve, frozen
 from checker.errors import CannotCheckError, NondeterminismError
 from checker.model.copies import Copies, CopyKeys, StepInput, copy_of, rebuild
 from checker.model.description import describe, shorten, show
+from checker.model.forward import FORWARD
 from checker.model.properties import (
     MAX_SHOWN,
     Monitor,
@@ -43,6 +44,7 @@ from checker.model.system import (
     State,
     Step,
     Steps,
+    SupportsStepCost,
     System,
     as_result,
     as_steps,
@@ -101,8 +103,11 @@ Outcomes = tuple[StepOutcome, ...]  # none if the event is impossible
 def run_step(system: System, actor: ActorId, state: State, event: Event, observers: StepObservers) -> Outcomes:
     """Return the checked outcomes of *event* at *actor* in *state*.
 
-    The system works on copies, so it cannot modify them.
+    The system works on copies, so it cannot modify them. A slow system guards its states itself, and copying one may
+    replay a node, so a forward run does without.
     """
+    if FORWARD.is_on and isinstance(system, SupportsStepCost):
+        return StepRunner(system, observers).run_in_place(actor, (state, event))
     try:
         steps, trouble = _run(system, actor, copy_of(state), copy_of(event))
     except NondeterminismError as error:

@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError
+from checker.model.forward import FORWARD
+from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.properties import AnyProperty, Invariant, Monitor, Property, StepRule, as_property, as_tuple
 from checker.model.state_space import (
     FAULTS,
@@ -177,7 +179,10 @@ def replay_in_space(
     for number, event in enumerate(events, start=1):
         if violation is not None and stop_at_first:
             break
-        transition = space.apply(state, event)
+        # An exception in any outcome fails the whole step and names no choice, so the last step needs all outcomes.
+        needs_holds = not FORWARD.is_on or number == len(events) or holds_thread(getattr(event, "choice", None))
+        with PREEMPTION.only_if(needs_holds):
+            transition = space.apply(state, event)
         if transition is None:
             if tolerant:
                 continue

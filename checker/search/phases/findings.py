@@ -24,7 +24,7 @@ from checker.model.system import Bounds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import guide_of
-from checker.search.phases.shrink import Finding, Symptom
+from checker.search.phases.shrink import Finding, Symptom, confirming
 from checker.search.phases.variants import Question
 from checker.search.report import Counterexample, Witness
 from checker.traces.replay import Properties, replay_in_space
@@ -72,13 +72,15 @@ def counterexample_of(question: Question, finding: Finding) -> Counterexample:
     question = question.varied(finding.variation)
     space, properties = _space_of(question.space, finding.actions), question.properties
     if finding.stuck is not None:
-        found = _stuck_run(evolve(space, monitors=(), step_rules=()), finding)
+        with confirming(finding.name):
+            found = _stuck_run(evolve(space, monitors=(), step_rules=()), finding)
     else:
         if finding.is_warning and not question.is_user_property(finding.name):
             rules = tuple(rule for rule in guide_of(space.system).warnings if rule.name == finding.name)
             space, properties = evolve(space, monitors=(), step_rules=rules), Properties(step_rules=rules)
         discovery = Discovery(finding.name, 0, None, finding.reason, depth=1)
-        found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
+        with confirming(finding.name):
+            found = CounterexampleReplay(space, properties).failure(discovery, finding.actions)
     found = evolve(found, sampled_size=finding.variation.servers, seed=finding.seed)
     found = evolve(found, found_by=finding.strategy, is_cut_short=finding.is_cut_short)
     if settings := " ".join(f"{name}={value}" for name, value in finding.variation.settings):

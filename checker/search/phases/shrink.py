@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from random import Random
 from typing import Any, Final, NamedTuple
 
 from attrs import Factory, evolve, frozen
 
+from checker.engine.search_clock import REAL_CLOCK
+from checker.model.forward import FORWARD
 from checker.model.live import StaleState, TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.state_space import Action
@@ -20,9 +22,11 @@ from checker.runs.checks import Sightings
 from checker.runs.moves import LOCAL, Move
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
 from checker.runs.shrink import SHORT, MoveShrinker
+from checker.search.confirm import FOUND_BY_COMPARING
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import Inconclusive, Stuck
 from checker.search.phases.variants import Mode, Variant, Variants, Variation, every_property
+from checker.traces.recording import describe_message
 from checker.traces.signature import Signature, text_of_rules
 
 MOST_MOVES: Final = 150_000  # of all attempts; counted in moves and not in seconds, so that a seed repeats the result
@@ -72,6 +76,11 @@ class Suspect:
         signature, rules = self.signature, frozenset(() if self.is_warning else self.broken_rules)
         may_only_warn = self.is_warning or _is_other_size(self.variant, self.name)
         return Symptom(self.name, signature.exception, signature.waits_for, rules, may_only_warn)
+
+    @property
+    def length(self) -> int:
+        """The moves of its counterexample, if it is not shrunk."""
+        return len(self.moves) if self.stuck is None else self.stuck.loop[1]
 
     @property
     def is_ambiguous(self) -> bool:
@@ -131,6 +140,20 @@ class FailedRun(NamedTuple):
         )
 
 
+def confirming(name: str) -> AbstractContextManager[None]:
+    """Return the context for replaying a violation of *name*. Only a nondeterministic step needs every test."""
+    return nullcontext() if name in FOUND_BY_COMPARING else FORWARD
+
+
+def _outline(run: SampledRun, moves: Sequence[Move]) -> list[tuple[object, ...]]:
+    """Return *moves* of *run* in a form that is equal on live nodes and through `System.step`."""
+    system = run.rules.space.system
+    return [
+        (move._replace(event=None), describe_message(system, move.message) if move.has_message else move.event)
+        for move in moves
+    ]
+
+
 def _is_other_size(variant: Variant, name: str) -> bool:
     """A user's property may count on the default size, as in "at most one server lacks a committed entry"."""
     return variant.variation.servers is not None and variant.question.is_user_property(name)
@@ -155,10 +178,16 @@ def watch_rules(
 
 
 class Shrinker:
-    """Minimises *suspect* until *stop* returns True. Plainer *variants* are preferred, if they fail too."""
+    """Minimises *suspect* until *stop* returns True. Plainer *variants* are preferred, if they fail too.
 
-    def __init__(self, suspect: Suspect, variants: Variants, stop: Callable[[], bool]) -> None:
-        self.suspect, self._variants, self._stop = suspect, variants, stop
+    confirming_s: the time of the last confirmation, by the clock *now*.
+    """
+
+    def __init__(
+        self, suspect: Suspect, variants: Variants, stop: Callable[[], bool], now: Callable[[], float] = REAL_CLOCK.wall
+    ) -> None:
+        self.suspect, self._variants, self._stop, self._now = suspect, variants, stop, now
+        self.confirming_s = 0.0
         self._variant, self._best = suspect.variant, suspect.moves
         self._counts = MoveCounts()
         self._is_cut_short = False
@@ -193,14 +222,34 @@ class Shrinker:
             self._ending = suspect.ending
             with suppress(TimeIsUp):
                 self._minimise()
-            self._is_hasty = False
-            if (failure := self._replay(self._best, Mode.STEPPED)[1]) is not None:
+            self._is_hasty, begin_s = False, self._now()
+            if (failure := self._confirm()) is not None:
+                self.confirming_s = self._now() - begin_s
                 return self._finding(failure)
         self._variant, self._best, self._ending = suspect.variant, suspect.moves, suspect.ending
         run, failure = self._replay(suspect.moves, Mode.STEPPED)
         if failure is None and self._is_misread():
             raise StaleState
         return self._finding(failure or FailedRun(run, suspect.reason, len(run.moves)))
+
+    def _confirm(self) -> FailedRun | None:
+        """Return the best run as `System.step` takes it, or None if it does not fail there.
+
+        A recovery check waits for dozens of rounds, and the counterexample keeps only the first one of its loop. So
+        live nodes give that verdict, and the slower `System.step` repeats just the moves that are kept.
+        """
+        with confirming(self.suspect.name):
+            if self.suspect.stuck is None or not self._variant.is_live:
+                return self._replay(self._best, Mode.STEPPED)[1]
+            failure = self._replay(self._best, self.suspect.mode)[1]
+            if failure is None or failure.stuck is None:
+                return None
+            kept, run = failure.run.moves[: failure.stuck.loop[1]], self._new_run(Mode.STEPPED)
+            with suppress(Found, RunEnds):
+                run.begin()
+                if all(map(run.apply, kept)) and _outline(run, run.moves) == _outline(failure.run, kept):
+                    return failure._replace(run=run)
+            return self._replay(self._best, Mode.STEPPED)[1]
 
     def _is_misread(self) -> bool:
         """Check whether a property of the user fails on live nodes only. It may keep a part of a node that changes."""
@@ -318,19 +367,24 @@ class Shrinker:
             self._best = taken
         return taken
 
+    def _new_run(self, mode: Mode) -> SampledRun:
+        """Return a run that checks only the property of the suspect."""
+        question = self._variant.question
+        others = {NO_HANDLER_ERROR, *(one.name for one in every_property(question.properties))}
+        muted = (others | {one.name for one in question.predicates.watched}) - {self.suspect.name}
+        run = self._variant.new_run(mode, SLOT, Random(0), muted, self._counts, Sightings())
+        run.checks.is_patient = True
+        return run
+
     def _replay(
         self, moves: Sequence[Move], mode: Mode, changes: list[bool] | None = None
     ) -> tuple[SampledRun, FailedRun | None]:
-        """Return the run of *moves*, and how it fails. Only the property of the suspect is checked.
+        """Return the run of *moves*, and how it fails.
 
         If *changes* is given, the run is not judged. The list is told of each step whether it has a visible effect.
         """
         suspect, variant = self.suspect, self._variant
-        question = variant.question
-        others = {NO_HANDLER_ERROR, *(one.name for one in every_property(question.properties))}
-        muted = (others | {one.name for one in question.predicates.watched}) - {suspect.name}
-        run = variant.new_run(mode, SLOT, Random(0), muted, self._counts, Sightings())
-        run.checks.is_patient = True
+        run = self._new_run(mode)
 
         def on_broken(rule: StepRule, reason: str) -> None:
             if moves is suspect.moves and variant is suspect.variant:

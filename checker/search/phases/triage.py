@@ -15,7 +15,7 @@ from attrs import Factory, define, evolve
 
 from checker.engine.watchdog import never_stop
 from checker.model.step_runner import NO_HANDLER_ERROR
-from checker.search.phases.shrink import Finding, Shrinker, Suspect, Symptom
+from checker.search.phases.shrink import WARNING_SHARE, Finding, Shrinker, Suspect, Symptom
 from checker.search.phases.variants import Variants
 from checker.traces.signature import Signature
 
@@ -23,7 +23,10 @@ SHRINKING_SHARE: Final = 0.15  # of the sampled moves, while the simulation goes
 WAITING_MOVES: Final = 20_000  # before a bucket is shrunk: a shorter run may arrive, or a violation may end the search
 MOST_SHRINKING_S: Final = 20.0  # for one run, if the search has a time limit
 RESERVE_SHARE, MOST_RESERVE_SHARE = 0.1, 0.35  # of the time limit, kept for each waiting bucket and for all
-CONFIRMING_SHARE: Final = 0.25  # of a bucket's time, for the slow replays through `System.step`
+CONFIRMING_SHARE: Final = 0.25  # of the remaining time, at least, for the slow replays through `System.step`
+MOST_CONFIRMING_SHARE: Final = 0.7  # the first attempts remove most moves, and so save more than they cost
+STARTING_MOVES: Final = 30  # a replay also starts its nodes, which would make short runs look slow
+CONFIRMING_REPLAYS: Final = 1.5  # one names the actions of a finding; one records its trace, mostly from known steps
 OVERTIME_SHARE: Final = 0.03  # of the time limit, to finish a step or to shrink a last-minute failure
 MOST_OVERTIME_S: Final = 2.0
 
@@ -52,19 +55,38 @@ class TimeBudget:
     now: Callable[[], float]
     total_s: float = math.inf
     end_s: float = math.inf
+    _replayed_s: float = 0.0
+    _replayed_moves: int = 0
 
-    def is_short(self, buckets: int) -> bool:
-        """Check whether the remaining time is needed to shrink so many *buckets*."""
-        return self.end_s - self.now() < self.total_s * min(MOST_RESERVE_SHARE, RESERVE_SHARE * buckets)
+    def note_replay(self, moves: int, seconds: float) -> None:
+        """Record that `System.step` has taken so many *seconds* for *moves*."""
+        self._replayed_moves += moves + STARTING_MOVES
+        self._replayed_s += seconds
 
-    def shrinking_deadline(self, buckets: int) -> float:
-        """Return the time at which the first of so many *buckets* has had its share."""
+    def _confirming_s(self, waiting: Sequence[Suspect]) -> float:
+        moves = CONFIRMING_REPLAYS * sum(suspect.length + STARTING_MOVES for suspect in waiting)
+        return moves * self._replayed_s / max(1, self._replayed_moves)
+
+    def is_short(self, waiting: Sequence[Suspect]) -> bool:
+        """Check whether the remaining time is needed to shrink and confirm the *waiting* runs.
+
+        The first finding shows what confirming costs. Until then, it gets as much time as shrinking.
+        """
+        reserve_s = self.total_s * min(MOST_RESERVE_SHARE, RESERVE_SHARE * max(1, len(waiting)))
+        return self.end_s - self.now() < reserve_s + (
+            self._confirming_s(waiting) if self._replayed_moves else reserve_s
+        )
+
+    def shrinking_deadline(self, waiting: Sequence[Suspect]) -> float:
+        """Return the time at which the first of the *waiting* runs has had its share."""
         if self.end_s == math.inf:
             return math.inf
         now_s = self.now()
         left_s, overtime_s = self.end_s - now_s, min(MOST_OVERTIME_S, OVERTIME_SHARE * self.total_s)
         left_s += overtime_s if left_s < overtime_s else 0
-        return now_s + min(MOST_SHRINKING_S, left_s * (1 - CONFIRMING_SHARE) / buckets)
+        left_s -= min(max(CONFIRMING_SHARE * left_s, self._confirming_s(waiting)), MOST_CONFIRMING_SHARE * left_s)
+        weights = [WARNING_SHARE if suspect.is_warning else 1 for suspect in waiting]
+        return now_s + min(MOST_SHRINKING_S, left_s * weights[0] / sum(weights))
 
 
 class Triage:
@@ -139,8 +161,12 @@ class Triage:
         return len(self._waiting())
 
     def _waiting(self) -> list[_Bucket]:
-        """Return the buckets without a finding, warnings last. The first violation may make all needless."""
+        """Return the buckets without a finding, warnings last. The first violation may make all needless.
+
+        Short runs come first, and leave the rest of their time to the long ones.
+        """
         buckets = [bucket for bucket in self._buckets.values() if not bucket.findings]
+        buckets.sort(key=lambda bucket: bucket.samples[0].length)
         is_needless = self.is_done and self._stop_at_first
         return [] if is_needless else sorted(buckets, key=lambda bucket: bucket.samples[0].symptom.may_only_warn)
 
@@ -159,7 +185,7 @@ class Triage:
         waiting = self._waiting()
         if urgent := [bucket for bucket in waiting if self._is_urgent(bucket.samples[0])]:
             return urgent[0]
-        if is_last or self.is_done or (self._buckets and self._budget.is_short(max(1, len(waiting)))):
+        if is_last or self.is_done or (self._buckets and self._budget.is_short([b.samples[0] for b in waiting])):
             return next(iter(waiting), None)
         if self._shrinking_moves > SHRINKING_SHARE * self.sampled_moves:
             return None
@@ -178,12 +204,13 @@ class Triage:
             return
         suspect, budget = bucket.samples[0], self._budget
         if self._stop_at_first and not suspect.is_warning:
-            end_s = budget.shrinking_deadline(1)
+            end_s = budget.shrinking_deadline([suspect])
         else:
-            end_s = budget.shrinking_deadline(max(1, self.waiting))
-            end_s = min(end_s, budget.now() + RESERVE_SHARE * budget.total_s)
+            others = [other.samples[0] for other in self._waiting() if other is not bucket]
+            end_s = min(budget.shrinking_deadline([suspect, *others]), budget.now() + RESERVE_SHARE * budget.total_s)
         shrinker = self._shrinker(suspect, lambda: budget.now() > end_s or stop())
         finding = shrinker.finding()
+        budget.note_replay(len(finding.actions), shrinker.confirming_s)
         self._shrinking_moves += shrinker.moves
         del bucket.samples[0]
         if not (bucket.findings and finding.is_cut_short):  # a needless rule would make it look like another bug
@@ -192,4 +219,5 @@ class Triage:
 
     def _shrinker(self, suspect: Suspect, stop: Callable[[], bool] = never_stop) -> Shrinker:
         """Return a shrinker on an open variant. That of *suspect* may have been closed."""
-        return Shrinker(evolve(suspect, variant=self._variants[suspect.variant.variation]), self._variants, stop)
+        suspect = evolve(suspect, variant=self._variants[suspect.variant.variation])
+        return Shrinker(suspect, self._variants, stop, self._budget.now)

@@ -8,8 +8,22 @@ from unittest.mock import Mock
 import pytest
 from attrs import evolve
 
-from checker import Bounds, Counterexample, Full, Limits, RandomWalks, Reduced, Step, Unbounded, check
+from checker import (
+    Bounds,
+    Counterexample,
+    Full,
+    Invariant,
+    Limits,
+    ObjectSystem,
+    RandomWalks,
+    Reduced,
+    Step,
+    Unbounded,
+    check,
+)
 from checker.errors import UsageError
+from checker.objects.steps.live import LiveObjects
+from checker.runs.nodes import CheckedNodes
 from checker.search.counterexample import distinct
 from checker.search.known import entry_of
 from checker.search.phases.findings import WRITING_S
@@ -18,7 +32,7 @@ from checker.search.phases.workers import RemoteSampler, pack
 from tests.clocks import ticking_clock
 
 from .test_signature import trace_that_breaks
-from .two_bugs import BOASTFUL_ELECTIONS, ELECTIONS, EXCEPTIONS, Counter, boastful, live, plain, raft
+from .two_bugs import BOASTFUL_ELECTIONS, ELECTIONS, EXCEPTIONS, Counter, LiveCounter, boastful, live, plain, raft
 
 
 def signatures(report):
@@ -129,6 +143,29 @@ def test_the_time_limit_covers_shrinking_and_confirming(stop_at_first):
 
     assert report.violations[0].is_cut_short
     assert len(steps) <= 600 * 1.05
+
+
+@pytest.mark.extended
+def test_the_time_limit_covers_many_findings_that_are_slow_to_confirm(monkeypatch):
+    costs_s = []
+    for nodes, cost_s in ((LiveObjects, 0.01), (CheckedNodes, 0.08)):
+        monkeypatch.setattr(nodes, "step", lambda *given, step=nodes.step, s=cost_s: costs_s.append(s) or step(*given))
+    system = ObjectSystem(["a"], LiveCounter, events={"add": lambda it: setattr(it, "count", it.count + 1)})
+    limits = [
+        Invariant(f"below_{n}", lambda states, _, n=n: None if states["a"].count < n else "no") for n in range(8, 20)
+    ]
+
+    report = check(
+        system,
+        properties=limits,
+        strategy=Unbounded(runs=10**9),
+        stop_at_first=False,
+        limits=Limits(time_s=30),
+        clock=lambda: sum(costs_s),
+    )
+
+    assert len(report.violations) == len(limits)
+    assert report.seconds <= 30 * 1.05
 
 
 @pytest.mark.slow
