@@ -46,7 +46,7 @@ def test_a_stuck_run_has_the_trace_of_a_full_replay(monkeypatch):
     assert fast.trace == stuck_run().trace
 
 
-@pytest.mark.parametrize("program", ["LockOrder"])
+@pytest.mark.parametrize("program", ["LockOrder", "HalfMade"])
 def test_a_race_has_the_trace_of_a_full_replay(program, monkeypatch):
     def race():
         return check(system_of(program, "lines"), strategy=Unbounded(runs=200)).violations[0]

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from checker import Bounds, Full, Local, ObjectSystem, check
+from checker import Bounds, Full, Local, ObjectSystem, Unbounded, check
 from checker.model.system import as_steps
 
 from . import classic_faults
@@ -81,3 +81,10 @@ def test_a_pass_that_misses_a_race_between_lines_names_the_option_that_finds_it(
 
     assert report.verdict == "pass"
     assert 'interleave="lines"' in report.not_explored
+
+
+@pytest.mark.extended
+def test_random_simulation_resumes_a_held_thread_before_a_restart_hides_its_race():
+    report = check(system_of("HalfMade", "lines"), strategy=Unbounded(runs=200))
+
+    assert [str(found.signature()) for found in report.violations] == ["no_handler_error [KeyError in HalfMade.second]"]
