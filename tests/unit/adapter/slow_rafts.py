@@ -124,6 +124,70 @@ class NeverStepsDown(Server):
     quorum_ticks = 10**6
 
 
+class GrowingServer(small_raft.Server):
+    """A configuration is an entry with voters and learners. Quorums ignore it, so this suits only simple changes."""
+
+    def __init__(self, name, names, node, outsiders):
+        super().__init__(name, names, node.send)
+        self.names, self.founders = names, list(names[: len(names) - outsiders])
+
+    def configuration(self):
+        changes = [command for _, command in self.log if isinstance(command, list)]
+        return changes[-1] if changes else [self.founders, []]
+
+    def change(self, position, group):
+        name = self.names[position]
+        groups = [[other for other in names if other != name] for names in self.configuration()]
+        if group is not None:
+            groups[group].append(name)
+        self.propose(groups)
+
+    def tick(self):
+        if self.name in self.configuration()[0]:
+            super().tick()
+        else:
+            self.tick_without_a_vote()
+
+    def tick_without_a_vote(self):
+        pass
+
+    def tell(self, peer, kind, **fields):
+        if any(peer in names for names in self.configuration()):
+            super().tell(peer, kind, **fields)
+
+    def fields(self):
+        return small_raft.server(self) | dict(zip(("members", "learners"), self.configuration(), strict=True))
+
+
+class LosesItsTimerWithoutAVote(GrowingServer):
+    has_timer = True
+
+    def tick(self):
+        if self.has_timer:
+            super().tick()
+
+    def tick_without_a_vote(self):
+        self.ticks += 1
+        self.has_timer = self.ticks < ELECTION_TICKS
+
+
+def _adapt_growing(program):
+    def cluster(names, outsiders):
+        events = {
+            "tick": program.tick,
+            "command": program.propose,
+            "add": lambda server, position: server.change(position, 0),
+            "demote": lambda server, position: server.change(position, 1),
+            "remove": lambda server, position: server.change(position, None),
+        }
+        return ObjectSystem(
+            names, lambda name, node: program(name, names, node, outsiders), program.receive, events=events
+        )
+
+    features = "clock", "membership", "learners"
+    return RaftAdapter(cluster, server=program.fields, features=features, settings={"outsiders": (0, 1, 2)})
+
+
 def adapt(program, opt_ins=OPT_INS, **arguments):
     events = {"tick": program.tick, "command": program.propose, "transfer": program.transfer}
     return RaftAdapter(
@@ -147,3 +211,4 @@ sends_rare_heartbeats = _pair(SendsRareHeartbeats)
 never_steps_down = _pair(NeverStepsDown)
 backs_off_too_long = _pair(BacksOffTooLong, deadlines={"contact": 1})
 campaigns_late = _pair(CampaignsLateAfterACommit, deadlines={"election": 3})
+loses_its_timer_without_a_vote = _adapt_growing(GrowingServer), _adapt_growing(LosesItsTimerWithoutAVote)
