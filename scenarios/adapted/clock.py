@@ -113,6 +113,7 @@ def measure(run: Run[AdaptedCluster], statement: Measure) -> None:
     metric, deadlines = statement.metric, run.cluster.system.deadlines
     wait = longest_wait(metric, deadlines)
     timeouts = advance_clocks(run.cluster, wait, run.test(statement.condition))
+    run.measured.add(metric)
     if (failed := run.failed_part(statement.condition)) is not None:
         run.fail("measure", f"after {wait:g} election timeouts, {failed.label}", statement, part=failed.part)
         return

@@ -22,6 +22,7 @@ from scenarios.commands.common import (
     GroupedCommand,
     counted,
     deadline_pairs,
+    pairs,
     print_json,
     rules_options,
     search_progress,
@@ -173,7 +174,7 @@ def command(
         results, is_interrupted = _report_all(running, selections, known, files, printer, system)
     printer.finish()
     _print_remarks(form, [one for each in selections for one in each.file.instances], known)
-    summary = summary_of(results, time.perf_counter() - begun, is_interrupted=is_interrupted)
+    summary = summary_of(results, time.perf_counter() - begun, is_interrupted=is_interrupted, deadlines=deadlines)
     if index_file is not None:
         printer.write_index(index_file, _summary_line(summary))
     _print_summary(form, summary, results)
@@ -186,7 +187,7 @@ def _exit_code(summary: Mapping[str, object], results: Sequence[FileResult]) -> 
     failures = [one for result in results for each in result.instances if not each.ok for one in each.failures]
     if summary["wrong_files"] or any(failure.is_refusal for failure in failures):
         return 2
-    return 1 if summary["failed"] else 3 if summary["unknown"] else 0
+    return 1 if summary["failed"] else 3 if summary["unknown"] or summary["unmeasured_deadlines"] else 0
 
 
 @frozen
@@ -318,7 +319,7 @@ def _print_summary(form: OutputFormat, summary: dict[str, Any], results: Sequenc
         from scenarios.adapted.portable import table_of
 
         click.echo("\n".join([*table_of(results), _summary_line(summary)]))
-    is_open = summary["unknown"] or summary["interrupted"]
+    is_open = summary["unknown"] or summary["interrupted"] or summary["unmeasured_deadlines"]
     verdict = "fail" if summary["wrong_files"] or summary["failed"] else "unknown" if is_open else "pass"
     _print_annotations(form, verdict, _summary_line(summary), results)
 
@@ -447,9 +448,15 @@ def tag_filter(expression: str) -> Any:  # a function of tags
     return lambda tags: bool(eval(code, {"__builtins__": {}}, {"tags": tags}))
 
 
-def summary_of(results: Iterable[FileResult], seconds: float, *, is_interrupted: bool = False) -> dict[str, Any]:
-    """Return the counts that docs/json.md describes."""
+def summary_of(
+    results: Iterable[FileResult], seconds: float, *, is_interrupted: bool = False, deadlines: Sequence[str] = ()
+) -> dict[str, Any]:
+    """Return the counts that docs/json.md describes.
+
+    *deadlines* are the values of `--deadline`. Those of the project apply to all its files, so need no measurement.
+    """
     files = list(results)
+    measured = {name for result in files for ran in result.instances if ran.verdict != "skip" for name in ran.measured}
     wrong = sum(bool(result.errors) for result in files)
     verdicts = Counter(str(instance.verdict) for result in files for instance in result.instances)
     return {
@@ -463,6 +470,7 @@ def summary_of(results: Iterable[FileResult], seconds: float, *, is_interrupted:
         "not_exercised": sum(bool(instance.unmet_premise) for result in files for instance in result.instances),
         "known_bug": verdicts["known-bug"],
         "unknown": verdicts["unknown"],
+        "unmeasured_deadlines": sorted(pairs(deadlines, "--deadline", "election=5").keys() - measured),
         "seconds": round(seconds, 3),
         "interrupted": is_interrupted,
     }
@@ -480,6 +488,8 @@ def _summary_line(summary: dict[str, Any]) -> str:
     total = f"{counted(summary['files'], 'file')}, {counted(summary['instances'], 'instance')}"
     wrong = f"; {counted(summary['wrong_files'], 'file')} with errors" if summary["wrong_files"] else ""
     rest = "; interrupted, so the rest was not run" if summary["interrupted"] else ""
+    if names := summary["unmeasured_deadlines"]:
+        rest += f"; no scenario measured {' or '.join(names)} for --deadline: add `measure {names[0]} until ...`"
     return f"{total}: {counts or 'nothing to run'} in {summary['seconds']:.1f} s{wrong}{rest}"
 
 

@@ -42,6 +42,7 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
             f"`recovers` (line {statement.span.line}) has no result: the cluster never settles; try another seed"
         )
         return
+    run.measured |= recheck.measured
     for warning in recheck.warnings.values():
         run.warn(warning, statement)
     if found is None:

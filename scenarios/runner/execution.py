@@ -221,6 +221,7 @@ def _result_of(
         ignored=tuple(cluster.ignored),
         injected=run.injected,
         explorations=tuple(run.explorations),
+        measured=frozenset(run.measured),
         shown=tuple(line for recording in run.recordings for line in recording.lines),
         transcript=tuple(run.transcript),
         find_origins=partial(_origins, run.setup, blamed, folders) if blamed else tuple,

@@ -97,6 +97,7 @@ def explore(run: AnyRun, statement: tree.Explore) -> None:
     assert isinstance(report, SampledReport), "its strategy decides the kind of a report"
     plan.notes += [f"seed {report.sampling.seed}"] if report.violations else report.coverage_lines()
     exploration.note_search(run, statement, statement.name or "explore", plan, report, complete=report.complete)
+    run.measured.update(time.name for time in report.sampling.times if time.count)
     has_stopped, is_short = exploration.has_stopped(run, report), report.sampling.shortfall is not None
     if report.verdict != "unknown" and (has_stopped or not is_short):
         run.explorations[-1] = evolve(run.explorations[-1], cut_by=None, sampled_runs=report.sampling.runs)

@@ -134,6 +134,7 @@ class Recheck:
     def __init__(self, check: RecoveryCheck, question: Question, in_flight: Sequence[tuple[str, str, object]]) -> None:
         self._check, self._question, self._in_flight = check, question, in_flight
         self.warnings: dict[str, str] = {}  # by their cause
+        self.measured: set[str] = set()  # the names of the times
 
     def counterexample(self) -> Counterexample | None:
         """Return a run that does not recover, or None. Raise Inconclusive if no attempt has a result."""
@@ -167,6 +168,7 @@ class Recheck:
         self._restore_order(run)
         run.begin()
         failure = check.failure_after(run)
+        self.measured.update(name for name, _ in run.counts.times)
         gone = run.rules.places.get(check.gone)
         if any(move.actor == gone and move.is_step and move.kind != "crash" for move in run.moves):
             self.warnings["gone"] = f"{check.gone} has taken part: without it, the others may lack a majority"

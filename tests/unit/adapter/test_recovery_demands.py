@@ -1,5 +1,6 @@
 """The later demands of the recovery check, and its measurement of time."""
 
+import json
 import re
 
 import pytest
@@ -210,3 +211,23 @@ def test_the_project_and_the_flag_set_a_deadline(tmp_path, monkeypatch, command,
 
     assert result.exit_code == code, result.output
     assert text in re.sub(r"\s+", " ", result.output)
+
+
+@pytest.mark.parametrize(
+    ("line", "unmeasured"),
+    [
+        ("expect s1 is leader", ["step_down"]),
+        ("measure election until s2 is leader", ["step_down"]),
+        ("premise s2 is leader\nmeasure step_down until s1 is follower", ["step_down"]),
+        ("measure step_down until s1 is follower", []),
+        ("recovers", []),
+    ],
+)
+def test_run_is_unknown_if_no_scenario_measures_the_deadline_of_its_flag(tmp_path, line, unmeasured):
+    command = ["run", str(write_scenario(tmp_path, line)), "--deadline", "step_down=9"]
+
+    text, data = (CliRunner().invoke(raftframe, [*command, *flags]) for flags in ([], ["--json"]))
+
+    assert text.exit_code == data.exit_code == (3 if unmeasured else 0), text.output
+    assert ("no scenario measured step_down" in text.output) == bool(unmeasured)
+    assert json.loads(data.stdout)["unmeasured_deadlines"] == unmeasured
