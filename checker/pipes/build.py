@@ -23,6 +23,7 @@ from typing import Final
 
 from checker.errors import UsageError
 from checker.machine import require_unix
+from checker.pipes.rust_races import race_warnings
 
 KEPT_PROGRAMS: Final = 4  # of one folder; an older one may still be in use
 JAVA_OPTIONS: Final = (
@@ -39,6 +40,7 @@ INSTALLATIONS: Final = {
     "javac": "a JDK of Java 17 or later, such as with `apt install default-jdk`",
     "mvn": "Maven, such as with `apt install maven`",
 }
+SOURCE_WARNINGS: Final[dict[str, list[str]]] = {}  # by the path of a program that this process has built
 
 
 def build_program(source: str | Path, *flags: str) -> Path:
@@ -60,7 +62,10 @@ def _build_once(folder: Path, flags: tuple[str, ...]) -> Path:
     if manifest is None:
         raise UsageError(f"{folder} has no go.mod, Cargo.toml or pom.xml; name the folder of your program")
     with work_folder(folder.name, folder, *flags) as work:
-        return _keep(_BUILDERS[manifest](folder, work, flags), work / "programs", folder.name)
+        built = _BUILDERS[manifest](folder, work, flags)
+        program = _keep(built, work / "programs", folder.name)
+    SOURCE_WARNINGS[str(program)] = SOURCE_WARNINGS.pop(str(built), [])
+    return program
 
 
 @cache
@@ -169,6 +174,7 @@ def _rust(folder: Path, work: Path, flags: tuple[str, ...]) -> Path:
         programs = [message["executable"] for message in messages if message.get("executable")]
         if len(programs) != 1:
             raise UsageError(f'{folder} has {len(programs)} binaries; name one with build_program(..., "--bin=NAME")')
+        SOURCE_WARNINGS[str(work / "program")] = race_warnings(folder, Path(programs[0]), messages)
         return Path(shutil.copyfile(programs[0], work / "program"))
 
 

@@ -12,6 +12,7 @@ from weakref import WeakValueDictionary
 from checker.errors import NondeterminismError, UsageError
 from checker.model.forward import FORWARD
 from checker.model.system import ActorId
+from checker.pipes.build import SOURCE_WARNINGS
 from checker.pipes.histories import EventHistory
 from checker.pipes.program import Program, ProgramError, shorten
 from checker.pipes.protocol import FormatError, decode, encode, read_announcement, read_answer, take_warnings
@@ -33,7 +34,7 @@ class PipeConnection:
         self.command, self.timeout_s, self._variables = command, timeout_s, variables
         self.ids = count()  # of the nodes of version 2
         self.sizes: set[tuple[ActorId, ...]] = set()  # the nodes of the systems that share this program
-        self.warnings: set[str] = set()  # a program prints each only once
+        self.warnings = set(SOURCE_WARNINGS.get(command[0], ()))  # a program prints each only once
         self.taken_warnings: set[str] = set()
         self._tests_due = 0
         self._program: Program | None = None

@@ -36,7 +36,13 @@ FAULTS = {  # the budgets that each row needs; all others are 0, so that no othe
     "real_file": (),
     "real_socket": (),
 }
-VARIANTS = {"explicit_lock": (), "atomics": (), "identity_hashes": CRASHES, "fail_stop": (*CRASHES, "failed_writes")}
+VARIANTS = {
+    "explicit_lock": (),
+    "blocking_lock": (),
+    "atomics": (),
+    "identity_hashes": CRASHES,
+    "fail_stop": (*CRASHES, "failed_writes"),
+}
 REAL_CALLS = {  # a part of the line that a warning or a refusal must name
     "real_file": "WORLD_FILE",
     "real_socket": "127.0.0.1",
@@ -171,6 +177,17 @@ def test_a_cell_has_its_documented_result(name, row, expected, real_file, monkey
         monkeypatch.delenv(SWITCH)  # another process must take the same steps
 
     assert (result_of_real_call(name, row, real_file) if row in REAL_CALLS else result_of_bug(name, row)) == expected
+
+
+@pytest.mark.filterwarnings("ignore::checker.errors.EmptyPassWarning")
+@pytest.mark.parametrize("name", ["rust"])
+def test_check_then_act_without_an_await_is_a_warning_with_its_line(name):
+    lines = (WORLD / name / SOURCES[name]).read_text().splitlines()
+    number = next(number for number, line in enumerate(lines, 1) if "lock().unwrap()" in line)
+
+    report = search(system_of(name, "blocking_lock"), "blocking_lock", 4)
+
+    assert any(warning.endswith(f"(src/main.rs:{number})") for warning in report.warnings), report
 
 
 @pytest.mark.parametrize(("name", "words"), [("go", "atomic"), ("rust", "without an await"), ("java", "lock-order")])

@@ -21,6 +21,7 @@ struct Shop {
     disk: Disk<u64>,
     started: Instant,
     sold: Rc<Mutex<u64>>,
+    counter: Rc<std::sync::Mutex<u64>>,
     tickets: Rc<RefCell<Vec<u64>>>,
     is_buying: Rc<Cell<bool>>,
     replies: broadcast::Sender<u64>,
@@ -31,7 +32,8 @@ impl Service for Shop {
 
     async fn start(host: Host, disk: Disk<u64>) -> Shop {
         let (sold, replies) = (Rc::new(Mutex::new(*disk.read())), broadcast::Sender::new(99));
-        Shop { host, disk, started: Instant::now(), sold, tickets: Rc::default(), is_buying: Rc::default(), replies }
+        let (counter, tickets, is_buying) = Default::default();
+        Shop { host, disk, started: Instant::now(), sold, counter, tickets, is_buying, replies }
     }
 
     async fn handle(&self, event: &Event<'_>) -> bool {
@@ -50,6 +52,11 @@ impl Service for Shop {
     async fn serve(&self, call: Call) -> Result<Value, String> {
         if call.method == "confirm" {
             return Ok(call.args);
+        }
+        if self.has_bug("blocking_lock") {
+            let ticket = *self.counter.lock().unwrap() + 1;
+            *self.counter.lock().unwrap() = ticket;
+            return Ok(ticket.into());
         }
         let mut sold = self.sold.lock().await;
         let ticket = *sold + 1;
