@@ -2,8 +2,8 @@
 
 The library departs far from the paper. A winner adds 10 to its term, so terms are shown without that. A voter never
 takes over the candidate's term, so requests for votes are shown without one. For the same reason,
-it fails the trial. A candidate that loses is shown with a term that is 10 too low, so a violation of `monotonic_term`
-may be this adapter's fault.
+it fails the trial. A candidate that follows the winner of an earlier election keeps its shown term, because its real
+term has not fallen.
 """
 
 import socket
@@ -42,6 +42,7 @@ class Server(library.RaftNode):
     def __init__(self, name: str, names: tuple[str, ...]) -> None:
         super().__init__(name, f"{name}:5010", {one: f"{one}:5010" for one in names})
         self.entries: list[tuple[int, str]] = []
+        self.lost_term = 0  # of the last campaign that a leader has ended
         self.base, self.state, self.last_append_entry_ts = (0, 0), "f", int(time.time())
         socket.setdefaulttimeout(1)  # or a connect to a machine that is down never returns
         self.worker.start = id  # no port for clients
@@ -61,7 +62,9 @@ class Server(library.RaftNode):
         super().handle_ack(p, expect, timeout / 100)  # it polls all the time
 
     def handle_request(self, p: Any, toks: list[Any]) -> bool:
+        campaign = self.term if self.state == "c" else self.lost_term
         is_taken: bool = super().handle_request(p, toks)
+        self.lost_term = campaign if is_taken else self.lost_term
         if is_taken and toks[0] == "snapshot":
             self.base, self.entries = (self.log.index, toks[2] - BONUS), []
         elif is_taken and len(toks) > 6:
@@ -71,7 +74,7 @@ class Server(library.RaftNode):
 
 def server(s: Server) -> dict[str, Any]:
     role = {"f": "follower", "c": "candidate", "l": "leader"}[s.state]
-    term = s.term if s.state == "c" else max(0, s.term - BONUS)
+    term = s.term if s.state == "c" else max(s.lost_term, s.term - BONUS)
     commit = min(s.commit_index, s.base[0] + len(s.entries))
     return {"role": role, "term": term, "commit": max(commit, s.base[0]), "log": s.entries, "snapshot": s.base}
 

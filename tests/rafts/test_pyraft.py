@@ -81,3 +81,14 @@ def test_a_candidate_counts_a_vote_of_an_earlier_term(caller, monkeypatch):
     candidate.do_candidate()
 
     assert (voter.read(5), candidate.state) == ("vote 2", "l")
+
+
+def test_a_candidate_follows_the_winner_of_an_earlier_election(caller, monkeypatch):
+    monkeypatch.setattr("random.randint", min)
+    candidate, peer = caller
+    candidate.term, candidate.peers["b"].raft_wait = 1, resp_io(None)
+    peer.write(["append_entry", 11, 0, 0, 0, "0.0"])  # b has won term 1, and added 10
+
+    candidate.do_candidate()
+
+    assert (peer.read(5), candidate.state) == ("vote 2", "f")

@@ -153,9 +153,11 @@ impl Server {
         let mut fields = write_message(message, &self.disk.commands);
         match message {
             Message::AppendEntriesCall { .. } => fields["reads"] = self.reads.keys().copied().collect(),
-            Message::AppendEntriesReply { term, .. } if cause["term"] == term.get() => {
+            Message::AppendEntriesReply { term, last_position, .. } if cause["term"] == term.get() => {
                 fields["reads"] = cause["reads"].clone();
-                fields["grant"] = json!(self.node.log().entries().contains(read_position(cause)));
+                // A reply has no flag for success. The leader counts any last entry that it has written itself.
+                let has_previous = self.node.log().entries().contains(read_position(cause));
+                fields["grant"] = json!(has_previous || last_position.term == *term);
             }
             Message::AppendEntriesReply { .. } => fields["grant"] = json!(false),
             _ => {}

@@ -128,6 +128,22 @@ class BugsTest {
     }
 
     @Test
+    void twoCloseSnapshotsBlockAFollowerWithoutARestart() {
+        var cluster = new Cluster("a", "b", "c");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "c");
+        takeSnapshot(cluster, "a"); // No follower lags, so it keeps no entry.
+        cluster.connect("a", "b");
+        commit(cluster, "a", "y", "b");
+        takeSnapshot(cluster, "a");
+        cluster.connect("a", "b", "c");
+
+        assertTrue(cluster.runUntil(() -> !logged.isEmpty()));
+        assertTrue(logged.get(0) instanceof NullPointerException);
+        assertFalse(cluster.commands("c").contains("y"));
+    }
+
+    @Test
     void aGrantedVoteDoesNotResetTheElectionTimer() {
         var cluster = new Cluster("a", "b");
         var votedAtMillis = new AtomicLong();
