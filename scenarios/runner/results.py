@@ -181,7 +181,7 @@ class InstanceResult:
     ignored: tuple[str, ...] = ()
     injected: bool = False
     explorations: tuple[Exploration, ...] = ()
-    measured: frozenset[str] = frozenset()  # the names of the times, such as election
+    measured: frozenset[str] = frozenset()  # the names of the times that a deadline can limit
     shown: tuple[str, ...] = ()
     transcript: tuple[str, ...] = field(default=(), repr=False)  # the executed lines, with the meaning of their words
     find_origins: Callable[[], tuple[str, ...]] = field(default=tuple, repr=False, eq=False)

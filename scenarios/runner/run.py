@@ -93,7 +93,7 @@ class Run(Generic[ClusterT]):
     failures: list[Failure] = field(factory=list)
     warnings: list[Diagnostic] = field(factory=list)
     explorations: list[Exploration] = field(factory=list)
-    measured: set[str] = field(factory=set)  # the names of the times, such as election
+    measured: set[str] = field(factory=set)  # the names of the times that a deadline can limit
     watchers: list[Watcher] = field(factory=list)
     recordings: list[Recording] = field(factory=list)
     transcript: list[str] = field(factory=list)

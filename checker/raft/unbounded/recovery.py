@@ -170,7 +170,7 @@ class Calm:
     def _achieve(self, lacking: Callable[[int], Lack | None]) -> None:
         """Take rounds until a leader lacks nothing. Raise _IsStuck if they achieve nothing."""
         run, count = self._run, len(self._servers)
-        rounds, progress, turns = [len(run.moves)], self._progress(), 0
+        rounds, progress, turns, may_retry = [len(run.moves)], self._progress(), 0, True
         self._reigns.clear()
         while self._lack(lacking) is not None:
             if (leader := self._fair.leader()) is not None:
@@ -191,10 +191,26 @@ class Calm:
             if turns > self._turns * count + 1 or is_busy:
                 if self._backs_up(rounds[0]):
                     rounds, turns = [len(run.moves)], 0
+                elif lack.demand == LEADERLESS and may_retry and self._wins_a_second_campaign():
+                    rounds, turns, may_retry = [len(run.moves)], 0, False
                 elif not self._may_back_up_unseen(len(rounds) - 1):
                     raise _IsStuck(lack, rounds)
             if len(run.moves) > self._last_move or len(self._reigns) > 2 * REIGNS * count:
                 raise Inconclusive
+
+    def _wins_a_second_campaign(self) -> bool:
+        """Check whether a server is elected if it times out twice in a row.
+
+        A candidate may ignore the request that makes it step down. Rivals that only take turns then never get a vote.
+        """
+        busy_moves = self._fair.busy_moves
+        for server in sorted(2 * [*self._servers]):
+            self._run.happen(server, "timeout")
+            self._fair.settle()
+            if self._fair.leader() is not None:
+                return True
+        self._fair.busy_moves = busy_moves
+        return False
 
     def _backs_up(self, first: int) -> bool:
         """Check whether a leader has tried the lowest index of its term in the later half of the moves from *first* on.

@@ -72,6 +72,18 @@ class IgnoresTransfersAfterARestart(Server):
             super().on_timeout_now(sender)
 
 
+class IgnoresTheRequestThatEndsItsCampaign(Server):
+    """This is legal: the rival wins if it times out twice in a row."""
+
+    def receive(self, sender, message):
+        self.was_candidate = self.role == "candidate"
+        super().receive(sender, message)
+
+    def on_request_vote(self, sender, index, log_term):
+        if not self.was_candidate:
+            super().on_request_vote(sender, index, log_term)
+
+
 class KeepsClientsWaiting(Server):
     def fail_commands(self):
         pass

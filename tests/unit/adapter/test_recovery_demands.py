@@ -153,6 +153,16 @@ def test_a_deadline_that_no_recovery_check_measures_is_no_pass(deadline, recover
     assert (f"no run measured {deadline}" in str(report)) == is_unmeasured
 
 
+@pytest.mark.parametrize("candidate", [0, 1])
+def test_a_cluster_recovers_if_a_second_campaign_in_a_row_wins(candidate):
+    raft = rafts.adapt(rafts.IgnoresTheRequestThatEndsItsCampaign, opt_ins=())
+    run = SampledRun.of(raft, live=False)
+    for server in 0, 1, candidate:
+        run.happen(server, "timeout")
+
+    assert AdapterGuide(raft).recovery_problem(run, FaultEnding(True, 2, UNTIMED)) is None
+
+
 def test_answers_needs_its_field():
     with pytest.raises(UsageError, match="open_requests"):
         RaftAdapter(small_raft.cluster, server=small_raft.server, features=["answers"]).validate()
