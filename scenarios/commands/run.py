@@ -46,6 +46,8 @@ if TYPE_CHECKING:
 
 HEADINGS = {"--mode": "What runs", "--write": "Output"}
 
+MOST_REPEATED_STEPS = 150  # for the output of a conformance scenario; each one replays a node whose code waits
+
 
 @click.command("run", cls=GroupedCommand, headings=HEADINGS)
 @click.argument("paths", nargs=-1, required=True)
@@ -268,8 +270,9 @@ def _add_output(results: Sequence[FileResult], instances: Mapping[str, Instance]
     from scenarios.adapted.portable import is_in_suite
     from scenarios.commands.suite import groups_of
 
-    of_suite = (one for result in results for one in result.instances if is_in_suite(one.id))
+    of_suite = [one for result in results for one in result.instances if is_in_suite(one.id)]
     repeats = {one.id for group in groups_of(of_suite) for one in group.instances[1:]}
+    repeats |= {one.id for one in of_suite if not one.ok and one.trace and len(one.trace.steps) > MOST_REPEATED_STEPS}
 
     def shown(ran: InstanceResult) -> InstanceResult:
         return ran if ran.id in repeats else files.add_output(ran, instances[ran.id])
@@ -423,6 +426,8 @@ class _RunOptions:
                 keep_going=None if self.known is None else self.known.keeps_going,
             )
         except RunInterrupt as interrupt:
+            for step in (step for one in interrupt.results if one.trace for step in one.trace.steps):
+                step.skip_own_fields()  # a page would replay the whole run for them
             yield FileResult(file.path, interrupt.results, file.diagnostics)
             raise
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import _thread
 import io
+import math
 import os
 import pickle
 import signal
@@ -21,6 +22,7 @@ from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from multiprocessing.connection import Connection, Pipe, wait
+from types import FrameType
 from typing import Any, Final, Generic, NoReturn, TypeVar
 
 import click
@@ -28,6 +30,7 @@ from attrs import Factory, define
 
 from checker.errors import CheckerError, UsageError
 from checker.machine import require_unix, usable_cores
+from scenarios.commands import signals
 from scenarios.commands.common import ended_by_ctrl_c
 from scenarios.runner.importing import OURS
 
@@ -118,7 +121,7 @@ class _Pool(Generic[Job, Result]):
         self._waiting = deque(range(len(jobs)))
         self._workers: list[_Fork] = []  # each has a job
         self._outcomes: dict[int, _JobOutcome[Result]] = {}
-        self.is_stopping = False
+        self.is_stopping, self._kills_at_s = False, math.inf
 
     def outcome_of(self, job: int, is_interrupted: Callable[[], bool]) -> _JobOutcome[Result] | None:
         """Wait for *job*. Return None if Ctrl-C came before it began."""
@@ -131,6 +134,9 @@ class _Pool(Generic[Job, Result]):
                 wait([worker.connection for worker in self._workers], 0 if job in self._outcomes else POLL_S)
             for worker in list(self._workers):
                 self._poll(worker)
+            if time.monotonic() > self._kills_at_s:
+                for worker in self._workers:
+                    os.kill(worker.pid, signal.SIGKILL)  # the next `_poll` reports its job
             if job in self._outcomes or not (self._workers or self._waiting):
                 return self._outcomes.pop(job, None)
 
@@ -194,7 +200,7 @@ class _Pool(Generic[Job, Result]):
     def _stop(self) -> None:
         """Pass Ctrl-C on. A terminal signals the workers too, but `kill` does not."""
         if not self.is_stopping:
-            self.is_stopping = True
+            self.is_stopping, self._kills_at_s = True, time.monotonic() + signals.GRACE_S
             self._waiting.clear()
             for worker in self._workers:
                 os.kill(worker.pid, signal.SIGINT)
@@ -216,10 +222,10 @@ class _StopRequest:
     is_made = False
     is_in_job = False
 
-    def on_signal(self, _signal: int, _frame: object) -> None:
+    def on_signal(self, number: int, frame: FrameType | None) -> None:
         was_made, self.is_made = self.is_made, True
         if self.is_in_job and not was_made:
-            raise KeyboardInterrupt
+            signals.interrupt(number, frame)
 
 
 class _CapturedStream(io.RawIOBase):

@@ -5,6 +5,9 @@ from __future__ import annotations
 import json
 import pkgutil
 import signal
+import subprocess
+import sys
+from contextlib import suppress
 
 import pytest
 
@@ -94,3 +97,53 @@ def test_sigterm_in_the_step_of_a_node_is_no_finding(capfd):
 
     assert is_pressed()
     assert capfd.readouterr().err
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_node_cannot_catch_the_interrupt(number):
+    def swallow(_):
+        with suppress(BaseException):  # as a thread pool does
+            signal.getsignal(number)(number, None)
+
+    system = ObjectSystem(["it"], lambda _name, _node: [], events={"go": list.clear})
+    before = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it
+    try:
+        with pytest.raises(KeyboardInterrupt), sigterm_as_ctrl_c():
+            system.read(system.initial("it"), swallow)
+    finally:
+        signal.signal(signal.SIGINT, before)
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+STUBBORN = """
+import contextlib, os, signal, time
+from scenarios.commands import signals, workers
+
+def job(_):
+    with contextlib.suppress(KeyboardInterrupt):
+        os.kill(parent, signal.SIGTERM)
+        time.sleep(600)
+    time.sleep(600)
+
+signals.GRACE_S, signals.ECHO_S, parent = 0.1, 0.01, os.getpid()
+with signals.sigterm_as_ctrl_c():
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("line", ["job(0)", "[*workers.run_in_workers(job, [0], 1, lambda *_: 0)]"])
+def test_sigterm_ends_a_command_that_does_not_stop_in_order(line):
+    ended = subprocess.run([sys.executable, "-c", f"{STUBBORN}    {line}"], capture_output=True, timeout=120)
+
+    assert ended.returncode in (-signal.SIGTERM, -signal.SIGINT)
+
+
+@pytest.mark.extended
+def test_an_interrupted_scenario_is_not_replayed_for_its_page(press, call, tmp_path):
+    (tmp_path / "a.scenario").write_text(f"system: examples.small_raft:raft\n{PASSING}exchange\n")
+    press("scenarios.adapted.cluster.AdaptedCluster.beat", 0)
+
+    code, _, _ = call("run", "a.scenario")
+
+    assert code == 130
+    assert "self.votes" not in (tmp_path / "reports/a.html").read_text()
