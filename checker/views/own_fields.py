@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 from attrs import evolve
 
 from checker.model.description import Description, differences
-from checker.traces.trace import FieldChange, Trace
+from checker.model.system import State, System
+from checker.traces.trace import FieldChange, OwnFields, Trace
 
 PREFIX: Final = "self."  # of each such field; page/run.js knows it too
 _MOST_CHARACTERS: Final = 200  # of a field
@@ -26,14 +28,33 @@ def with_own_fields(trace: Trace) -> Trace:
         actor = str(step.actor)
         was, now = latest.get(actor) or step.own[0].description(), step.own[1].description()
         latest[actor] = now
-        first.setdefault(actor, _fields(was))
-        found = differences(was, now) if was.parts or now.parts else ()
-        changes = (FieldChange(actor, PREFIX + path, old, new) for path, old, new in found)
-        after = {**step.after, actor: {**step.after[actor], **_fields(now)}}
-        steps.append(evolve(step, after=after, changes=(*step.changes, *changes)))
+        first.setdefault(actor, field_texts(was))
+        after = {**step.after, actor: {**step.after[actor], **field_texts(now)}}
+        steps.append(evolve(step, after=after, changes=(*step.changes, *own_changes(actor, was, now))))
     before = {actor: {**fields, **first.get(actor, {})} for actor, fields in trace.before.items()}
     return evolve(trace, before=before, steps=tuple(steps)) if first else trace
 
 
-def _fields(own: Description) -> dict[str, str]:
-    return {PREFIX + name: text for name, text in own.fields(_MOST_CHARACTERS).items()} if own.parts else {}
+def own_description(system: System, state: State) -> Description:
+    """Return the own fields of *state*. They are empty if *system* shows its states in full."""
+    describe = getattr(system, "describe_own_state", None)
+    return Description("") if describe is None else OwnFields(partial(describe, state)).description()
+
+
+def own_changes(actor: str, was: Description, now: Description) -> tuple[FieldChange, ...]:
+    """Return the parts of the own fields of *actor* that differ."""
+    found = differences(was, now) if was.parts or now.parts else ()
+    return tuple(FieldChange(actor, PREFIX + path, old, new) for path, old, new in found)
+
+
+def field_texts(own: Description) -> dict[str, str]:
+    """Return each own field as a string, by the name that pages show.
+
+    An attribute that is an object is opened, since a server often keeps its whole Raft in one.
+    """
+    parts: dict[str, Description] = {}
+    for path, part in own.parts.items():
+        inner = {path + name: one for name, one in part.parts.items() if name[0] == path[0] == "."}
+        parts |= inner if inner and len(inner) == len(part.parts) else {path: part}
+    texts = Description("", parts).fields(_MOST_CHARACTERS) if parts else {}
+    return {PREFIX + name: text for name, text in texts.items()}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from importlib import import_module
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -22,6 +23,7 @@ from scenarios.commands.common import (
     setting_pairs,
 )
 from scenarios.commands.loading import is_scenario_name, one_instance
+from scenarios.commands.show import output_trace, trace_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -47,6 +49,10 @@ if TYPE_CHECKING:
     "--pdb", "debugs", is_flag=True,
     help="Open Python's debugger at an exception, before the step that fails, or else at the line of --to.",
 )  # fmt: skip
+@click.option(
+    "--html", "page", type=click.Path(path_type=Path), metavar="FILE",
+    help="Also render the run as HTML, with your own fields of servers and messages.",
+)  # fmt: skip
 @json_option
 def command(
     source: str,
@@ -57,6 +63,7 @@ def command(
     system: str | None,
     debugs: bool = False,
     settings: Binding = (),
+    page: Path | None = None,
 ) -> None:
     """Run SOURCE again, and print every step: a scenario, or a trace that `raftframe check --trace` wrote.
 
@@ -73,7 +80,7 @@ def command(
     if not is_scenario_name(source):
         if to_line is not None or seed is not None:
             raise UsageError("--to and --seed are for scenarios; a trace has neither lines nor a seed")
-        _replay_trace(source, state_map, system, settings, as_json, debugs)
+        _replay_trace(source, state_map, system, settings, as_json, debugs, page)
     from checker.views import print_text
     from scenarios.runner.files import debug_instance, run_instance
     from scenarios.runner.results import RunInterrupt
@@ -91,13 +98,21 @@ def command(
         for text in (*map(str, result.warnings), *result.failure_texts()):
             click.echo(text)
         click.echo(f"{result.verdict}: {result.id}{f' ({result.reason})' if result.reason else ''}")
+    if page is not None and result.trace is not None and not is_interrupted:
+        output_trace(result.trace, "html", page)
     if debugs and result.trace is not None and not is_interrupted:
         _say_why_not_stopped(debug_instance(instance, result.trace, state_map=state_map, line=to_line))
     raise click.Abort if is_interrupted else click.exceptions.Exit(EXIT_CODES[result.verdict])
 
 
 def _replay_trace(
-    source: str, state_map: str | None, reference: str | None, settings: Binding, as_json: bool, debugs: bool
+    source: str,
+    state_map: str | None,
+    reference: str | None,
+    settings: Binding,
+    as_json: bool,
+    debugs: bool,
+    page: Path | None,
 ) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.model.temporal import split_properties
@@ -108,7 +123,6 @@ def _replay_trace(
     from scenarios.commands.check.files import FOUND_BY
     from scenarios.commands.check.searching import bounds_and_limits
     from scenarios.commands.check.subject import subject_of
-    from scenarios.commands.show import trace_of
 
     trace = trace_of(source)
     if FOUND_BY not in trace.about:
@@ -149,6 +163,8 @@ def _replay_trace(
             again, reason = evolve(found or again, about=labels), "; ".join(filter(None, (outcome, reason)))
         info = SystemInfo(subject.name, describe_fault_model(system, network))
         again = evolve(again, about={**again.about, **info.labelled()})
+        if page is not None:
+            output_trace(again, "html", page)
         _end_with(
             source, again, info, verdict, reason, as_json=as_json, debugs=debugs
         )  # the debugger needs the modules

@@ -55,12 +55,13 @@ def command(
         from scenarios.runner.results import RunInterrupt
 
         if isinstance(interrupt, RunInterrupt) and (begun := interrupt.results[-1].trace) is not None:
-            _draw(begun, form, output)
+            output_trace(begun, form, output)
         raise
-    _draw(trace, form, output)
+    output_trace(trace, form, output)
 
 
-def _draw(trace: Trace, form: str, output: Path | None) -> None:
+def output_trace(trace: Trace, form: str, output: Path | None) -> None:
+    """Write *trace* in the format *form* to the file *output*, or else print it."""
     if output is None and form == "text":
         from checker.views import print_text
 

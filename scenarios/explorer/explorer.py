@@ -205,5 +205,6 @@ def _actor_as_json(actor: ActorView, before: ActorView | None) -> Json:
     found = asdict(actor)
     if before is not None:
         found["changed"] = [name for name, text in actor.fields.items() if before.fields.get(name) != text]
+        found["previousOwn"] = dict(before.own)
         found["previousLog"] = None if before.log is None else asdict(before.log)
     return found

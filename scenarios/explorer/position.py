@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
 
-from attrs import frozen
+from attrs import field, frozen
 
 from checker.traces.trace import ActorLog
 
@@ -45,6 +45,7 @@ class WaitingMessage:
     status: str = ""
     deliveries: tuple[Choice, ...] = ()
     faults: tuple[Choice, ...] = ()
+    own: str = ""  # with the user's own fields, if `text` is only a view
 
 
 @frozen
@@ -57,6 +58,7 @@ class ActorView:
     log: ActorLog | None = None
     steps: tuple[Choice, ...] = ()
     messages: tuple[WaitingMessage, ...] = ()
+    own: Mapping[str, str] = field(factory=dict)  # the user's own fields, if `fields` are only a view
 
 
 @frozen

@@ -13,8 +13,10 @@ from checker.model.properties import without_states
 from checker.traces.json_format import to_json
 from checker.traces.lines import kind_of
 from checker.traces.pytest_file import render_pytest
+from checker.traces.recorder import sent_message
 from checker.traces.recording import SupportsLogs, describe_state
 from checker.traces.replay import ReplayError, replay
+from checker.views.own_fields import field_texts, own_description
 from scenarios.explorer.position import (
     ActorView,
     BrokenProperty,
@@ -87,7 +89,8 @@ class ScenarioPosition:
         events: dict[str, list[NextEvent]] = {name: [] for name in self.session.cluster.names}
         for event in self.session.events():
             events[event.server].append(event)
-        return tuple(self._actor(name, own) for name, own in events.items())
+        with self.session.importing():
+            return tuple(self._actor(name, own) for name, own in events.items())
 
     def _actor(self, name: str, events: list[NextEvent]) -> ActorView:
         cluster = self.session.cluster
@@ -100,6 +103,7 @@ class ScenarioPosition:
             system.log_of(actor, server) if isinstance(system, SupportsLogs) else None,
             tuple(_choice(event) for event in events if event.message is None),
             tuple(self._message(envelope, events) for envelope in waiting),
+            field_texts(own_description(system, server)),
         )
 
     def _message(self, envelope: Envelope, events: list[NextEvent]) -> WaitingMessage:
@@ -107,6 +111,7 @@ class ScenarioPosition:
         rest = envelope.text.removeprefix(kind).strip()
         own = [event for event in events if event.message == envelope.number]
         held = f"held by {' '.join(sorted(envelope.held_by))}" if envelope.held_by else ""
+        fields = sent_message(envelope, self.session.cluster.system).own
         return WaitingMessage(
             kind,
             envelope.source,
@@ -114,6 +119,7 @@ class ScenarioPosition:
             held or _STAGES[envelope.stage],
             tuple(_choice(event) for event in own if event.verb == "deliver"),
             tuple(_choice(event) for event in own if event.verb in _FAULTS),
+            "" if fields is None else fields.description().text,
         )
 
     def broken(self) -> tuple[BrokenProperty, ...]:

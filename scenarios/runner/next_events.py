@@ -19,6 +19,7 @@ from checker.traces.departures import result_of
 from checker.traces.lines import contrast
 from checker.traces.recording import with_change
 from checker.traces.trace import FieldChange, StepKind, TraceStep
+from checker.views.own_fields import own_changes, own_description
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
@@ -170,6 +171,8 @@ def _effect(cluster: Cluster, name: str, event: Event, outcome: StepOutcome) -> 
         return Effect(problem=f"raises {result}", departure=instead)
     changes = with_change(setup.system, TraceStep(StepKind.LOCAL, ""), setup.actors[name], before, step.state).changes
     words = tuple(filter(None, map(setup.describe_change, changes)))
+    if not (changes or step.sends or step.outputs):  # an adapter's view may hide the change
+        changes = own_changes(name, own_description(setup.system, before), own_description(setup.system, step.state))
     return Effect(
         changes,
         tuple(setup.message_type(send.message) for send in step.sends),

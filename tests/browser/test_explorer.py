@@ -229,3 +229,17 @@ def test_it_looks_right(open_page: Open) -> None:
     assert accessibility_faults(page) == []
     page.emulate_media(color_scheme="dark")
     assert accessibility_faults(page, "color-contrast") == []
+
+
+def test_an_adapted_raft_shows_its_own_fields_and_their_changes(open_page: Open, tmp_path: Path) -> None:
+    session = ScenarioSession.of_system("examples.small_raft:raft", servers=5)
+    tree = RunTree.of(ScenarioPosition(session, "adapted"))
+    page = open_page(Explorer(tree, tmp_path, tree.follow(0, ["timeout s1", "deliver RequestVote s1 -> s2"]).number))
+    vote = page.locator("button.deliver", has_text="vote_reply")
+
+    effect = vote.locator(".effect").inner_text()
+    vote.click()
+
+    assert "self.votes" in effect
+    assert page.locator("tr:has(th:text-is('self.votes')) td.changed").inner_text() == "{s1} {s1, s2}"
+    assert accessibility_faults(page) == []

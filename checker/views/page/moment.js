@@ -2,34 +2,10 @@
 
 import { html } from "./preact.js";
 import { Calls } from "./calls.js";
-import { Cluster, classNames, roleClass } from "./cluster.js";
+import { Cluster, FieldTable } from "./cluster.js";
 import { Commands } from "./commands.js";
 import { eventOf, isOwn, messageLine } from "./run.js";
 import { tellStep } from "./sentences.js";
-
-const SHORT = 24; // characters of a value that is shown beside the one that replaced it
-
-function ActorName({ actor: { name, fields, condition } }) {
-  return html`<th scope="col"><span class=${`name ${roleClass(fields.role, condition)}`}>${name}</span>
-    ${condition !== "up" && ` ${condition}`}</th>`;
-}
-
-/** One field of one actor. A changed value is marked, and a short one says what it was. */
-function Value({ actor: { fields, before, changed }, name }) {
-  const isChanged = changed.includes(name);
-  const saysOld = isChanged && before[name]?.length <= SHORT;
-  return html`<td class=${classNames(isChanged && "changed", fields[name]?.length > SHORT && "long")}>
-    ${saysOld && html`<del>${before[name]}</del> `}${fields[name] ?? ""}</td>`;
-}
-
-/** Fields in rows, actors in columns. */
-function FieldTable({ actors, names }) {
-  return html`<table class="field-table">
-    <thead><tr><td></td>${actors.map((actor) => html`<${ActorName} actor=${actor} />`)}</tr></thead>
-    <tbody>${names.map((name) => html`<tr><th scope="row">${name}</th>
-      ${actors.map((actor) => html`<${Value} actor=${actor} name=${name} />`)}</tr>`)}</tbody>
-  </table>`;
-}
 
 /** Rows of a name and a text each. */
 function Pairs({ rows, look = "rest" }) {

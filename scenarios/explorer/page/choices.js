@@ -25,7 +25,8 @@ function Step({ choice, execute }) {
 function Message({ message, execute }) {
   const drop = message.faults.find((fault) => fault.label === "drop");
   const name = html`<span class="what">${message.source} → <b>${message.type}</b> ${message.text}</span>
-    ${message.status && html` <span class="badge">${message.status}</span>`}`;
+    ${message.status && html` <span class="badge">${message.status}</span>`}
+    ${message.own && html`<span class="own-message">${message.own}</span>`}`;
   const deliveries = message.deliveries.length > 0 ? message.deliveries.map((choice) => html`
       <button type="button" data-choice data-drop=${drop && drop.line} title=${choice.line}
         class=${classNames("deliver", choice.is_violation && "violation")} onClick=${() => execute(choice.line)}>

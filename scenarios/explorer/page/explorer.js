@@ -3,7 +3,7 @@
 import { html, render, useLayoutEffect, useRef, useState } from "./preact.js";
 import { ask } from "./ask.js";
 import { Choices } from "./choices.js";
-import { Cluster } from "./cluster.js";
+import { Cluster, FieldTable } from "./cluster.js";
 import { Clients, LineForm } from "./forms.js";
 import { useKeys } from "./keys.js";
 import { HelpDialog, SaveDialog, SearchPanel } from "./panels.js";
@@ -30,6 +30,15 @@ function Status({ broken, takesCommands }) {
   }
   const more = others.length > 0 ? ` (and ${others.length} more)` : "";
   return html`<p class="status bad">✗ ${first.name}: ${first.reason}${more}</p>`;
+}
+
+/** The user's own fields, if the system shows only a view of its actors. */
+function OwnFields({ actors }) {
+  const names = [...new Set(actors.flatMap(({ own }) => Object.keys(own)))];
+  const columns = actors.map(({ name, condition, fields, own, previousOwn: before = own }) => (
+    { name, condition, before, fields: { ...fields, ...own }, changed: names.filter((one) => own[one] !== before[one]) }));
+  return names.length > 0 && html`<details class="own-fields" open><summary>Own fields</summary>
+    <${FieldTable} actors=${columns} names=${names} /></details>`;
 }
 
 /** Return whether the choices need a row of their own, because the logs or fields leave them no room. */
@@ -139,6 +148,7 @@ function Explorer({ first }) {
         asideHeading="what can happen next" asideBelow=${isNarrow} />
       ${first.takes_commands && html`<${Clients} clients=${view.clients} actors=${view.actors} execute=${execute}
         hint=${first.example.startsWith("client") ? "command, such as credit 5" : "command"} />`}
+      <${OwnFields} actors=${view.actors} />
     </main>
     <div id="news" class="unseen" aria-live="polite">${describeStep(view, node)}</div>
     ${panel === "save" && html`<${SaveDialog} first=${first} view=${view} close=${close} />`}

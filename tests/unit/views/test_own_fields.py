@@ -8,7 +8,7 @@ from checker import Bounds, RaftAdapter, check
 from checker.model.description import Description
 from checker.traces.trace import OwnFields
 from checker.views import render_html, render_text
-from checker.views.own_fields import with_own_fields
+from checker.views.own_fields import field_texts, with_own_fields
 from examples.small_raft import Server, cluster, server
 
 
@@ -52,3 +52,12 @@ def test_own_fields_are_read_once_and_only_on_demand():
     texts = [one.description().text for one in (read, read, pickle.loads(pickle.dumps(skipped)))]
 
     assert (texts, calls) == (["a", "a", ""], [1])
+
+
+def test_an_attribute_that_is_an_object_has_a_row_for_each_of_its_fields():
+    node = Description("Node(term=1)", {".term": Description("1")})
+    matches = Description("{s2: 0}", {"['s2']": Description("0")})
+
+    rows = field_texts(Description("", {".node": node, ".matches": matches}))
+
+    assert rows == {"self.node.term": "1", "self.matches": "{s2: 0}"}
