@@ -179,7 +179,8 @@ class ObjectSystem:
     def keep_whole(self, shown: Callable[[Any], object]) -> None:
         """Hold no thread that has begun to change shown(object), until it waits or has let go of its locks.
 
-        The caller has to bound the timers: any number of them can come while a thread is held.
+        The caller has to bound the timers: any number of them can come while a thread is held, and each one moves the
+        clock of a node that keeps a plain time.
         """
         self._program = evolve(self._program, shown=shown, free_kinds=self._program.free_kinds - {TIMER})
         if self._started_runner is not None and self._started_runner.driver.has_threads:
@@ -553,13 +554,14 @@ class ObjectSystem:
     def _clock_in_key(self, history: History) -> tuple[float, ...]:
         """Return the clock as part of a key. Leave it out once it has moved too often without a budget to end that.
 
-        The count begins again at each tick of an adapter: continuing from another clock would falsify measured times.
+        The count begins again at each tick or timer of an adapter. Continuing from another clock would falsify measured
+        times, and a server that polls a deadline would never reach it.
         """
         sleeps, step = 0, history
         while step.before is not None and step.event is not None:
-            if isinstance(without_options(step.event), TimedEvent):
+            kind = getattr(event := without_options(step.event), "kind", None)
+            if isinstance(event, TimedEvent) or (kind == TIMER and self._program.shown is not None):
                 break
-            kind = getattr(without_options(step.event), "kind", None)
             sleeps += step.snapshot.now != step.before.snapshot.now and kind not in self._with_budget
             step = step.before
         if sleeps > MAX_FREE_SLEEPS:

@@ -232,6 +232,7 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
     def fits(envelope: Envelope) -> bool:
         return envelope.source in group and envelope.target in group
 
+    log_ends = set()
     for rounds in range(MOST_STEPS):
         cluster.settle(group, fits, done)
         for name in [*group] * len(cluster.names):
@@ -245,6 +246,9 @@ def exchange(run: AdaptedRun, statement: adapted.Exchange) -> None:
         leaders = cluster.leaders(group)
         is_needed = not rounds or statement.until is not None or any(cluster.has_work(one, group) for one in leaders)
         if done() or not leaders or not is_needed or cluster.idle_rounds >= MOST_IDLE_ROUNDS:
+            break
+        log_ends.add(cluster.view(leaders[0]).log.last_index)
+        if len(log_ends) > MOST_ROUNDS_OF_WAITING:  # a leader that appends an entry for each heartbeat is never idle
             break
         cluster.beat([one for one in leaders if cluster.is_heard(one, group)] or leaders)
     failed = None if statement.until is None else run.failed_part(statement.until)

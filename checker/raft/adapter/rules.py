@@ -265,7 +265,8 @@ def _persistence(move: ServerStep) -> Reason:
         if isinstance(error, UsageError) and not isinstance(error, ImpossibleValueError):
             raise
         return f"could not restart after this step: {describe_error(error)}"
-    for stored in restarted:
+
+    def loss_in(stored: ServerView) -> Reason:
         if (votes or any(acknowledged)) and stored.term < after.term:
             return f"spoke in term {after.term}, and a restart takes it back to term {stored.term} (figure 2)"
         if (asks or votes) and stored.term == after.term and stored.vote != after.vote:
@@ -275,7 +276,12 @@ def _persistence(move: ServerStep) -> Reason:
             if difference := describe_difference(after.log, stored.log, "before", "afterwards"):
                 return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2): {difference}"
             return f"acknowledged index {kept + 1}, and a restart loses that entry (figure 2)"
-    return None
+        return None
+
+    losses = [*filter(None, map(loss_in, restarted))]
+    if 0 < len(losses) < len(restarted) and move.stepper.events["restart"] == "power_failure":
+        return f"{losses[0]}; it was written, but the file or its directory lacks an fsync"
+    return losses[0] if losses else None
 
 
 @frozen

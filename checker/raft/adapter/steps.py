@@ -5,7 +5,7 @@ from __future__ import annotations
 import copy
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import cached_property, wraps
 from typing import TypeVar, cast
 
@@ -71,7 +71,8 @@ def _measured(measure: Callable[[Stepper], T]) -> cached_property[T]:
 
     @wraps(measure)
     def value(self: Stepper) -> T:
-        return measure(self) if self._original is None else getattr(self._original, measure.__name__)
+        with OUTPUT.discarded() if self._original is None else nullcontext():
+            return measure(self) if self._original is None else getattr(self._original, measure.__name__)
 
     return cached_property(value)
 
@@ -412,7 +413,9 @@ class Stepper:
                 return steps
             if kind != self.timer:
                 return self._own(name, state, Local(kind))
-        steps = self._until(name, state, kind, self._beats) if len(self._actors) > 1 else ()
+        pollers = max(0, view.log.last_index - view.commit) if kind == TIMER else 0  # each client may poll on a timer
+        most: Limit = pollers and (lambda: min(MOST_TICKS, (1 + pollers) * self.patience))
+        steps = self._until(name, state, kind, self._beats, most) if len(self._actors) > 1 else ()
         while kind == self.timer and len(steps) == 1:
             reached = {send.target for send in steps[0].sends}
             if len(reached) >= len(self._actors) - 1 or self.reader.server(steps[0].state).role != LEADER:

@@ -383,8 +383,11 @@ class _Trial(FaultFreeRun):
         )
 
     def _check_commit(self, last: int) -> None:
+        def has_reached(field: str, name: str) -> bool:  # each heartbeat may append a further entry
+            return attrgetter(field)(self.view(name)) in range(last, self.view("s1").log.last_index + 1)
+
         def is_everywhere(field: str) -> bool:
-            return self.beat_until("s1", lambda: all(attrgetter(field)(self.view(name)) == last for name in self.names))
+            return self.beat_until("s1", lambda: all(has_reached(field, name) for name in self.names))
 
         self.expect(
             is_everywhere("log.last_index"),
@@ -392,9 +395,7 @@ class _Trial(FaultFreeRun):
         )
         for name in ("commit", "applied"):
             # If only a follower lags, the field is read rightly, and the Raft is wrong.
-            if not (
-                getattr(self.view("s1"), name) is None or is_everywhere(name) or getattr(self.view("s1"), name) == last
-            ):
+            if not (getattr(self.view("s1"), name) is None or is_everywhere(name) or has_reached(name, "s1")):
                 hint = {
                     last - 1: "if the first entry of a log has the index 0, write first_index=0",
                     last + 1: "`log` lacks an entry at its beginning, or first_index is wrong",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import keyword
 import re
-from collections import deque
+from collections import UserList, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from enum import Enum
 from typing import Any, Final
@@ -58,7 +58,7 @@ def values_of(server: Any) -> Values:
         for step, value in _parts(thing, with_properties=True):
             if _is_atom(value) or (type(value) is tuple and value and all(map(_is_atom, value))):
                 found[path + step] = _copy(value)
-            elif isinstance(value, list | deque | tuple):
+            elif isinstance(value, list | deque | tuple | UserList):
                 found[path + step] = Entries(tuple(map(_entry, value)))
             elif isinstance(value, dict) and all(type(key) is int for key in value):
                 items = tuple(_entry(value[key]) for key in sorted(value))

@@ -1,14 +1,20 @@
 """Validation and scenarios accept ordinary code, and a mismatch shows both values."""
 
+import asyncio
+import json
+import os
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
-from checker import RaftAdapter
+from checker import ObjectSystem, RaftAdapter
+from checker.model.forward import FORWARD
 from checker.objects.memory.messages import pack
 from checker.objects.memory.paths import contents
 from checker.raft.adapter.commands import equal_after_json
+from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.ordinary import is_refusal
 from checker.raft.adapter.views import AdapterError
 from examples.small_raft import Server, cluster, server
@@ -194,3 +200,95 @@ def test_validation_shows_its_progress_only_on_a_terminal(capsys, monkeypatch, i
 
     printed = capsys.readouterr().err
     assert ("validating the adapter: election (2/7)" in printed) == printed.endswith("\r\x1b[K") == is_terminal
+
+
+class LogsItsHeartbeats(Server):
+    """Renews a lease through its log, so the followers never catch up."""
+
+    def tick(self):
+        if self.role == "leader" and self.ticks:
+            assert len(self.log) < 200, "the exchange does not end"
+            self.log.append([self.term, None])
+        super().tick()
+
+
+@pytest.mark.extended
+def test_an_exchange_ends_although_each_heartbeat_appends_an_entry(result_of):
+    assert result_of(adapt(LogsItsHeartbeats), "commit/two_servers_need_both_logs").verdict == "pass"
+
+
+class Chatty(Server):
+    def tick(self):
+        print("tick of a server")
+        super().tick()
+
+
+@pytest.mark.extended
+def test_measuring_a_raft_prints_nothing(capsys):
+    stepper = adapt(Chatty).stepper
+
+    assert stepper.election_timer is None and not stepper.beats_in_turn
+    assert capsys.readouterr().out == ""
+
+
+class SavesNothing(Server):
+    def save(self):
+        pass
+
+
+class SyncsNoFolder(Server):
+    def save(self):
+        with Path("new").open("w") as new:
+            print(json.dumps([self.term, self.vote, self.log]), file=new, flush=True)
+            os.fsync(new)
+        Path("new").replace(self.file)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("program", [SyncsNoFolder, SavesNothing])
+def test_a_lost_write_is_told_from_a_missing_one(result_of, program):
+    events = {"restart": "power_failure"}
+    raft = RaftAdapter(lambda names: cluster(names, program), server=server, events=events, trial=False)
+
+    cause = result_of(raft, "persistence/vote_survives").cause
+
+    assert cause.check == "persistence"
+    assert ("fsync" in cause.violation.reason) == (program is SyncsNoFolder)
+
+
+class PollsInMilliseconds(Server):
+    due_ms = 0.0
+
+    async def poll(self):
+        while True:
+            await asyncio.sleep(0.02)
+            if 1000 * time.monotonic() >= self.due_ms:
+                self.due_ms = 1000 * time.monotonic() + 50
+                self.tick()
+
+    async def propose_and_poll(self, command):
+        self.propose(command)
+        while self.commit < len(self.log):
+            await asyncio.sleep(0.003)
+
+
+def polling_cluster(names):
+    async def make(name, node):
+        made = PollsInMilliseconds(name, names, node.send)
+        made.task = asyncio.create_task(made.poll())
+        return made
+
+    return ObjectSystem(names, make, Server.receive, events={"command": PollsInMilliseconds.propose_and_poll})
+
+
+@pytest.mark.extended
+def test_time_passes_for_a_loop_that_polls_a_deadline_in_milliseconds(result_of):
+    assert result_of(RaftAdapter(polling_cluster, server=server), "elections/first_election").verdict == "pass"
+
+
+@pytest.mark.extended
+def test_a_leader_sends_heartbeats_while_its_clients_poll():
+    cluster = first_leader(RaftAdapter(polling_cluster, server=server).stepper)
+
+    with FORWARD:
+        assert all(cluster.take("s1", event) for event in ("command", "command", "heartbeat"))

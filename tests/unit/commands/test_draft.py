@@ -1,6 +1,7 @@
 """`raftframe draft` prints an adapter that runs as it is, or says what is missing."""
 
 import sys
+from collections import UserList
 from pathlib import Path
 
 import pytest
@@ -96,3 +97,7 @@ def test_numbers_for_roles_and_servers_and_a_placeholder_are_translated():
     read = {name: eval(one.code, {"s": steps[-1]}) for name, one in guess.fields.items()}
     assert read == {"role": "leader", "term": 1, "vote": "s1", "log": [(1, "a"), (1, "b")], "commit": 2}
     assert eval(guess.fields["vote"].code, {"s": steps[0]}) is None and guess.first_index == 1
+
+
+def test_a_log_may_be_a_user_list():
+    assert values_of({"log": UserList([{"term": 1}])}) == values_of({"log": [{"term": 1}]})
