@@ -43,6 +43,8 @@ class Preemption:
 
 
 PREEMPTION: Final = Preemption()
+LOOP_PAUSES: Final = Preemption()
+"""The same for the outcomes in which an event loop pauses, or reads its data later."""
 
 
 def holds_thread(choice: str | None) -> bool:

@@ -18,7 +18,7 @@ from weakref import WeakKeyDictionary
 from attrs import evolve
 
 from checker.model.forward import FORWARD
-from checker.model.preemption import PREEMPTION
+from checker.model.preemption import LOOP_PAUSES, PREEMPTION
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
 from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
@@ -58,8 +58,12 @@ PATIENCE: Final = 3
 """The rounds of heartbeats without progress after which a server that hears no leader times out."""
 STEPS_BEHIND_A_VIOLATION: Final = 100
 """They show its consequences."""
+MOST_EXCEPTIONS: Final = 40
+"""The suite then stops waiting for a Raft on asyncio. Each exception costs a replay, and the file has failed."""
+STEPS_WITH_PAUSES: Final = 200
+"""Later steps of the suite pause no event loop. Each such outcome replays the server, which takes quadratic time."""
 
-_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[str, State, Event], Outcomes]] = WeakKeyDictionary()
+_KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[str, State, Event, bool], Outcomes]] = WeakKeyDictionary()
 """The steps of slow systems, which guard their states themselves. Scenarios begin alike, and share many steps."""
 
 
@@ -84,7 +88,7 @@ class AdaptedCluster(RaftCluster):
         self._said: set[tuple[str, object, object]] = set()
         self._resent: set[int] = set()  # the numbers of the copies that `resend` has made
         self._timeouts = 0
-        self.ends_behind_a_violation = False
+        self.ends_behind_a_violation = self.is_asyncio_in_suite = False
         self.busy_in_step: int | None = None  # a leader with an open entry has refused a command
         self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
         self.restarted_leaders: set[str] = set()  # these lead on after a restart
@@ -122,13 +126,21 @@ class AdaptedCluster(RaftCluster):
     def outcomes(self, name: str, event: Event) -> Outcomes:
         if not self._is_slow:
             return super().outcomes(name, event)
-        known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event)
+        known, key = _KNOWN_STEPS.setdefault(self.system, {}), (name, self.servers[name], event, self._may_pause)
         outcomes = known.get(key)
         if outcomes is None:
             is_program = isinstance(self.system.system, PipeSystem)  # it prints to its own log
-            with nullcontext() if is_program else OUTPUT.discarded(), PREEMPTION.only_if(False), FORWARD:
+            pauses = LOOP_PAUSES.only_if(self._may_pause)
+            with nullcontext() if is_program else OUTPUT.discarded(), PREEMPTION.only_if(False), pauses, FORWARD:
                 outcomes = known[key] = self._runner.run_in_place(name, (self.servers[name], event))
         return outcomes
+
+    @property
+    def _may_pause(self) -> bool:
+        return not self.is_asyncio_in_suite or self.step_count < STEPS_WITH_PAUSES
+
+    def _has_several(self, name: str, event: Event) -> bool:
+        return not self._may_pause or super()._has_several(name, event)  # a written scenario has all outcomes
 
     def _accepts(self, envelope: Envelope) -> bool:
         """An adapted server takes every message. To try one would cost a server whose code waits a replay."""
@@ -353,6 +365,9 @@ class AdaptedCluster(RaftCluster):
             if self.step_count > first.step + STEPS_BEHIND_A_VIOLATION:
                 raise NotReached(f"{first.property} was violated in step {first.step}; the rest of the run is left out")
         if any(self.may_move(envelope) for envelope in self.messages.live):
+            return None
+        steps = self.recorder.steps if self.is_asyncio_in_suite and self.violations else ()
+        if sum("raised" in step.marks for step in steps) >= MOST_EXCEPTIONS:
             return None
         work = self.own_work(self.names)
         if work is not None:

@@ -210,8 +210,10 @@ class AdaptedRaft(RaftDialect):
                 yield f"the adapter may be the cause; in a run without faults, {doubt}"
 
     def begin(self, run: Any) -> None:
-        """A broken Raft may never recover, and on threads each step takes longer than the last."""
+        """A broken Raft may never recover, and on threads or asyncio each step takes longer than the last."""
         run.cluster.ends_behind_a_violation = self.system.has_threads and is_in_suite(run.instance.id)
+        has_loop = "loop_turn" in self.kinds and not self.system.has_threads
+        run.cluster.is_asyncio_in_suite = has_loop and is_in_suite(run.instance.id)
 
     def finish(self, run: Any) -> None:
         """Warn of each line that expects a property which cannot fail on this Raft."""

@@ -7,6 +7,7 @@ import itertools
 import math
 import random
 from collections.abc import Callable, Iterable, Sequence
+from enum import IntEnum
 from typing import Final, TypeAlias, TypeVar
 
 from attrs import frozen
@@ -14,7 +15,7 @@ from attrs import frozen
 from checker.errors import UsageError
 from checker.model.description import describe, shorten
 from checker.model.live import Chooser
-from checker.model.preemption import PREEMPTION, holds_thread
+from checker.model.preemption import LOOP_PAUSES, PREEMPTION, holds_thread
 from checker.model.step_runner import MAX_OUTCOMES
 from checker.model.system import Event
 
@@ -26,6 +27,10 @@ _HOLD_OR_GO: Final = -2  # in place of the number of options: there are two, if 
 
 T = TypeVar("T")
 Taken: TypeAlias = tuple[tuple[int, int], ...]  # of each choice: the number of the option, and how many there were
+
+
+class _Count(IntEnum):
+    PAUSE_OR_GO = 2  # the second option is left out unless `LOOP_PAUSES` is on
 
 
 @frozen
@@ -59,7 +64,8 @@ def next_choice(event: Event, taken: Taken) -> Chosen | None:
     """Return *event* with the options that follow those *taken*, or None after the last ones."""
     while taken:
         *before, (number, count) = taken
-        if number + 1 < (abs(count) if PREEMPTION.is_on else count):
+        is_wanted = count is not _Count.PAUSE_OR_GO or LOOP_PAUSES.is_on
+        if is_wanted and number + 1 < (abs(count) if PREEMPTION.is_on else count):
             return Chosen(event, (*(one for one, _ in before), number + 1))
         taken = tuple(before)
     return None
@@ -173,7 +179,7 @@ class Choices:
         """Check whether one more than *points* could give the step too many outcomes."""
         return 2 * (points + 1) * math.prod(count for _, count in self.taken if count > 0) > MAX_OUTCOMES
 
-    def decide(self, text: str, is_sure: Callable[[], bool] | None = None) -> bool:
+    def decide(self, text: str, is_sure: Callable[[], bool] | None = None, *, is_pause: bool = False) -> bool:
         """Return False, and True in another outcome of the step, which alone has *text* as its choice.
 
         A decision that may be retracted needs *is_sure*, which checks whether it certainly will not be. A live node
@@ -186,7 +192,7 @@ class Choices:
             is_true &= PREEMPTION.is_on
         if is_true and self.chooser is not None and is_sure is not None and not is_sure():
             is_true, self.missed = False, len(self.taken)
-        self.taken += ((int(is_true), _HOLD_OR_GO if is_hold else 2),)
+        self.taken += ((int(is_true), _HOLD_OR_GO if is_hold else _Count.PAUSE_OR_GO if is_pause else 2),)
         self.texts += (text,) if is_true else ()
         return is_true
 

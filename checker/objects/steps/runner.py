@@ -288,7 +288,7 @@ class ObjectRunner:
             crashes = FORWARD.is_on and not events and event is not None and self._driver.is_crash(event)
             node = self._parked.take_for_crash(start) if crashes else self._parked.take(start)
             begins, may_park = False, True
-        elif event is not None and (begins or events) and self._is_worth_parking(start, len(events)):
+        elif (event or FORWARD.is_on) and (begins or events) and self._is_worth_parking(start, len(events)):
             # Objects that were put back are shared with other states, so a node that is to stay makes its own.
             node, begins, may_park = self._driver.new_node(history.actor), True, True
             events += reversed(start.events)

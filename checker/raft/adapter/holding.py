@@ -41,7 +41,6 @@ class HoldingStepper(Stepper):
 
     def __init__(self, system: ObjectSystem, reader: Reader, *given: Any, **named: Any) -> None:
         super().__init__(system, reader, *given, **named)
-        system.runner.question = reader._read_server
         system.begin_connected(lambda message: reader.message(message).type == OTHER)
 
     def _recovered(self, name: str, server: AdaptedServer) -> Steps:

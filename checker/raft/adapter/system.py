@@ -281,6 +281,8 @@ class RaftAdapter:
             unread = [name for name, feature in fields.items() if feature not in self._declared]
             has_spellings = partial(getattr, self._original, "_has_spellings")
             reader = Reader(self.system, *self._readers, self._first_index, self._outsiders, unread, has_spellings)
+        if isinstance(self.system, ObjectSystem):
+            self.system.runner.question = reader._read_server
         has_replies = self._readers[2] is not None or "reads" in self._declared
         kind: Any = HoldingStepper if self.has_threads else Stepper
         make = partial(kind, self.system, reader, events, {*self._declared, *self.habits}, has_replies=has_replies)

@@ -1,5 +1,6 @@
 """Scenarios and validation keep their nodes running. Replays from saved states are the slow twin."""
 
+import asyncio
 from collections import Counter
 
 import pytest
@@ -8,9 +9,11 @@ from checker import ObjectSystem, RaftAdapter
 from checker.model.forward import ForwardRun
 from checker.objects.steps.driver import NodeDriver
 from checker.raft.adapter.trial import run_trial
+from checker.views import render_html
 from examples import small_raft, threaded_raft
 from scenarios.adapted.cluster import AdaptedCluster
 from scenarios.runner.cluster.trace_recorder import TraceRecorder
+from tests.unit.adapter import timed_rafts
 
 pytestmark = pytest.mark.extended
 
@@ -93,3 +96,37 @@ def test_running_threads_give_the_trace_of_replays_with_far_fewer_events(result_
     assert forward.verdict == "pass"
     assert forward.log_steps == replayed.log_steps
     assert 2 * forward_events < events.total() - forward_events
+
+
+def test_a_page_does_not_replay_a_waiting_server_for_each_step(result_of, monkeypatch):
+    raft, starts, begin = timed_rafts.adapt("wait_for", restarts=True), [], NodeDriver.begin
+    trace = result_of(raft, "replication/entries_keep_their_order").trace
+    monkeypatch.setattr(NodeDriver, "begin", lambda driver, node: starts.append(node) or begin(driver, node))
+
+    render_html(trace)
+
+    assert 3 * len(starts) < len(trace.steps)
+
+
+def test_the_suite_stops_waiting_for_an_asyncio_raft_that_keeps_raising(result_of, monkeypatch):
+    monkeypatch.setattr(timed_rafts.WaitsForAnEvent, "on_append_reply", lambda *_, **__: 1 / 0)
+
+    result = result_of(timed_rafts.adapt("wait_for", restarts=True), "clients/client_finds_the_new_leader")
+
+    assert result.cause.check == "no_handler_error"
+    assert sum("raised" in step.marks for step in result.trace.steps) < 100
+
+
+@pytest.mark.parametrize("steps", [18, 200])
+def test_the_suite_pauses_event_loops_only_early_in_a_run(result_of, monkeypatch, steps):
+    async def receive(server, sender, message):
+        await asyncio.sleep(0)
+        small_raft.Server.receive(server, sender, message)
+
+    monkeypatch.setattr(timed_rafts.WaitsForAnEvent, "receive", receive, raising=False)
+    monkeypatch.setattr("scenarios.adapted.cluster.STEPS_WITH_PAUSES", steps)
+
+    result = result_of(timed_rafts.adapt("wait_for", restarts=True), "elections/heartbeats_keep_the_term")
+
+    assert result.verdict == "pass"
+    assert (max(place for place, step in enumerate(result.trace.steps) if "pauses" in step.name) < 18) == (steps == 18)

@@ -186,7 +186,7 @@ class VirtualLoop(LoopNetwork, _AnyLoop):  # type: ignore[misc]  # a base class 
                 self.node.gaps.add(AWAIT_GAP)
                 is_offered = is_watched = False
             is_long = count >= MAX_TURNS and (self._is_made or not asyncio.isfuture(made) or made.done())
-            if is_long or (is_offered and choices.decide(PAUSED, self._is_pause_sure)):
+            if is_long or (is_offered and choices.decide(PAUSED, self._is_pause_sure, is_pause=True)):
                 self.tasks -= {task for task in self.tasks if task.done() and not task._log_traceback}
                 return
             STEP.has_run_service = False

@@ -219,7 +219,7 @@ class StreamConnection(TransportBase, StreamEnd, asyncio.Transport):
         elif is_data and is_service_module(type(self.protocol).__module__):
             may_delay = True
             node.gaps.add(SPLIT_GAP)
-        if may_delay and node.choices.decide(DELAYED, is_sure):
+        if may_delay and node.choices.decide(DELAYED, is_sure, is_pause=True):
             STEP.delay_place = None
         else:
             self.read_delayed()
