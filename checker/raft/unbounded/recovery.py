@@ -22,6 +22,7 @@ progress. So the servers lead in turn, and at last the followers wait for one le
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import cycle
 from random import Random
@@ -195,7 +196,8 @@ class Calm:
                     rounds, turns, may_retry = [len(run.moves)], 0, False
                 elif not self._may_back_up_unseen(len(rounds) - 1):
                     raise _IsStuck(lack, rounds)
-            if len(run.moves) > self._last_move or len(self._reigns) > 2 * REIGNS * count:
+            # A livelock uses up the moves too, so a stretch without progress always gets its verdict.
+            if rounds[0] > self._last_move or len(self._reigns) > 2 * REIGNS * count:
                 raise Inconclusive
 
     def _wins_a_second_campaign(self) -> bool:
@@ -252,7 +254,8 @@ class Calm:
             self._achieve(self._apply_lack)
         except _IsStuck:
             busy_moves = self._fair.busy_moves
-            self._serve()  # a member that even a command does not help has another bug, with its own signature
+            with suppress(Inconclusive):
+                self._serve()  # a member that even a command does not help has another bug, with its own signature
             self._fair.busy_moves = busy_moves
             raise
 
