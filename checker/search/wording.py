@@ -359,7 +359,7 @@ def _warning_runs(report: ReportFacts) -> Iterator[str]:
                 f"--servers {run.sampled_size} makes that a failure, and {_fixed_size(report)}"
             )
         else:
-            yield f"no property has fallen, but a run of {len(run.trace.steps)} steps breaks {run.trace.title}"
+            yield f"no property fails, but a run of {len(run.trace.steps)} steps breaks {run.trace.title}"
 
 
 def _fixed_size(report: ReportFacts) -> str:

@@ -168,7 +168,7 @@ def _print_runs(report: Report) -> None:
         if departure.sampled_size is not None and departure.property in report.properties:
             click.echo(f"warning: this run has {departure.sampled_size} servers, a size that you did not ask for")
         else:
-            click.echo("warning: no property has fallen in this run")
+            click.echo("warning: this run does not fail the check")
         print_text(departure.trace)
         click.echo("")
 

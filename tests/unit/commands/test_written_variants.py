@@ -93,7 +93,7 @@ def test_a_run_that_is_only_a_warning_is_printed_listed_and_written(call):
     (departure, *_others) = json.loads(call(*words, "--json")[1])["departures"]
     (first, *_more) = json.loads(call(*words, "--format", "sarif")[1])["runs"][0]["results"]
 
-    assert (code, "warning: no property has fallen in this run" in out) == (0, True), errors
+    assert (code, "warning: this run does not fail the check" in out) == (0, True), errors
     assert (first["level"], departure["property"] in out) == ("warning", True)
     assert (call("run", "found.scenario")[0], call("replay", "found.json")[0]) == (1, 1)
 
