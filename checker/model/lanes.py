@@ -22,11 +22,12 @@ AnswerAll: TypeAlias = Callable[[list[Any]], list[Any]]
 class _Lane(greenlet):  # type: ignore[misc]  # greenlet has no types
     """Waits for `answer_all` to answer its `request`."""
 
-    __slots__ = ("answer_all", "blocks", "number", "request")
+    __slots__ = ("answer_all", "blocks", "number", "request", "urgent")
     number: int
     blocks: set[object]  # its own `PREEMPTION.blocks`
     answer_all: AnswerAll
     request: object
+    urgent: set[_Lane]  # shared by all lanes of one `Lanes`
 
 
 def ask(line: Hashable, answer_all: AnswerAll, request: object) -> Any:
@@ -36,6 +37,16 @@ def ask(line: Hashable, answer_all: AnswerAll, request: object) -> Any:
         return answer_all([request])[0]
     lane.answer_all, lane.request = answer_all, request
     return lane.parent.switch(line)
+
+
+def set_urgent(*, is_urgent: bool) -> None:
+    """Let the other lanes wait for this one while it *is_urgent*, at most until its run ends.
+
+    A stuck system needs thousands of events for its verdict. Among 32 lanes, that would outlast most searches.
+    """
+    lane: Any = getcurrent()
+    if type(lane) is _Lane:
+        (lane.urgent.add if is_urgent else lane.urgent.discard)(lane)
 
 
 class _UserNodes(LiveNodes):
@@ -71,17 +82,29 @@ class Lanes:
         self._idle = list(range(count))
         self._lanes: dict[int, _Lane] = {}
         self._waiting: dict[Any, list[_Lane]] = {}  # by line
+        self._urgent: set[_Lane] = set()
 
     def advance(self) -> None:
-        """Answer the request of each lane, and let it go on to its next one."""
+        """Answer the request of each lane, or of each urgent one, and let it go on to its next request."""
+        if self._urgent:
+            self._advance_urgent()
+            return
         waiting, idle, self._waiting, self._idle = self._waiting, self._idle, defaultdict(list), []
         for number in idle:
             lane = _Lane(self._work)
-            lane.number, lane.blocks = number, set(PREEMPTION.blocks)
+            lane.number, lane.blocks, lane.urgent = number, set(PREEMPTION.blocks), self._urgent
             self._lanes[number] = lane
             self._resume([lane], [number])
         for lanes in waiting.values():
             self._resume(lanes, lanes[0].answer_all([lane.request for lane in lanes]))
+
+    def _advance_urgent(self) -> None:
+        for line, waiting in list(self._waiting.items()):
+            if lanes := [lane for lane in waiting if lane in self._urgent]:
+                waiting[:] = [lane for lane in waiting if lane not in self._urgent]
+                if not waiting:
+                    del self._waiting[line]
+                self._resume(lanes, lanes[0].answer_all([lane.request for lane in lanes]))
 
     def _resume(self, lanes: list[_Lane], answers: list[Any]) -> None:
         blocks = PREEMPTION.blocks
@@ -89,9 +112,11 @@ class Lanes:
             for lane, answer in zip(lanes, answers, strict=True):
                 PREEMPTION.blocks = lane.blocks
                 line = lane.switch(answer)
-                if line is True:
-                    self._idle.append(lane.number)
-                elif line is not False:
+                if type(line) is bool:
+                    self._urgent.discard(lane)
+                    if line:
+                        self._idle.append(lane.number)
+                else:
                     self._waiting[line].append(lane)
         finally:
             PREEMPTION.blocks = blocks
@@ -99,5 +124,6 @@ class Lanes:
     def close(self) -> None:
         """End the work of all lanes where it stands, also of those that an exception has left without an answer."""
         lanes, self._lanes, self._waiting, self._idle = self._lanes, {}, {}, []
+        self._urgent.clear()
         for lane in lanes.values():
             lane.throw()

@@ -15,6 +15,7 @@ from random import Random
 from typing import Any, Final, NamedTuple
 
 from checker.errors import UsageError
+from checker.model.lanes import set_urgent
 from checker.model.properties import AnyPredicate, as_predicate
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId
@@ -123,6 +124,7 @@ class ServiceRecovery:
         first = shown = len(moves)
         for number, reason in enumerate(attempts):
             shown = len(moves) if number <= SHOWN_ROUNDS else shown
+            set_urgent(is_urgent=number > HASTY_ROUNDS)
             if number >= self._rounds:
                 text = f"{reason}, {self._service.recovery_rounds} rounds of timers after the faults ended"
                 return Stuck(demand, text, (first, shown), is_endless=False)

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.recheck import RECOVERY_CHECK, RecoveryCheck
-from checker.raft.unbounded.recovery import DEMANDS, READ, Calm, FaultEnding
+from checker.raft.unbounded.recovery import DEMANDS, HASTY_TURNS, READ, Calm, FaultEnding
 from checker.raft.unbounded.reigns import Reigns
 from checker.raft.unbounded.timing import TimeCheck, untimed_seed
 from checker.runs.run import SampledRun
@@ -56,7 +56,8 @@ class RaftGuide(RaftHints):
 
     def recovery_problem(self, run: SampledRun, ending: Any, *, is_hasty: bool = False) -> Stuck | None:
         """Demand a leader, commits, answers and equal logs."""
-        return Calm(self, run, ending, 2 if is_hasty else self.turns, self.time_check(run, ending.seed)).problem()
+        turns = HASTY_TURNS if is_hasty else self.turns
+        return Calm(self, run, ending, turns, self.time_check(run, ending.seed)).problem()
 
     def time_check(self, run: SampledRun, seed: int) -> TimeCheck | None:
         """Return the time check that *seed* selects, if the servers have clocks."""

@@ -28,6 +28,7 @@ from itertools import cycle
 from random import Random
 from typing import Final, NamedTuple
 
+from checker.model.lanes import set_urgent
 from checker.model.system import Deliver
 from checker.model.write_faults import REPAIR_DISK
 from checker.raft.fair import FairScheduler
@@ -42,6 +43,7 @@ from checker.search.phases.guide import Inconclusive, Stuck
 DEMANDS: Final = 7
 MOST_MOVES: Final = 6_000  # of one test, whose cluster keeps changing and never gets anywhere
 MOST_IDLE_MOVES: Final = 200  # for each turn; messages that never cease make rounds long
+HASTY_TURNS: Final = 2  # of each server without progress; few clusters recover after that
 REIGNS: Final = 2  # for each server and demand; after so many, no follower deposes a leader
 READS: Final = 3  # at the same time; a queue of reads can be wrong about its first, its last, or one in between
 LEADERLESS, COMMIT, JOINT, COMMAND, LOGS, READ, CHANGE = (
@@ -188,8 +190,8 @@ class Calm:
             rounds = [*rounds, len(run.moves)] if progress == earlier else [len(run.moves)]
             self._fair.is_idle = len(rounds) > 1
             turns = turns + (not keeps_turn) if self._fair.is_idle else 0
-            is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * self._turns
-            if turns > self._turns * count + 1 or is_busy:
+            set_urgent(is_urgent=self._has_stalled(rounds, turns, HASTY_TURNS))
+            if self._has_stalled(rounds, turns, self._turns):
                 if self._backs_up(rounds[0]):
                     rounds, turns = [len(run.moves)], 0
                 elif lack.demand == LEADERLESS and may_retry and self._wins_a_second_campaign():
@@ -213,6 +215,11 @@ class Calm:
                 return True
         self._fair.busy_moves = busy_moves
         return False
+
+    def _has_stalled(self, rounds: Sequence[int], turns: int, patience: int) -> bool:
+        """Check whether the idle *rounds*, with so many *turns* in all, have given each server *patience* turns."""
+        is_busy = len(rounds) > 2 and rounds[-1] - rounds[0] > MOST_IDLE_MOVES * patience
+        return is_busy or turns > patience * len(self._servers) + 1
 
     def _backs_up(self, first: int) -> bool:
         """Check whether a leader has tried the lowest index of its term in the later half of the moves from *first* on.

@@ -13,7 +13,7 @@ from attrs import Factory, define, evolve, frozen
 
 from checker.engine.search_clock import REAL_CLOCK, SearchClock
 from checker.engine.watchdog import never_stop
-from checker.model.lanes import Lanes
+from checker.model.lanes import Lanes, set_urgent
 from checker.model.live import StaleState, SupportsLiveNodes, TimeIsUp
 from checker.model.properties import StepRule
 from checker.model.second_process import RecordedStep
@@ -353,6 +353,7 @@ class Sampler:
         except Inconclusive:
             self._own.inconclusive += 1
             raise RunEnds from None
+        set_urgent(is_urgent=False)
         if stuck is None:
             self._own.recoveries += 1
         else:
