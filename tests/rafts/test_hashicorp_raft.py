@@ -102,3 +102,22 @@ exchange
 expect s2.first > 1
 """
     check_scenario(text, beside=__file__)
+
+
+def test_queued_changes_may_make_the_leader_the_only_voter_within_one_step():
+    text = f"""scenario: s2 is demoted and promoted in the step that commits the removal of s3
+system: {adapter.__name__}:raft
+
+elect s1
+exchange
+reconfigure remove s3 to s1
+deliver AppendEntries s1 -> s2
+reconfigure learner s2 to s1
+reconfigure add s2 to s1
+deliver AppendEntriesResponse s2 -> s1
+expect s1.commit == 5 and s1.members contains s2
+"""
+
+    (result,) = run_loaded(load_to_run(None, text=text)).instances
+
+    assert ([failure.check for failure in result.failures], result.verdict) == ([], "pass")

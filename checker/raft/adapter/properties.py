@@ -144,6 +144,19 @@ class _Commit:
         yield from self.joint
 
 
+def may_have_voted_alone(name: str, then: ServerView, now: ServerView) -> bool:
+    """Check whether the leader *name* may have been the only voter between the views of one step.
+
+    With queued membership changes, it can remove the other voter, commit that alone, and add a voter again.
+    """
+    last = then.log.last_index
+    if now.commit <= last or now.log.last_index < last + 2:
+        return False
+    return all(
+        view.role == LEADER and len(voters := view.members or ()) == 2 and name in voters for view in (then, now)
+    )
+
+
 def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> tuple[Any, ...] | None:
     then, now = server_of(before).view, server_of(step.state).view
     first = 0 if is_crash(event, step) else then.commit
@@ -152,6 +165,7 @@ def _committed_more(actor: ActorId, before: State, event: Event, step: Step) -> 
     log = then.log if now.log.base_index > then.log.base_index and _continues(then.log, now.log) else None
     compacted = () if log is None else _entries(log, now.log.base_index)
     electorates = tuple(dict.fromkeys(view.members or () for view in (then, now) if not view.outgoing))
+    electorates += ((str(actor),),) * may_have_voted_alone(str(actor), then, now)
     joint = tuple(
         dict.fromkeys(configuration_with(one.members or (), one.outgoing) for one in (then, now) if one.outgoing)
     )

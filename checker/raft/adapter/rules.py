@@ -18,7 +18,7 @@ from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Event, State, Step
 from checker.model.write_faults import CRASHED_IN_WRITE
 from checker.raft.adapter.commands import describe_difference
-from checker.raft.adapter.properties import is_crash, server_of
+from checker.raft.adapter.properties import is_crash, may_have_voted_alone, server_of
 from checker.raft.adapter.steps import Stepper, support_after
 from checker.raft.adapter.views import AdaptedServer, ImpossibleValueError, Reader
 from checker.raft.view import (
@@ -212,7 +212,8 @@ def _leader_commit(move: ServerStep) -> Reason:
         return f"committed index {after.commit}, beyond the end of its log (§5.3)"
     support = () if wins else support_after(move.stepper.reader, move.server, move.event)
     holders = {name for name, index in support if index >= after.commit}
-    if not move.is_majority(holders) and "own_commit_quorum" not in move.stepper.features:
+    has_quorum = move.is_majority(holders) or may_have_voted_alone(move.name, before, after)
+    if not has_quorum and "own_commit_quorum" not in move.stepper.features:
         who = f"only {', '.join(sorted(holders))} has" if holders else "no follower has"
         return f"committed index {after.commit}, which {who} acknowledged in term {after.term} (§5.3)"
     term = after.log.term_at(max(after.commit, after.log.base_index))
