@@ -160,7 +160,7 @@ class PlanRunner(RaftStyle):
     def stabilize(self, step: PlanStep) -> None:
         """Exchange messages. Unless a leader then reaches a majority, elect the best server that does."""
         self.exchange(step)
-        if self.run.used.get("transfers"):
+        if self.guide.has_transfers(self.run):
             self.expire(PlanStep("expire", self.leaders()[-1:], argument=EXPIRE_TRANSFER))
         candidates = [server for server in self.actors if self._reaches_majority(server)]
         for server in sorted(candidates, key=lambda server: freshness(self.view(server)), reverse=True):

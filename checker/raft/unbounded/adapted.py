@@ -11,7 +11,7 @@ from checker.model.properties import Monitor, Property
 from checker.model.state_space import StateSpace
 from checker.model.system import Deliver, Event, EventKind, Local, State, Step, as_steps
 from checker.raft.adapter.fault_free import first_leader
-from checker.raft.adapter.faults import counts_writes, write_kinds
+from checker.raft.adapter.faults import MISDIRECTED, counts_writes, write_kinds
 from checker.raft.adapter.rules import rules_at_risk
 from checker.raft.adapter.settings import required_settings
 from checker.raft.adapter.system import RaftAdapter
@@ -156,9 +156,15 @@ class AdapterGuide(RaftGuide):
             (run.rules.start is None or run.rules.prefix is not None) and not run.used.get("changes")
         )
 
+    def has_transfers(self, run: SampledRun) -> bool:
+        """Also count the requests to followers, which may forward them. Of a scenario, only the budget is known."""
+        was_in_scenario = bool(run.rules.used.get(MISDIRECTED) and self.kinds_of("transfer"))
+        misdirected = (move.kind.startswith(f"{MISDIRECTED} transfer") for move in run.moves)
+        return super().has_transfers(run) or was_in_scenario or (MISDIRECTED in run.used and any(misdirected))
+
     def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
         """Let *leader* give up a transfer, once in each standstill. `expire` may also make it miss its quorum."""
-        if idle_rounds == 1 and self._giving_up is not None and run.used.get("transfers"):
+        if idle_rounds == 1 and self._giving_up is not None and self.has_transfers(run):
             run.happen(leader, self._giving_up)
 
     def timed(self, ending: Any, number: int) -> Any:
@@ -187,7 +193,7 @@ class AdapterGuide(RaftGuide):
 
     def excuse(self, run: SampledRun, demand: str) -> bool:
         """Excuse a cluster that has no leader because its servers know different members, and none can win."""
-        if run.used.get("transfers") and self._giving_up is None and self._raft.stepper.timer is None:
+        if self.has_transfers(run) and self._giving_up is None and self._raft.stepper.timer is None:
             raise Inconclusive  # no event lets a leader give its transfer up
         if "no_return" in self._raft.habits and self._adds_a_removed_server(run):
             raise Inconclusive
