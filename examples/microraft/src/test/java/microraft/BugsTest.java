@@ -8,7 +8,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.microraft.MembershipChangeMode;
 import io.microraft.model.message.AppendEntriesRequest;
+import io.microraft.model.message.InstallSnapshotRequest;
+import io.microraft.model.message.InstallSnapshotResponse;
 import io.microraft.model.message.PreVoteRequest;
+import io.microraft.model.message.RaftMessage;
 import io.microraft.model.message.VoteRequest;
 import io.microraft.model.message.VoteResponse;
 import java.util.ArrayList;
@@ -48,6 +51,29 @@ class BugsTest {
     private static void takeSnapshot(Cluster cluster, String name) {
         var taken = cluster.node(name).takeSnapshot();
         assertTrue(cluster.runUntil(taken::isDone) && !taken.isCompletedExceptionally());
+    }
+
+    @Test
+    void aSnapshotIsAcknowledgedToNull() {
+        var cluster = new Cluster("a", "b", "c");
+        cluster.connect("a", "b");
+        elect(cluster, "a");
+        commit(cluster, "a", "x", "b");
+        takeSnapshot(cluster, "a");
+
+        // c asks for a chunk. That request is delayed until neither a nor c knows a leader.
+        var delayed = new ArrayList<RaftMessage>();
+        cluster.connect("a", "b", "c");
+        cluster.lose((to, message) -> message instanceof InstallSnapshotResponse && delayed.add(message));
+        assertTrue(cluster.runUntil(() -> !delayed.isEmpty()));
+        cluster.connect();
+        assertTrue(cluster.runUntil(
+                () -> !cluster.leads("a") && cluster.node("c").getTerm().getLeaderEndpoint() == null));
+        cluster.arrives = (to, message) -> message instanceof InstallSnapshotRequest;
+        cluster.node("a").handle(delayed.get(0));
+
+        assertTrue(cluster.runUntil(() -> cluster.commands("c").contains("x")));
+        assertTrue(logged.stream().anyMatch(error -> error.toString().contains("RaftEndpoint.getId()")));
     }
 
     @Test
