@@ -159,11 +159,11 @@ class RaftHints(Guide, ABC):
         others = [name for place, name in enumerate(self.reader.names) if place not in gone]
         return all(has_majority(others, self.reader.voters(self.view(state))) for state in states)
 
-    @abstractmethod
     def has_transfers(self, run: SampledRun) -> bool:
         """Check whether *run* may have asked a leader for a transfer."""
         return bool(run.used.get("transfers"))
 
+    @abstractmethod
     def let_time_pass(self, run: SampledRun, leader: int, idle_rounds: int) -> None:
         """Let the timer of *leader* fire with which it checks its quorum and gives up a transfer, if that is due."""
 
