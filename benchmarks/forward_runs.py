@@ -66,7 +66,8 @@ def arguments_of(reference: str, *, is_after_scenario: bool) -> dict[str, Any]:
         with tempfile.TemporaryDirectory() as folder, patch.object(unbounded, "check", wraps=check) as explore:
             (path := Path(folder, "start.scenario")).write_text(SCENARIO, encoding="utf-8")
             run_file(path, system=reference)
-        return {name: value for name, value in explore.call_args.kwargs.items() if name != "strategy"}
+        own = "strategy", "stop_at_first", "stop"  # `measure` sets these
+        return {name: value for name, value in explore.call_args.kwargs.items() if name not in own}
     system: Any = load_system(reference, None)
     if not isinstance(system, RaftAdapter):
         return {"system": system}
