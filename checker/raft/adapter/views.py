@@ -238,6 +238,7 @@ class Reader:
     ) -> None:
         self._unread, self._has_spellings = unread, has_spellings if message is None else None
         self._is_spelled = False  # `has_spellings` has said so
+        self._has_granted = False  # a vote had the field `grant`, so `has_spellings` would say no
         self.translate_server, self._message, self._reply, self.shift = server, message, reply, 1 - first_index
         self.ask = system.read if isinstance(system, SupportsReading) else lambda state, question: question(state)
         self.names: dict[ActorId, str] = {actor: f"s{number}" for number, actor in enumerate(system.actors, 1)}
@@ -338,6 +339,9 @@ class Reader:
                 raise
             self._is_spelled = self._has_spellings()
             return self._spelled_view(content)
+        self._has_granted |= view.type == VOTE and view.grant is True
+        if self._has_granted:
+            return view
         with suppress(AdapterError):
             if _adds_to(view, spelled := self._spelled_view(content)) and self._has_spellings():
                 self._is_spelled = True
