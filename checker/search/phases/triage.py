@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
+from functools import cache
 from typing import Final
 
 from attrs import Factory, define, evolve
@@ -100,6 +101,7 @@ class Triage:
     def __init__(self, variants: Variants, budget: TimeBudget, *, stop_at_first: bool) -> None:
         self._variants, self._budget, self._stop_at_first = variants, budget, stop_at_first
         self._question = variants.given.question
+        self._is_user_property = cache(self._question.is_user_property)  # it is asked after every round trip
         self._buckets: dict[Symptom, _Bucket] = {}
         self.sampled_moves = self._shrinking_moves = self.false_alarms = 0
         self._has_crash = False  # an exception that happens again in a replay
@@ -150,7 +152,7 @@ class Triage:
         """Go on with *variants*. Forget the unconfirmed violations of properties that may have misread live nodes."""
         self._variants = variants
         for symptom, bucket in list(self._buckets.items()):
-            if not bucket.findings and self._question.is_user_property(symptom.name):
+            if not bucket.findings and self._is_user_property(symptom.name):
                 del self._buckets[symptom]
 
     # Shrinking
@@ -165,10 +167,11 @@ class Triage:
 
         Short runs come first, and leave the rest of their time to the long ones.
         """
-        buckets = [bucket for bucket in self._buckets.values() if not bucket.findings]
-        buckets.sort(key=lambda bucket: bucket.samples[0].length)
-        is_needless = self.is_done and self._stop_at_first
-        return [] if is_needless else sorted(buckets, key=lambda bucket: bucket.samples[0].symptom.may_only_warn)
+        if self.is_done and self._stop_at_first:
+            return []
+        waiting = [(symptom, bucket) for symptom, bucket in self._buckets.items() if not bucket.findings]
+        waiting.sort(key=lambda pair: (pair[0].may_only_warn, pair[1].samples[0].length))
+        return [bucket for _, bucket in waiting]
 
     def _is_goal(self, name: str) -> bool:
         goal = self._question.predicates.goal
@@ -178,7 +181,7 @@ class Triage:
         """Check whether the finding may end the search, or show that a property cannot read live nodes."""
         if suspect.is_warning:
             return False
-        may_misread = suspect.variant.is_live and self._question.is_user_property(suspect.name)
+        may_misread = suspect.variant.is_live and self._is_user_property(suspect.name)
         return self._stop_at_first or may_misread or self._is_goal(suspect.name)
 
     def _next(self, *, is_last: bool) -> _Bucket | None:
