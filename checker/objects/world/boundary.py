@@ -84,6 +84,18 @@ def _install_process() -> None:
     for change in (os.putenv, os.unsetenv):
         redirect(change, lambda *_given: RUNNING.watch(vars(os.environ)["_data"], "os.environ", BASIC[dict]))
     redirect(ThreadPoolExecutor.submit, _submit)
+    redirect(socket.setdefaulttimeout, _set_default_timeout)
+
+
+_DEFAULT_TIMEOUT: Final = Holder(
+    lambda module: (original(module.getdefaulttimeout)(),),
+    lambda module, items: original(module.setdefaulttimeout)(*items),
+)
+
+
+def _set_default_timeout(seconds: float | None) -> None:
+    RUNNING.watch(socket, "the default timeout of sockets", _DEFAULT_TIMEOUT)
+    original(socket.setdefaulttimeout)(seconds)
 
 
 def _submit(pool: ThreadPoolExecutor, function: Function, /, *given: Any, **named: Any) -> Future[Any]:
