@@ -25,7 +25,8 @@ class MixedCluster:
         ClusterKey.random().write(folder / "key")
 
     def start(self, name, release=None):
-        environment = release and source_of(release, self.folder / release, "raftframe")
+        # A shared folder would be unpacked again while another server imports from it.
+        environment = release and source_of(release, self.folder / f"{name}-{release}", "raftframe")
         script = Path(__file__).with_name("register_server.py")
         command = [sys.executable, script, name, json.dumps(self.addresses), self.folder]
         pipe = subprocess.PIPE
