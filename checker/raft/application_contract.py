@@ -19,10 +19,12 @@ import pickle
 import pickletools
 import sys
 import warnings
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
+from collections import deque
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import AbstractContextManager, ExitStack
 from functools import partial
 from itertools import islice, product, takewhile
+from numbers import Number
 from random import Random
 from typing import Any, Final, NamedTuple
 
@@ -33,7 +35,7 @@ from checker.model.second_process import SEEDS, SWITCH, TIMEOUT_S, CannotCompare
 from checker.model.system import Local, Step
 from raftframe.api.app import AppAPI, SupportsChunkedState, SupportsReadOnlyOperations
 from raftframe.checked_app import CheckedApp
-from raftframe.values import copy_of, key_of, text_of
+from raftframe.values import copy_of, fields_shown, key_of, text_of
 
 CONTRACT: Final = "application_contract"
 TRIALS: Final = 300
@@ -276,7 +278,29 @@ def _has_set(value: object) -> bool:
 
 def _differ(one: object, other: object) -> bool:
     """Check whether a client could tell two values apart. The order of a dict does not count."""
-    return key_of(one) != key_of(other) and (one == other) is not True
+    return (key_of(one) != key_of(other) and (one == other) is not True) or _numbers_differ(one, other, ())
+
+
+def _numbers_differ(one: Any, other: Any, around: tuple[object, ...]) -> bool:
+    """Check whether equal values have numbers that only Python takes for the same, such as 1, 1.0 and True."""
+    if one is other or isinstance(one, str | bytes) or any(outer is one for outer in around):
+        return False
+    if isinstance(one, Number):
+        return isinstance(other, Number) and one == other and repr(one) != repr(other)
+    mine, theirs = _parts_of(one), _parts_of(other)
+    return any(_numbers_differ(mine[key], theirs[key], (*around, one)) for key in mine if key in theirs)
+
+
+def _parts_of(value: Any) -> Mapping[Any, object]:
+    """Return the parts of *value*, by keys under which an equal value has their counterparts."""
+    if isinstance(value, Mapping):
+        return {key: (key, part) for key, part in value.items()}
+    if isinstance(value, Set):
+        return {part: part for part in value}
+    try:
+        return dict(enumerate(value) if isinstance(value, list | tuple | deque) else fields_shown(value))
+    except (AttributeError, TypeError):  # it is a class, or one of its fields is unset
+        return {}
 
 
 def _shown(*values: object) -> list[str]:

@@ -6,6 +6,7 @@ import os
 import random
 import time
 import uuid
+from dataclasses import dataclass
 from datetime import UTC, date, datetime
 from email.utils import formatdate
 
@@ -244,3 +245,40 @@ def test_check_compares_replicas_in_other_processes(call: Call, monkeypatch: pyt
     code, out, _ = call("check", "--app", f"{__name__}:Stamps", "--command", "delete a", "--runs", "1")
 
     assert (code, "application_contract: after `delete a`, the state is" in out) == (1, True)
+
+
+@dataclass(frozen=True)
+class Receipt:
+    amount: object
+
+
+class RestoresAnother(Store):
+    """Answers with its state, which a restore replaces."""
+
+    def __init__(self, first, restored):
+        self.first, self.restored = first, restored
+
+    def initial_state(self):
+        return self.first
+
+    def apply(self, state, command):
+        return Applied(state, state)
+
+    def parts_of(self, state):
+        return [state]
+
+    def joined(self, parts):
+        return self.restored
+
+
+@pytest.mark.parametrize("restored", [1.0, True])
+@pytest.mark.parametrize("wrap", [lambda n: n, lambda n: [{"a": (n,)}], lambda n: {n: "a"}, lambda n: {n}, Receipt])
+def test_an_equal_number_of_another_type_is_a_breach(wrap, restored) -> None:
+    with pytest.raises(AssertionError, match=f"after a replay, and .*{restored}.* after a restore"):
+        check_application(RestoresAnother(wrap(1), wrap(restored)), COMMANDS, trials=1)
+
+
+def test_equal_numbers_in_a_reordered_dict_are_no_breach(monkeypatch) -> None:
+    monkeypatch.setenv(SWITCH, "off")
+
+    assert check_application(RestoresAnother({"a": 1, "b": 1.0}, {"b": 1.0, "a": 1}), COMMANDS, trials=1) is None
