@@ -43,7 +43,7 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     no_property = () if names or problem.predicates.watched or has_recovered else (Gap(GapKind.NO_PROPERTY),)
     excluded = {event.name for event in _missed_events(report, space) if event.why in (Why.NO_BUDGET, Why.NOT_ALLOWED)}
     nothing, no_success = tuple(_nothing_happened(report, space)), tuple(_no_success(report, problem, seen))
-    no_success += () if has_recovered else tuple(_no_recovery(report, space, has_property=not no_property))
+    no_success += () if has_recovered else tuple(_no_recovery(report, problem, has_property=not no_property))
     is_void = report.verdict == "pass" and bool(no_success or (nothing and temporal and space.start is None))
     return evolve(
         report,
@@ -75,17 +75,22 @@ def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Itera
     """Yield a gap if the system has a mark for a successful operation, as a `Service` does, and no step made it."""
     mark = getattr(problem.space.system, "success_mark", None)
     is_whole_story = problem.space.start is None and problem.predicates.goal is None  # a scenario has earlier calls
-    may_pass = report.verdict == "pass" or not problem.stop_at_first  # a baseline may accept all violations
-    if mark is not None and may_pass and is_whole_story and mark not in {*seen, *report.unconfirmed}:
+    if mark is not None and _may_pass(report, problem) and is_whole_story and mark not in {*seen, *report.unconfirmed}:
         yield Gap(GapKind.NO_SUCCESS)
 
 
-def _no_recovery(report: Report, space: StateSpace, *, has_property: bool) -> Iterator[Gap]:
+def _no_recovery(report: Report, problem: SearchProblem, *, has_property: bool) -> Iterator[Gap]:
     """Yield a gap if the unchecked condition of a `Service` is all that was asked, or if its checks never ended."""
     was_wanted = not has_property or (report.sampling is not None and report.sampling.inconclusive > 0)
-    is_service = hasattr(space.system, "success_mark")
-    if report.verdict == "pass" and was_wanted and is_service and getattr(space.system, "recovered", None):
+    system = problem.space.system
+    has_condition = hasattr(system, "success_mark") and getattr(system, "recovered", None)
+    has_failed = any(found.property == "recovers" for found in report.violations)
+    if _may_pass(report, problem) and was_wanted and has_condition and not has_failed:
         yield Gap(GapKind.NO_RECOVERY)
+
+
+def _may_pass(report: Report, problem: SearchProblem) -> bool:
+    return report.verdict == "pass" or not problem.stop_at_first  # a baseline may accept all violations
 
 
 def _missed_events(report: Report, space: StateSpace) -> Iterator[Missed]:

@@ -101,8 +101,7 @@ def summary(report: ReportFacts, bounds: str) -> str:
     if sampling is not None and not report.complete:
         ending = ", then it was interrupted" if "interrupted" in report.limits_hit else ""
         doubt = "this is no proof" if report.verdict == "pass" else shortfall(sampling)
-        doubt = "no operation has succeeded" if any(gap.kind is GapKind.NO_SUCCESS for gap in report.gaps) else doubt
-        doubt = "recovery is unchecked" if any(gap.kind is GapKind.NO_RECOVERY for gap in report.gaps) else doubt
+        doubt = why_void(report) or doubt
         nothing = "nothing new" if report.known else "nothing"
         return f"{nothing} was found in {report.seconds:.0f} s of random simulation{ending}; {doubt}"
     bounds = bounds or "its bounds"
@@ -119,6 +118,14 @@ def summary(report: ReportFacts, bounds: str) -> str:
         searched = f"; every run of {events} was searched{f' by {report.searched_by}' if report.searched_by else ''}"
     size = f"{_counted(report.states, 'state')}, {_counted(report.transitions, 'transition')}"
     return f"{space}, {size}, depth {report.depth}{searched}"
+
+
+def why_void(report: ReportFacts) -> str:
+    """Return why no number of such runs would be a pass, or an empty string."""
+    kinds = {gap.kind for gap in report.gaps}
+    if GapKind.NO_RECOVERY in kinds:
+        return "recovery is unchecked"
+    return "no operation has succeeded" if GapKind.NO_SUCCESS in kinds else ""
 
 
 def shortfall(sampling: Sampling) -> str:

@@ -9,7 +9,7 @@ from attrs import frozen
 from checker.model.properties import without_states
 from checker.search.known import may_be_known, without_known
 from checker.search.report import Report
-from checker.search.wording import shortfall
+from checker.search.wording import shortfall, why_void
 from checker.traces.baseline import Baseline
 from scenarios.baseline import open_baseline, project_baseline
 from scenarios.commands.check.flags import CheckOptions
@@ -55,7 +55,7 @@ def compare(
         return BaselineResult(rest.verdict, rest, f"{found}, but {options.goal} was not reached")
     if rest.verdict == "unknown":
         why = "the search was not finished" if is_interrupted or report.sampling is None else shortfall(report.sampling)
-        return BaselineResult(rest.verdict, rest, f"{found}, but {why}")
+        return BaselineResult(rest.verdict, rest, f"{found}, but {why_void(report) or why}")
     scope = f"the whole space within {' '.join(options.bounds) or 'its bounds'}"
     if report.sampling is not None and not report.complete:
         scope = f"{counted(report.sampling.runs, 'run')} of random simulation; this is no proof"

@@ -110,3 +110,13 @@ def test_a_condition_that_was_never_checked_is_no_pass(call, flag) -> None:
     code, out, _ = call("check", HANGS, RECOVERED, flag, "--runs=1")
 
     assert (code, "no recovery check has ended" in out) == (3, True)
+
+
+def test_a_known_finding_does_not_turn_an_unchecked_condition_into_a_pass(call) -> None:
+    Path("peers.py").write_text(CODE.replace('self.send(sender, "reply")', "raise KeyError"))
+    search = "check", HANGS, RECOVERED, "--without=retry", "--runs=5"
+    call(*search, "--record-failures=known.json")
+
+    code, out, _ = call(*search, "--known-failures=known.json")
+
+    assert (code, "1 known finding and no new one, but recovery is unchecked" in out) == (3, True), out
