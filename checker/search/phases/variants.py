@@ -231,6 +231,8 @@ class Variants:
 
     def forget_states(self) -> None:
         """Let each system that keeps its states forget them. No run may be under way."""
+        if self._question.space.start is not None:
+            return  # Each run begins there. A forgotten state differs from its copy, as if a step had changed it.
         for variant in (self.given, *self._open.values()):
             getattr(variant.question.space.system, "forget_states", lambda: None)()
 
