@@ -45,19 +45,24 @@ class Debugging:
         self.pytest_config: Any = None  # while pytest runs a test with -s or --pdb
         self.is_showing = False  # a step of the built-in Raft is being repeated for the user
         self.calls: list[HandlerCall] | None = None  # systems add to it
+        self.replayed_steps: range | None = None  # other steps of an adapted Raft are not repeated if that is slow
 
     def quietly(self) -> AbstractContextManager[None]:
         """Return a context for the user's code outside of a node. It is silent unless it is the call that she sees."""
         return silenced() if self.is_on and not self.is_showing else nullcontext()
 
     @contextmanager
-    def session(self, *, stops_at_exceptions: bool = False, is_interactive: bool = True) -> Iterator[None]:
+    def session(
+        self, *, stops_at_exceptions: bool = False, is_interactive: bool = True, replayed_steps: range | None = None
+    ) -> Iterator[None]:
         """Keep the output of each recorded step until the context ends. If *is_interactive*, breakpoints stop it."""
         self.is_on, self.stops_at_exceptions, self.is_interactive = True, stops_at_exceptions, is_interactive
+        self.replayed_steps = replayed_steps
         try:
             yield
         finally:
             self.is_on, self.stops_at_exceptions, self.is_interactive = False, False, True
+            self.replayed_steps = None
 
     @contextmanager
     def session_of_pytest(self) -> Iterator[bool]:

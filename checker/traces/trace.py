@@ -263,7 +263,8 @@ class Trace:
         if [step.name for step in self.steps] != [step.name for step in other.steps]:
             return self
         pairs = zip(self.steps, other.steps, strict=True)
-        return evolve(self, steps=tuple(evolve(step, printed=shown.printed) for step, shown in pairs))
+        steps = tuple(evolve(step, printed=shown.printed) for step, shown in pairs)
+        return evolve(self, steps=steps, about={**other.about, **self.about})
 
     def violations_at(self, step: int) -> tuple[Violation, ...]:
         """Return the violations in *step*; 0 is the initial state."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gc
+import math
 import re
 import time
 from collections import Counter
@@ -272,12 +273,25 @@ def _add_output(results: Sequence[FileResult], instances: Mapping[str, Instance]
 
     of_suite = [one for result in results for one in result.instances if is_in_suite(one.id)]
     repeats = {one.id for group in groups_of(of_suite) for one in group.instances[1:]}
-    repeats |= {one.id for one in of_suite if not one.ok and one.trace and len(one.trace.steps) > MOST_REPEATED_STEPS}
 
     def shown(ran: InstanceResult) -> InstanceResult:
         return ran if ran.id in repeats else files.add_output(ran, instances[ran.id])
 
     return [evolve(result, instances=tuple(map(shown, result.instances))) for result in results]
+
+
+def _replayed_steps(result: InstanceResult) -> range | None:
+    """Return the steps of a long conformance failure whose output is worth a replay of their server, or None for all.
+
+    The cost of a replay grows with the number of its step. These steps end with the cause, and together cost as much as
+    the first `MOST_REPEATED_STEPS`.
+    """
+    from scenarios.adapted.portable import is_in_suite
+
+    if result.cause is None or result.steps <= MOST_REPEATED_STEPS or not is_in_suite(result.id):
+        return None
+    last = max(result.cause.step, MOST_REPEATED_STEPS)
+    return range(math.isqrt(last**2 - MOST_REPEATED_STEPS**2) + 1, last + 1)
 
 
 def _check_mode(mode: str, check_determinism: bool, event_logs: Path | None) -> None:
@@ -534,7 +548,7 @@ class _Files:
         again = partial(
             run_instance, instance, seed=choice.seed, state_map=choice.state_map_of(instance), to_line=choice.to_line
         )
-        shown = with_output(result, instance, again)
+        shown = with_output(result, instance, again, _replayed_steps(result))
         if page is not None and shown.trace is not None and shown.trace != result.trace:
             write_page(page, shown.trace)
         return shown

@@ -160,15 +160,18 @@ def execute_guarded(
     return search_nearby(result, run, evolve(overrides, event_logs=None)), run
 
 
-def with_output(result: InstanceResult, instance: Instance, run: Callable[[], InstanceResult]) -> InstanceResult:
+def with_output(
+    result: InstanceResult, instance: Instance, run: Callable[[], InstanceResult], replayed_steps: range | None = None
+) -> InstanceResult:
     """Return the failed *result* with the lines that its steps print. *run* runs its *instance* again.
 
     A run keeps no output, because that takes each step twice. Real servers and searches are not run again.
+    An adapted server whose code waits shows its output only in *replayed_steps*, if these are given.
     """
     has_code = (instance.header.system or instance.header.app) is not None
     if result.ok or result.trace is None or result.explorations or instance.mode != "sim" or not has_code:
         return result
-    with DEBUGGING.session(is_interactive=False), without_breakpoints():
+    with DEBUGGING.session(is_interactive=False, replayed_steps=replayed_steps), without_breakpoints():
         again = run().trace
     trace = result.trace if again is None else result.trace.with_output_of(again)
     return evolve(result, make_trace=lambda: trace)

@@ -335,6 +335,46 @@ def test_the_suite_repeats_only_the_shortest_file_of_a_cause_for_its_output(call
     assert pages == re.findall(r"picture: (\S+)", output)
 
 
+NEVER_WINS = """
+from checker import ObjectSystem, RaftAdapter
+from examples import small_raft
+from tests.unit.adapter.timed_rafts import WaitsForAnEvent
+
+
+class Plain(small_raft.Server):
+    def tick(self):
+        self.role, self.term, self.vote = "candidate", self.term + 1, self.name
+        print(f"term {self.term}.")
+
+
+class Waits(WaitsForAnEvent):
+    stand = Plain.tick
+
+
+def on_asyncio(names):
+    async def make(name, node):
+        return Waits(name, names, node.send, True)
+
+    return ObjectSystem(names, make, Waits.receive, events={"command": Waits.propose})
+
+
+plain = RaftAdapter(lambda names: small_raft.cluster(names, Plain), server=small_raft.server, trial=False)
+waits = RaftAdapter(on_asyncio, server=small_raft.server, trial=False)
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("system", "is_whole"), [("plain", True), ("waits", False)])
+def test_a_long_suite_failure_has_all_output_or_says_which_it_has(call, monkeypatch, system, is_whole):
+    monkeypatch.setattr("scenarios.commands.run.MOST_REPEATED_STEPS", 30)
+    Path("never_wins.py").write_text(NEVER_WINS)
+
+    call("run", "portable/elections/single_server", "--system", f"never_wins.py:{system}")
+
+    page = Path("reports/portable/elections/single_server.html").read_text()
+    assert ("term 200." in page, "term 1." in page, "only steps 198 to 200" in page) == (True, is_whole, not is_whole)
+
+
 @pytest.mark.slow
 def test_the_page_of_a_scenario_that_fails_under_pytest_has_the_output(replay):
     replay("add ann\nadd ann")

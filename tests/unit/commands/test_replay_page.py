@@ -29,8 +29,8 @@ raft = RaftAdapter(lambda names: cluster(names, NeedsPeers), server=server)
 
 
 @pytest.mark.extended
-def test_the_suite_does_not_repeat_a_long_run_for_its_output(call):
+def test_the_suite_repeats_a_long_run_for_its_output(call):
     Path("needs_peers.py").write_text(NEEDS_PEERS)
 
     assert call("run", "portable/elections/single_server", "--system", "needs_peers.py:raft")[0] == 1
-    assert "counting the votes" not in Path("reports/portable/elections/single_server.html").read_text()
+    assert "counting the votes" in Path("reports/portable/elections/single_server.html").read_text()
