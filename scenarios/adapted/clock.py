@@ -62,7 +62,9 @@ def _settle(cluster: AdaptedCluster, until: Callable[[], bool]) -> bool:
             if not cluster.is_work_held(name, kind) and cluster.can(name, kind):
                 cluster.work(name, kind)
                 return True
-        return False
+        if (refuse := cluster.next_refusal(cluster.names)) is not None:
+            refuse()
+        return refuse is not None
 
     if not settle(deliver, work, MOST_STEPS, until):
         raise NotReached(f"the servers are still sending after {MOST_STEPS:,} messages, without any timer")

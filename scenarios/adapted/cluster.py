@@ -21,7 +21,7 @@ from checker.model.forward import FORWARD
 from checker.model.preemption import LOOP_PAUSES, PREEMPTION
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
-from checker.model.system import Disconnected, Event, Local, State, Step, SupportsStepCost
+from checker.model.system import Deliver, Disconnected, Event, Local, State, Step, SupportsStepCost
 from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
@@ -32,11 +32,12 @@ from checker.raft.adapter.faults import APPLY, FIRST_MISDIRECTED, MISDIRECTED_CO
 from checker.raft.adapter.properties import server_of
 from checker.raft.adapter.trial import needs_greetings
 from checker.raft.adapter.views import Confirmation
-from checker.raft.features import EXPIRE_LEADER, FAIL_CALL
-from checker.raft.view import CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE_TYPES, ServerView, has_majority
+from checker.raft.features import ELAPSE, EXPIRE_LEADER, FAIL_CALL
+from checker.raft.view import APPEND, CANDIDATE, FOLLOWER, LEADER, REQUEST_VOTE, VOTE_TYPES, ServerView, has_majority
 from raftframe import Entry
 from raftframe import effects as fx
 from raftframe.effects import Timer
+from scenarios.adapted.connects import PendingConnects
 from scenarios.adapted.recorder import AdaptedRecorder
 from scenarios.raft.clients import Operation
 from scenarios.raft.cluster import TIMER_VERBS, RaftCluster
@@ -63,6 +64,7 @@ MOST_EXCEPTIONS: Final = 40
 STEPS_WITH_PAUSES: Final = 200
 """Later steps of the suite pause no event loop. Each such outcome replays the server, which takes quadratic time."""
 
+_REQUESTS: Final = (REQUEST_VOTE, APPEND)
 _KNOWN_STEPS: WeakKeyDictionary[RaftAdapter, dict[tuple[str, State, Event, bool], Outcomes]] = WeakKeyDictionary()
 """The steps of slow systems, which guard their states themselves. Scenarios begin alike, and share many steps."""
 
@@ -89,6 +91,11 @@ class AdaptedCluster(RaftCluster):
         self._resent: set[int] = set()  # the numbers of the copies that `resend` has made
         self._timeouts = 0
         self.ends_behind_a_violation = self.is_asyncio_in_suite = False
+        self.connects: PendingConnects | None = None  # unless `fail_call` ends them
+        self.ends_connects = False  # outside the suite, that would change the steps of existing scenarios
+        self._has_blocked = False  # all servers run the same code, so each connect may then block one
+        self._refused: set[Link] = set()  # a client, and the peer to which its connect was ended
+        self.has_lost_delayed_message = False  # by ending a connect
         self.busy_in_step: int | None = None  # a leader with an open entry has refused a command
         self.has_half_open_connection = False  # a `connect` has arrived, and the way back was cut
         self.restarted_leaders: set[str] = set()  # these lead on after a restart
@@ -114,6 +121,10 @@ class AdaptedCluster(RaftCluster):
     @property
     def own_fields(self) -> dict[str, Any]:
         return {}
+
+    @property
+    def omissions(self) -> tuple[str, ...]:
+        return (f"event loops pause only in the first {STEPS_WITH_PAUSES} steps",) * self.is_asyncio_in_suite
 
     @cached_property
     def _is_slow(self) -> bool:
@@ -144,7 +155,13 @@ class AdaptedCluster(RaftCluster):
 
     def _accepts(self, envelope: Envelope) -> bool:
         """An adapted server takes every message. To try one would cost a server whose code waits a replay."""
-        return not isinstance(envelope.message, Disconnected) or super()._accepts(envelope)
+        if not isinstance(envelope.message, Disconnected):
+            return True
+        return not self._is_unaware(envelope.target, envelope.source) and super()._accepts(envelope)
+
+    def _is_unaware(self, name: str, client: str) -> bool:
+        """Check whether a partition keeps *name* from noticing that a connect of *client* has ended."""
+        return (client, name) in self._refused and {(client, name), (name, client)} <= self.cut
 
     def can(self, name: str, kind: str) -> bool:
         """Check whether *name* is running, and an event of *kind* would do something there."""
@@ -227,6 +244,15 @@ class AdaptedCluster(RaftCluster):
         is_kept = (is_unasked and self.system.stepper.asks_in_turn) or self.has_majority(name, dict(server.support))
         return is_kept and self.can(name, FAIL_CALL)
 
+    def blocking_connects(self, servers: Iterable[str]) -> list[Link]:
+        """Return the pending connects of *servers*, once a connect has kept a server from talking to other peers."""
+        if (connects := self.connects) is None:
+            return []
+        awaited = {name: connects.peers_of(name) for name in servers if self.is_running(name)}
+        for name in filter(connects.is_silent, awaited):
+            self._has_blocked |= any(peer not in awaited[name] for peer in self.peers_of(name, self.names))
+        return [(name, peer) for name in awaited for peer in awaited[name] if self._has_blocked]
+
     def has_work(self, leader: str, group: Collection[str]) -> bool:
         """Check whether further heartbeats of *leader* could bring a server in *group* up to date."""
         mine, peers = self.view(leader), self.peers_of(leader, group)
@@ -253,7 +279,7 @@ class AdaptedCluster(RaftCluster):
     def own_work(self, group: Collection[str]) -> Action | None:
         """Return an event without a budget that would do something at a server in *group*."""
         free = self.system.background_kinds
-        return next(
+        work = next(
             (
                 partial(self.work, name, kind)
                 for kind in free
@@ -262,6 +288,23 @@ class AdaptedCluster(RaftCluster):
             ),
             None,
         )
+        return work or self.next_refusal(group)
+
+    def next_refusal(self, group: Collection[str]) -> Action | None:
+        """Return the action that ends a blocking connect from *group* to a server that is down or cut off."""
+        for name, peer in self.blocking_connects(group) if self.ends_connects else ():
+            is_ending = self.messages.has_notice(peer, target=name) and not self._is_unaware(name, peer)
+            if (peer in self.down or (name, peer) in self.cut) and not is_ending:
+                return partial(self._refuse, name, peer)
+        return None
+
+    def _refuse(self, name: str, peer: str) -> None:
+        for one in self.messages.between(name, peer):
+            is_delayed = one.target not in self.down and not self.is_cut_off(one)
+            has_data = type(one.message) is Segment and bool(one.message.data)
+            self.has_lost_delayed_message |= is_delayed and (has_data or bool(one.held_by))
+        self._refused = (self._refused - {(peer, name)}) | {(name, peer)}
+        self._reconnect(name, peer)
 
     def work_once(self, name: str) -> None:
         """Let each kind of background work happen once at *name*, even if its disk is held."""
@@ -323,7 +366,12 @@ class AdaptedCluster(RaftCluster):
             self.flush(leader)
 
     def give_up_calls(self, servers: Iterable[str]) -> bool:
-        """Let the open RPCs of *servers* fail, and check whether there were any."""
+        """Let the open RPCs or blocking connects of *servers* fail, and check whether there were any."""
+        if self.ends_connects:
+            blocking = self.blocking_connects(servers)
+            for name, peer in blocking:
+                self._refuse(name, peer)
+            return bool(blocking)
         return fair.give_up_calls(
             servers, partial(self.try_work, kind=FAIL_CALL), lambda: len(self.messages.everything)
         )
@@ -406,6 +454,8 @@ class AdaptedCluster(RaftCluster):
 
     def _fire(self, name: str, timer: Timer) -> None:
         kind = TIMER_VERBS[timer]
+        if self.connects is not None:
+            self.connects.expect_message(name)
         if kind in self.setup.kinds and self.outcomes(name, Local(kind)):
             self.take(name, StepCause(Local(kind), kind))
 
@@ -464,6 +514,14 @@ class AdaptedCluster(RaftCluster):
                 self.entries[operation.name] = log.last_index, log.at(log.last_index)
         self.take(name, StepCause(event, cause.label))
         return True
+
+    def _apply_step(self, name: str, event: Event, step: Step) -> None:
+        if self.connects is not None:
+            is_asked = isinstance(event, Deliver) and self.system.read_message(event.message).type in _REQUESTS
+            if is_asked or (event == Local(ELAPSE) and server_of(step.state).role != FOLLOWER):
+                self.connects.expect_message(name)
+            self.connects.observe(name, event, step)
+        super()._apply_step(name, event, step)
 
     def _carry_out(self, name: str, before: State, step: Step) -> list[fx.Reply]:
         said = {(name, send.target, self.system.read_message(send.message)) for send in step.sends}
@@ -528,6 +586,7 @@ class AdaptedCluster(RaftCluster):
 
     def change_links(self, cut: Collection[Link], text: str) -> None:
         healed = self.cut - set(cut)
+        self._refused &= self.cut - healed
         lost = [envelope for envelope in self.messages.live if (envelope.source, envelope.target) in healed]
         if self.setup.network_rules.has_connections:
             for first, second in sorted({tuple(sorted((each.source, each.target))) for each in lost}):

@@ -25,6 +25,7 @@ from checker.raft.properties import may_hold
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
+from scenarios.adapted.connects import PendingConnects
 from scenarios.adapted.portable import is_in_suite, short_name
 from scenarios.adapted.replay import AdaptedReplayer
 from scenarios.adapted.vocabulary import ADAPTED_RAFT, CONDITIONS, Has, TakesCommands
@@ -204,7 +205,9 @@ class AdaptedRaft(RaftDialect):
         cluster.check_states()
         return cluster
 
-    def doubts(self) -> Iterator[str]:
+    def doubts(self, cluster: Any) -> Iterator[str]:
+        for name, peer in () if cluster.ends_connects else cluster.blocking_connects(cluster.names):
+            yield f"{name} sends nothing while it connects to {peer}; `disconnect {name} {peer}` refuses that attempt"
         for feature, doubt in self.system.trial.doubts.items():
             if feature in self.needs:
                 yield f"the adapter may be the cause; in a run without faults, {doubt}"
@@ -214,6 +217,8 @@ class AdaptedRaft(RaftDialect):
         run.cluster.ends_behind_a_violation = self.system.has_threads and is_in_suite(run.instance.id)
         has_loop = "loop_turn" in self.kinds and not self.system.has_threads
         run.cluster.is_asyncio_in_suite = has_loop and is_in_suite(run.instance.id)
+        if self.network_rules.has_connections and not self.system.stepper.fails_calls:
+            run.cluster.connects, run.cluster.ends_connects = PendingConnects(), is_in_suite(run.instance.id)
 
     def finish(self, run: Any) -> None:
         """Warn of each line that expects a property which cannot fail on this Raft."""
@@ -249,6 +254,8 @@ class AdaptedRaft(RaftDialect):
             return "requires a leader that takes a command while another one is open"
         if run.cluster.has_half_open_connection:
             return "requires a link that works in one direction, where these servers cannot open their connection"
+        if run.cluster.has_lost_delayed_message:
+            return "requires a slow link, and these servers send nothing behind a pending connect"
         return ""
 
     def own_state(self, state: State) -> Plain:

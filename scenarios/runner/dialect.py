@@ -132,7 +132,7 @@ class Dialect(Setup):
         """Return the name by which a command finds the instance *instance_id*."""
         return instance_id
 
-    def doubts(self) -> Iterable[str]:
+    def doubts(self, cluster: Cluster) -> Iterable[str]:
         """Return the warnings that go with a failure, because something other than the system may be its cause."""
         return ()
 

@@ -17,7 +17,7 @@ from attrs import evolve
 from checker.engine.garbage import relaxed_gc
 from checker.errors import is_refusal
 from checker.model.exclusive import exclusive
-from checker.model.system_info import SupportsWarnings, record_for_pytest
+from checker.model.system_info import SupportsWarnings, SystemInfo, record_for_pytest
 from checker.programs import programs_of
 from checker.traces.trace import Trace
 from scenarios.language.diagnostics import Diagnostic, Severity
@@ -114,7 +114,7 @@ def begin_run(
     handlers = with_matcher(instance, {**handlers, **dialect.handlers})
     run = Run(instance, dialect, cluster, reporter, handlers, to_line=to_line, keep_going=overrides.keep_going)
     dialect.begin(run)
-    record_for_pytest(dialect.system_info(cluster.mode))
+    record_for_pytest(_system_info(run))
     return run
 
 
@@ -196,13 +196,18 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     return _result_of(run, folders, *_verdict(run))
 
 
+def _system_info(run: AnyRun) -> SystemInfo:
+    info: SystemInfo = run.setup.system_info(run.cluster.mode)
+    return info._replace(fault_model="; ".join((info.fault_model, *run.cluster.omissions)))
+
+
 def _result_of(
     run: AnyRun, folders: Folders, verdict: Verdict, reason: str, failures: tuple[Failure, ...]
 ) -> InstanceResult:
     cluster = run.cluster
     cause = cause_of(failures)
     blamed = None if cause is None or cause.explored else cluster.violating_steps.get(cause.check)
-    info = run.setup.system_info(cluster.mode)
+    info = _system_info(run)
     about = {"scenario": run.instance.id, "mode": cluster.mode, "seed": str(run.setup.seed), **info.labelled()}
     return InstanceResult(
         id=run.instance.id,

@@ -355,7 +355,7 @@ class Run(Generic[ClusterT]):
                 self._check_late(name, last)
         except Undecided as error:
             self.undecided = str(error)
-        for doubt in self.setup.doubts() if self.failures else ():
+        for doubt in self.setup.doubts(self.cluster) if self.failures else ():
             self.warn(doubt, self.current)
         if not is_whole:
             return

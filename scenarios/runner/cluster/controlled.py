@@ -190,6 +190,11 @@ class Cluster:
         """The fields that the cluster knows and the states do not, by field and server."""
         return {}
 
+    @property
+    def omissions(self) -> tuple[str, ...]:
+        """A phrase for each behaviour of the system that this cluster leaves out. The fault model lists them."""
+        return ()
+
     def late_violation(self, name: str) -> ObservedViolation | None:
         """Return how the run so far violates *name*, which is one of `late_properties`, or None."""
         return None

@@ -129,4 +129,5 @@ def test_the_suite_pauses_event_loops_only_early_in_a_run(result_of, monkeypatch
     result = result_of(timed_rafts.adapt("wait_for", restarts=True), "elections/heartbeats_keep_the_term")
 
     assert result.verdict == "pass"
+    assert f"event loops pause only in the first {steps} steps" in result.fault_model
     assert (max(place for place, step in enumerate(result.trace.steps) if "pauses" in step.name) < 18) == (steps == 18)
