@@ -19,6 +19,7 @@ def command(reference: str) -> None:
 
     Functions in FILE.py replace guesses: command(s, number), on_message(s, sender, message), and tick(s) or
     timeout(s) and heartbeat(s). decode(data) turns bytes of your own format into a message.
+    A list `ignore` names attributes that are no part of the state, such as a label with an id().
     The exit code is 1 if the draft does not pass validation yet.
 
     \b

@@ -61,7 +61,7 @@ def outer_cause(runner: ObjectRunner) -> str:
     of_threads = '; if only a held thread has one in a variable, write interleave="none"' * runner.driver.has_threads
     return (
         "something outside of the modules under control, such as a global variable of a library (name the library in "
-        f"control=), or an address, as in id() and hash() of an object{of_threads}"
+        f"control=), or an address, as in id() and hash() of an object (ignore= excludes a mere label){of_threads}"
     )
 
 

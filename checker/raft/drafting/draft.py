@@ -271,6 +271,7 @@ class _Drafter:
             "        events={",
             *_rows(events, '            "{}": '),
             "        },",
+            *["        ignore=ignore,"] * isinstance(self.namespace.get("ignore"), list | tuple),
             "    )",
             "",
             "",

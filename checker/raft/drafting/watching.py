@@ -122,17 +122,21 @@ class UnknownServers:
     def __init__(self, system: ObjectSystem) -> None:
         self.system, self.first = system, system.actors[0]
         self.states: dict[ActorId, State] = {actor: system.initial(actor) for actor in system.actors}
+        self._values: dict[tuple[ActorId, State], Values] = {}  # heartbeats lead back to states that need a replay
         self.history = [self.values(self.first)]
         self.messages: list[Message] = []
         self.sent_by_first: list[tuple[Any, Values]] = []  # each content, with the values after its step
         self._flight: deque[tuple[ActorId, ActorId, Message]] = deque()
+        self._owing: set[ActorId] = set()  # these have sent nothing since they got a message with content
         kinds = [kind.name for kind in system.local_kinds if kind.budget is None]
         self._background = [kind for kind in kinds if kind not in (TIMER, *CALL_KINDS)]
 
     def values(self, actor: ActorId) -> Values:
         """Return the values of *actor* now."""
-        values: Values = self.system.read(self.states[actor], values_of)
-        return values
+        key = actor, self.states[actor]
+        if key not in self._values:
+            self._values[key] = self.system.read(self.states[actor], values_of)
+        return self._values[key]
 
     def everybody(self) -> list[Values]:
         """Return the values of each server now."""
@@ -154,6 +158,8 @@ class UnknownServers:
             self.states[actor] = step.state
             self._flight += [(actor, send.target, send.message) for send in step.sends]
             self.messages += [send.message for send in step.sends]
+            if step.sends:
+                self._owing.discard(actor)
             if actor == self.first:
                 self.history.append(self.values(actor))
                 self.sent_by_first += [
@@ -174,8 +180,10 @@ class UnknownServers:
             if target not in self.states:
                 raise UsageError(f"{source} sends to {target!r}; send to one of {', '.join(map(str, self.states))}")
             before = self.values(target) if poll and target != self.first else None
-            is_answered = self.take(target, Deliver(source, message))
-            for _ in range(_MOST_POLLS if poll and not is_answered and _has_queued(before, self, target) else 0):
+            if _contents([message]):  # the end of a stream asks for nothing, and a needless timer starts an election
+                self._owing.add(target)
+            self.take(target, Deliver(source, message))
+            for _ in range(_MOST_POLLS if target in self._owing and _has_queued(before, self, target) else 0):
                 if self.take(target, Local(str(poll))):
                     break
 

@@ -1,13 +1,16 @@
 """`raftframe draft` prints an adapter that runs as it is, or says what is missing."""
 
+import asyncio
 import sys
 from collections import UserList
 from pathlib import Path
 
 import pytest
 
+from checker import ObjectSystem
+from checker.model.system import Local
 from checker.raft.drafting.guesses import Observation, guess_server
-from checker.raft.drafting.watching import values_of
+from checker.raft.drafting.watching import UnknownServers, values_of
 
 START = """from tests.unit.adapter import ordinary_rafts
 from examples.small_raft import Server, cluster
@@ -101,3 +104,52 @@ def test_numbers_for_roles_and_servers_and_a_placeholder_are_translated():
 
 def test_a_log_may_be_a_user_list():
     assert values_of({"log": UserList([{"term": 1}])}) == values_of({"log": [{"term": 1}]})
+
+
+class Listens:
+    has_timed_out = False
+
+    async def start(self, name):
+        self.listener = await asyncio.start_server(self.serve, name, 7000)
+        asyncio.get_running_loop().call_later(1, setattr, self, "has_timed_out", True)
+        return self
+
+    async def serve(self, reader, writer):
+        writer.write(await reader.read(9))
+        writer.close()
+
+    async def ask(self):
+        reader, writer = await asyncio.open_connection("s2", 7000)
+        writer.write(b"ping")
+        await reader.read()
+        writer.close()
+
+
+@pytest.mark.extended
+def test_the_end_of_an_answered_stream_fires_no_timer_of_a_follower():
+    system = ObjectSystem(["s1", "s2"], lambda name, _: Listens().start(name), events={"ask": Listens.ask})
+    servers = UnknownServers(system)
+
+    servers.take("s1", Local("ask"))
+    servers.settle("timer")
+
+    assert (servers.contents(), servers.values("s2").get("s.has_timed_out")) == ([b"ping", b"ping"], None)
+
+
+@pytest.mark.extended
+def test_an_address_in_an_attribute_can_be_ignored(draft):
+    more = "class Named(Server):\n    def tick(self):\n        super().tick()\n        self.label = str(id(self))\n"
+
+    code, output, errors = draft("Named", f"{more}ignore = ['label']\n")
+
+    assert (code, "ignore=ignore," in output) == (0, True), errors
+
+
+def test_a_state_that_recurs_is_read_once(monkeypatch):
+    system = ObjectSystem(["s1"], lambda *_: Listens(), events={"beat": lambda _server: None})
+    servers = UnknownServers(system)
+    monkeypatch.setattr(system, "read", lambda *_: pytest.fail("this would replay a server whose code waits"))
+
+    servers.take("s1", Local("beat"))
+
+    assert servers.history == [{}, {}]
