@@ -4,9 +4,13 @@ from contextlib import nullcontext
 
 import pytest
 
-from checker import RaftAdapter, Unbounded, check
+from checker import Bounds, EventKind, RaftAdapter, Step, Unbounded, check
+from checker.model.forward import FORWARD
+from checker.model.preemption import PREEMPTION
+from checker.model.state_space import StateSpace
 from checker.runs.nodes import CheckedNodes
 from checker.search.phases import findings, shrink
+from checker.traces.replay import Properties, replay_in_space
 from examples.small_raft import Server, cluster, server
 
 from .test_races import system_of
@@ -56,3 +60,35 @@ def test_a_race_has_the_trace_of_a_full_replay(program, monkeypatch):
 
     assert fast.property == "no_handler_error"
     assert fast.trace == race().trace
+
+
+def test_a_stuck_run_is_replayed_in_full_if_its_kept_moves_differ(monkeypatch):
+    steps, step = [], CheckedNodes.step
+    monkeypatch.setattr(CheckedNodes, "step", lambda *given: steps.append(given) or step(*given))
+    monkeypatch.setattr(shrink, "_outline", lambda *_: object())
+
+    found = stuck_run()
+
+    assert len(steps) > 2 * len(found.schedule)
+
+
+class RaisesIfHeld:
+    """Its second step raises, but only in an outcome that holds a thread."""
+
+    actors, local_kinds = ("it",), (EventKind("go", None),)
+
+    def initial(self, actor):
+        return 0
+
+    def step(self, actor, state, event):
+        assert not (state and PREEMPTION.is_on)
+        return Step(1)
+
+
+def test_the_last_step_of_a_forward_replay_has_the_exception_of_any_outcome():
+    space = StateSpace(system=RaisesIfHeld(), bounds=Bounds())
+
+    with FORWARD:
+        run = replay_in_space(space, Properties(), [*space.actions(space.initial())] * 2)
+
+    assert (run.violation.property, run.violation.step) == ("no_handler_error", 2)
