@@ -47,6 +47,11 @@ def test_a_library_is_no_program():
         ("TestNoVerdict", 1, ["unknown: "]),
         ("TestTime", 1, ["below_two violated"]),
         ("TestRecovered", 1, ["recovers violated: below_two does not hold", "replay: raftframe replay"]),
+        ("TestFaultsAt/nil", 1, ["b has restarted"]),
+        ("TestFaultsAt/named", 1, ["b has restarted"]),
+        ("TestFaultsAt/other", 0, ["PASS: TestFaultsAt/other"]),
+        ("TestFaultsAt/empty", 0, ["PASS: TestFaultsAt/empty"]),
+        ("TestFaultsAt/typo", 1, ["names 'bb'; did you mean"]),
         ("TestTwice", 1, ["only once"]),
     ],
 )

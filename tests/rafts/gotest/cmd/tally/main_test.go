@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"raftframe"
 	"raftframe/raftframetest"
 	"testing"
 	"time"
@@ -75,4 +76,33 @@ func TestTime(t *testing.T) {
 func TestRecovered(t *testing.T) {
 	system := raftframetest.System{Main: main, Recovered: []raftframetest.Invariant{belowTwo}, Timers: []string{"user"}}
 	raftframetest.Check(t, system, search())
+}
+
+// witness shows the name of its last event.
+type witness struct{ last string }
+
+func (w *witness) Handle(event raftframe.Event, _ *raftframe.Step) bool {
+	w.last = event.Name
+	return true
+}
+
+func (w *witness) Show(state *raftframe.State) { state.Set("last", w.last) }
+
+func TestFaultsAt(t *testing.T) {
+	system := with(raftframetest.NewInvariant("b_stays_up", func(nodes map[string]struct{ Last string }) error {
+		if nodes["b"].Last == "restart" {
+			return errors.New("b has restarted")
+		}
+		return nil
+	}))
+	program := raftframe.Program{
+		Nodes:  []string{"a", "b"},
+		Events: []raftframe.EventKind{{Name: "work"}, {Name: "restart", Budget: "restarts"}},
+		New:    func(raftframe.Start) raftframe.Node { return &witness{} },
+	}
+	system.Main = program.Main
+	for name, nodes := range map[string][]string{"nil": nil, "named": {"b"}, "other": {"a"}, "empty": {}, "typo": {"bb"}} {
+		system.FaultsAt = nodes
+		t.Run(name, func(t *testing.T) { raftframetest.Check(t, system, search()) })
+	}
 }
