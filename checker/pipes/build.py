@@ -43,15 +43,21 @@ INSTALLATIONS: Final = {
 SOURCE_WARNINGS: Final[dict[str, list[str]]] = {}  # by the path of a program that this process has built
 
 
-def build_program(source: str | Path, *flags: str) -> Path:
+def build_program(source: str | Path, *flags: str, strict: bool = False) -> Path:
     """Build the program in Go, Rust or Java unless it is up to date, and return the path of its executable.
 
     *source* is the folder with `Cargo.toml`, `pom.xml` or a main package of a Go module, or a file in it. *flags* go
     to `go build`, `cargo build` or `mvn`. Raise UsageError if the toolchain is missing, or with its text if the build
     fails.
+
+    A blocking lock or an atomic in a tokio service can hide a race from the search. Reports warn of it. With *strict*,
+    raise UsageError instead.
     """
     path = Path(source).resolve()
-    return _build_once(path.parent if path.is_file() else path, flags)
+    program = _build_once(path.parent if path.is_file() else path, flags)
+    if strict and (warnings := SOURCE_WARNINGS[str(program)]):
+        raise UsageError("\n".join([*warnings, "to get only a warning, remove strict=True from build_program"]))
+    return program
 
 
 @cache

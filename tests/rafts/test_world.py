@@ -181,13 +181,15 @@ def test_a_cell_has_its_documented_result(name, row, expected, real_file, monkey
 
 @pytest.mark.filterwarnings("ignore::checker.errors.EmptyPassWarning")
 @pytest.mark.parametrize("name", ["rust"])
-def test_check_then_act_without_an_await_is_a_warning_with_its_line(name):
+def test_check_then_act_without_an_await_is_a_warning_or_a_refusal_with_its_line(name):
     lines = (WORLD / name / SOURCES[name]).read_text().splitlines()
     number = next(number for number, line in enumerate(lines, 1) if "lock().unwrap()" in line)
 
     report = search(system_of(name, "blocking_lock"), "blocking_lock", 4)
 
     assert any(warning.endswith(f"(src/main.rs:{number})") for warning in report.warnings), report
+    with pytest.raises(UsageError, match=rf"use tokio::sync \(src/main.rs:{number}\)"):
+        build_program(WORLD / name, strict=True)
 
 
 @pytest.mark.parametrize(("name", "words"), [("go", "atomic"), ("rust", "without an await"), ("java", "lock-order")])
