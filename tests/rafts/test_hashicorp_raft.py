@@ -113,7 +113,6 @@ exchange
 reconfigure remove s3 to s1
 deliver AppendEntries s1 -> s2
 reconfigure learner s2 to s1
-reconfigure add s2 to s1
 deliver AppendEntriesResponse s2 -> s1
 expect s1.commit == 5 and s1.members contains s2
 """
@@ -121,3 +120,25 @@ expect s1.commit == 5 and s1.members contains s2
     (result,) = run_loaded(load_to_run(None, text=text)).instances
 
     assert ([failure.check for failure in result.failures], result.verdict) == ([], "pass")
+
+
+@pytest.mark.parametrize("prevote", ["true", "false"])
+def test_a_candidate_left_by_an_earlier_transfer_times_out_before_recovery_demands_another(prevote):
+    text = f"""scenario: until its election timeout, s2 stays a candidate beside its leader, and ignores TimeoutNow
+system: ../../examples/hashicorp_raft/adapter.py:raft
+settings: prevote={prevote}, outsiders=1
+servers: 2
+
+timeout s1
+reconfigure learner s2 to s1
+exchange
+transfer s1 -> s2
+deliver TimeoutNow s1 -> s2
+drop RequestVote s2 -> s1
+restart s1
+timeout s1
+exchange
+expect s1 is leader and s2 is candidate
+recovers
+"""
+    check_scenario(text, beside=__file__)

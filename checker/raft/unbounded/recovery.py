@@ -35,7 +35,7 @@ from checker.raft.fair import FairScheduler
 from checker.raft.features import ELAPSE
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.timing import TimeCheck
-from checker.raft.view import APPEND, FOLLOWER, LEADER, PRE_VOTE, ServerView
+from checker.raft.view import APPEND, CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE, PRE_VOTE, ServerView
 from checker.runs.moves import DELIVER, LOCAL, Move
 from checker.runs.run import SampledRun
 from checker.search.phases.guide import Inconclusive, Stuck
@@ -420,6 +420,7 @@ class Calm:
         if not guide.has_strict_recovery or self._gone or self._timing or not guide.kinds_of("transfer"):
             return
         order = run.random.sample(self._servers, len(self._servers))
+        self._end_campaigns()
         for attempt in range(ATTEMPTS):
             if attempt and (earlier := self._fair.leader()) is not None:
                 guide.let_time_pass(run, earlier, idle_rounds=1)
@@ -434,6 +435,17 @@ class Calm:
                 return
         text = f"an undisturbed leadership transfer fails {ATTEMPTS} times, at last from {self._name(leader)} to"
         raise _IsStuck(Lack(TRANSFER, f"{text} {self._name(target)}", [target]), [len(run.moves)])
+
+    def _end_campaigns(self) -> None:
+        """Let the members time out that still campaign, although they have the leader's log.
+
+        The target of an earlier transfer may stay a candidate until its election timeout, and ignore TimeoutNow
+        meanwhile. The fair scheduler never fires that timer, because the server hears its leader.
+        """
+        for server in self._fair.members(self._settled_leader()):
+            if self._view(server).role in (CANDIDATE, PRE_CANDIDATE) and self._run.happen(server, "timeout"):
+                self._fair.settle()
+                self._fair.beat()
 
     def _hands_over(self, leader: int, target: int) -> bool:
         self._run.happen(leader, self._guide.kinds_of("transfer", target)[0])
