@@ -32,11 +32,13 @@ _RESPONSE: Final = re.compile("resp|reply|result|answer|(ack|res)$")
 
 _TYPES: Final = "type msgtype messagetype rpctype mtype kind rpc method action op msg message cmd"
 _ENVELOPES: Final = "payload data body args arguments params content message msg request response reply result"
-_TERMS: Final = "term currentterm currterm curterm senderterm leaderterm candidateterm voterterm followerterm cterm"
+_TERMS: Final = (
+    "term currentterm currterm curterm senderterm leaderterm candidateterm voterterm followerterm cterm termnumber"
+)
 _GRANTS: Final = "grant votegranted granted success succeeded successful accepted ok vote result status response"
 _OF_VOTES: Final = {
     "index": "lastlogindex lastlogidx lastindex lastidx lastentryindex logindex index",
-    "log_term": "lastlogterm lastterm lastentryterm logterm clogterm",
+    "log_term": "lastlogterm lastterm lastentryterm logterm clogterm lastlogtermnumber",
     "length": "loglength loglen cloglength lastloglength",
 }
 _SPELLINGS: Final[Mapping[str, Mapping[str, str]]] = {
@@ -44,7 +46,7 @@ _SPELLINGS: Final[Mapping[str, Mapping[str, str]]] = {
     PRE_VOTE: _OF_VOTES,
     APPEND: {
         "index": "prevlogindex prevlogidx previndex previdx previouslogindex previousindex index",
-        "log_term": "prevlogterm prevterm previouslogterm previousterm prefixterm logterm",
+        "log_term": "prevlogterm prevterm previouslogterm previousterm prefixterm logterm prevlogtermnumber",
         "length": "prefixlen prefixlength",
         "entries": "entries logentries newentries suffix entry logs log",
         "commit": "leadercommit leadercommitindex leadercommitidx commitindex commitidx commit",

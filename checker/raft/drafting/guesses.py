@@ -141,7 +141,8 @@ def _guess_vote(seen: Observation) -> Guess:
         nobody, *later = _changes(seen.history, path)
         vote = later[0] if later else None  # a leader may clear its own
         is_shared = any(one.get(path) == vote for one in seen.elected[1:])
-        if is_shared and isinstance(vote, int | str) and (code := _as_name(seen, path, vote)):
+        is_likely = path in seen.start[0] and (is_shared or _last_name(path) == "votedfor")  # a voter may forget it
+        if is_likely and isinstance(vote, int | str) and (code := _as_name(seen, path, vote)):
             code = code if code == path and nobody in (None, "") else f"None if {path} == {literal(nobody)} else {code}"
             return Guess(code.replace(" == None ", " is None "), f"it was {literal(vote)} after the election of s1")
     return Guess("None", "no attribute showed the vote, so the rules about votes check less")

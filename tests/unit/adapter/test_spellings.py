@@ -67,6 +67,8 @@ def test_each_format_gives_the_same_fields(form):
         (b"GET /vote?term=2&last_log_index=5 HTTP/1.1\r\n\r\n", {"type": "RequestVote", "term": 2, "index": 5}),
         ({"type": "RequestVote", "term": 2, "success": 1}, {"type": "RequestVoteResponse", "grant": True}),
         ({"type": "vote", "term": 2, "pre_vote": True, "lastLogTerm": 1}, {"type": "PreVote", "log_term": 1}),
+        ({"type": "vote", "term_number": 2, "last_log_term_number": 1}, {"term": 2, "log_term": 1}),
+        ({"type": "append", "term_number": 2, "prev_log_term_number": 1}, {"term": 2, "log_term": 1}),
         ({"type": "append_ack", "term": 2, "ok": True, "next_index": 5}, {"grant": True, "index": None}),
         ({"type": "append", "term": 2, "entries": [(7, 2), (8, 2)]}, {"entries": 2}),
         ({"type": "append", "term": 2, "entry": {"term": 1, "data": {"term": 9}}}, {"term": 2, "entries": [1]}),

@@ -102,6 +102,16 @@ def test_numbers_for_roles_and_servers_and_a_placeholder_are_translated():
     assert eval(guess.fields["vote"].code, {"s": steps[0]}) is None and guess.first_index == 1
 
 
+@pytest.mark.parametrize(("name", "code"), [("voted_for", 's["voted_for"]'), ("choice", "None")])
+def test_a_counter_of_messages_is_no_vote_even_if_voters_forget_theirs(name, code):
+    start = values_of({name: None, "sent": {"Hello": 1}})
+    leader, voter = (values_of({name: vote, "sent": {"VoteReply": 1}}) for vote in ("s1", None))
+
+    guess = guess_server(Observation([start, start], [leader, voter], [leader, voter], [start, leader], []))
+
+    assert guess.fields["vote"].code == code
+
+
 def test_a_log_may_be_a_user_list():
     assert values_of({"log": UserList([{"term": 1}])}) == values_of({"log": [{"term": 1}]})
 
