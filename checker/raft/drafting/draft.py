@@ -30,7 +30,7 @@ from checker.raft.adapter.spellings import plain_name
 from checker.raft.drafting.guesses import Guess, Observation, grown_lists, guess_role, guess_server
 from checker.raft.drafting.messages import MessageDraft, sample_of
 from checker.raft.drafting.watching import UnknownServers, literal
-from checker.raft.view import APPEND
+from checker.raft.view import APPEND, REQUEST_VOTE
 
 NAMES: Final = ("s1", "s2", "s3")
 _MOST_TICKS: Final = 1_000  # until an election
@@ -82,6 +82,7 @@ class _Drafter:
     options: dict[str, Guess] = field(factory=dict)
     notes: list[str] = field(factory=list)
     messages: MessageDraft = field(init=False)
+    _timeout: str = field(init=False)  # the event that has elected the first server
 
     def __attrs_post_init__(self) -> None:
         decode = self.namespace.get("decode")
@@ -121,7 +122,18 @@ class _Drafter:
             self.options["first_index"] = Guess("0", "the commit index of the first entry is 0")
         if any(type(message) is Segment for message in cluster.messages):
             self.options["network"] = Guess('"tcp"', "the servers use streams")
-        self.messages.learn(cluster.contents(), server)
+        self.messages.learn(cluster.contents(), server, lambda: self._request_of_follower(cluster))
+
+    def _request_of_follower(self, cluster: UnknownServers) -> dict[str, Any] | None:
+        """Let the second server campaign, and return the fields of its RequestVote, or None."""
+        cluster.first, seen = cluster.system.actors[1], len(cluster.contents())
+
+        def request() -> dict[str, Any] | None:
+            return self.messages.known(cluster.contents()[seen:]).get(REQUEST_VOTE)
+
+        with suppress(UsageError):  # the suite reports an exception
+            cluster.run_until(self._timeout, lambda: request() is not None, _MOST_TICKS, polls=False)
+        return request()
 
     def _system(self) -> ObjectSystem:
         try:
@@ -171,7 +183,7 @@ class _Drafter:
         if timeout is None:
             raise UsageError("the servers have no timer: define tick(s), or timeout(s) and heartbeat(s), in your file")
         heartbeat = events.get("heartbeat") or ("heartbeat" if "heartbeat" in kinds else timeout)
-        cluster = UnknownServers(system)
+        cluster, self._timeout = UnknownServers(system), timeout
         start = cluster.everybody()
 
         def leads() -> bool:

@@ -12,7 +12,7 @@ from checker.model.description import shorten, show
 from checker.model.step_runner import describe_error
 from checker.raft.adapter.spellings import message_fields
 from checker.raft.drafting.guesses import ServerGuess
-from checker.raft.view import APPEND, APPENDED, REQUEST_VOTE, VOTE
+from checker.raft.view import APPEND, APPENDED, PRE_VOTE, REQUEST_VOTE, VOTE
 
 _WANTED: Final = {
     REQUEST_VOTE: ("term", "index", "log_term"),
@@ -58,8 +58,11 @@ class MessageDraft:
             return None
         return int(index) + (entries if isinstance(entries, int) else len(entries))
 
-    def learn(self, contents: Sequence[Any], server: ServerGuess) -> None:
-        """Note what is not understood in *contents*, and make the messages count as the *server* does."""
+    def learn(self, contents: Sequence[Any], server: ServerGuess, later_request: Callable[[], Any]) -> None:
+        """Note what is not understood in *contents*, and make the messages count as the *server* does.
+
+        *later_request* returns the fields of a RequestVote from a server that has the whole log, or None.
+        """
         known = self.known(contents)
         if lacking := [kind for kind in _WANTED if kind not in known]:
             self.missing.append("decode(data)")
@@ -78,6 +81,11 @@ class MessageDraft:
         if server.commits_from_zero:
             self._correct('f and f.get("commit") == 0', "0 is taken to mean none", 'f["commit"] = -1')
         if server.first_index == 0 and known.get(REQUEST_VOTE, {}).get("index") == 0:
+            ends = [end for end in map(self.last_index, contents) if end is not None]
+            if ends and (later_request() or {}).get("index") == max(ends) + 1:
+                reason = "a candidate sends the length of its log"
+                self._correct(f'f and f["type"] in ("{REQUEST_VOTE}", "{PRE_VOTE}")', reason, 'f["index"] -= 1')
+                return
             self._correct('f and f.get("log_term") == 0', "an empty log has the last index 0", 'f["index"] = -1')
 
     def ignore_acknowledged_index(self) -> None:

@@ -163,3 +163,26 @@ def test_a_state_that_recurs_is_read_once(monkeypatch):
     servers.take("s1", Local("beat"))
 
     assert servers.history == [{}, {}]
+
+
+FROM_ZERO = """
+class FromZero(Server):
+    commit = property(lambda self: self.commit_index + 1, lambda self, n: setattr(self, "commit_index", n - 1))
+    def tell(self, peer, kind, **fields):
+        own = {name: fields[name] - 1 for name in ("index", "commit") if name in fields}
+        own = {"index": LAST} if kind == "request_vote" else own
+        super().tell(peer, kind, **fields | own, plain=fields)
+    def receive(self, sender, message):
+        super().receive(sender, dict(message["plain"], type=message["type"], term=message["term"]))
+"""
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("name", "last"), [("length", "len(self.log)"), ("index", "max(len(self.log) - 1, 0)")])
+def test_a_zero_based_candidate_may_send_the_length_of_its_log(call, draft, name, last):
+    _, output, errors = draft("FromZero", FROM_ZERO.replace("LAST", last))
+    Path(f"by_{name}.py").write_text(Path("drafted.py").read_text() + output)
+
+    code, report, _ = call("run", "portable/elections/equal_logs_win", "--system", f"by_{name}.py:raft")
+
+    assert (code, "the length of its log" in output) == (0, name == "length"), errors + report
