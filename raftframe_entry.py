@@ -201,7 +201,7 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 d
 
 def _paths_in_suite(config: pytest.Config) -> list[str]:
     """Return the parts of the portable suite that are to run. pytest drops those of `testpaths`: they are no files."""
-    is_chosen = bool(config.getoption("file_or_dir")) or config.invocation_params.dir != config.rootpath
+    is_chosen = bool(config.getoption("file_or_dir", None)) or config.invocation_params.dir != config.rootpath
     paths = config.args if is_chosen else config.getini("testpaths")
     return [path for path in paths if Path(path).parts[:1] == ("portable",)]
 

@@ -442,3 +442,9 @@ def test_a_failure_has_the_short_name_that_commands_take(tmp_path):
     assert f"reproduce: raftframe run {name} --system" in ran.stdout
     assert (tmp_path / "reports" / f"{name}.html").exists()
     assert (replayed.returncode, "older log" in replayed.stdout) == (1, True)
+
+
+def test_the_help_of_pytest_lists_the_options_of_the_plugin(tmp_path):
+    done = subprocess.run([sys.executable, "-m", "pytest", "--help"], cwd=tmp_path, capture_output=True, text=True)
+
+    assert "--scenario-system" in done.stdout, done.stderr
