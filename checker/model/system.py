@@ -40,6 +40,8 @@ Mark: TypeAlias = str
 
 MESSAGE_DISCARDED: Final = "message_discarded"
 """The mark of a delivery that the code under test never sees, such as the response to a call that has timed out."""
+EVENT_IGNORED: Final = "event_ignored"
+"""The mark of a local event that ran and missed its purpose, such as an election timeout at a learner."""
 
 
 @frozen

@@ -150,6 +150,7 @@ OPT_INS: Final[Mapping[str, str]] = {
     "clock": "time passes in every role, and recovery is timed",
     "strict_recovery": "after faults, idle members catch up, transfers succeed, and every voter can campaign",
     "answers": "after faults, the field `open_requests` becomes empty",
+    "forward_only": "ignored timeouts and refused commands stay in the run, so servers need no replay to undo them",
 }
 """Demands that an earlier release did not make on adapters. An adapter accepts one by listing it in `features`.
 

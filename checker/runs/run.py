@@ -26,7 +26,18 @@ from checker.model.state_space import (
     StateSpace,
 )
 from checker.model.step_runner import StepViolation
-from checker.model.system import Bounds, Deliver, Disconnected, Event, EventKind, Local, State, Step, System
+from checker.model.system import (
+    EVENT_IGNORED,
+    Bounds,
+    Deliver,
+    Disconnected,
+    Event,
+    EventKind,
+    Local,
+    State,
+    Step,
+    System,
+)
 from checker.runs.checks import Checklist, Checks, StepRefused, Violated
 from checker.runs.moves import CUT, DELIVER, DISCONNECT, DROP, DUPLICATE, HEAL, HOLD, LOCAL, RELEASE, Move
 from checker.runs.nodes import StepRandom, violation_in
@@ -199,7 +210,10 @@ class SampledRun:
     # Local events
 
     def happen(self, actor: int, name: str, like: Move | None = None) -> bool:
-        """Let the local event *name* happen at *actor*. Return False if it is impossible, or the system has none."""
+        """Let the local event *name* happen at *actor*. Return False if it is impossible, or the system has none.
+
+        A new event that the actor ignores becomes a move, and still returns False: its strategy has to try another.
+        """
         rules = self.rules
         kind = rules.kinds.get(name) or rules.scripted_kinds.get(name)
         if kind is None or (used := self.used.get(kind.budget, 0)) >= rules.allowed.get(kind.budget, 0):
@@ -394,7 +408,8 @@ class SampledRun:
             fields = verb, actor, number, event, -1, 0, 0, seed, step.choice
         else:
             fields = verb, actor, number, event, subject.source, subject.cause, subject.position, seed, step.choice
-        return self._check(tuple.__new__(Move, fields), subject, event, step, violation)
+        is_taken = self._check(tuple.__new__(Move, fields), subject, event, step, violation)
+        return is_taken and (verb != LOCAL or like is not None or EVENT_IGNORED not in step.marks)
 
     def _check(self, move: Move, subject: Any, event: Event, step: Step, violation: StepViolation | None) -> bool:
         """Check *step*, and add *move* to the run. Return False if the checks refuse it."""

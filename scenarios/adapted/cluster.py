@@ -21,7 +21,7 @@ from checker.model.forward import FORWARD
 from checker.model.preemption import LOOP_PAUSES, PREEMPTION
 from checker.model.properties import Property
 from checker.model.step_runner import Outcomes, StepObservers, StepRunner
-from checker.model.system import Deliver, Disconnected, Event, Local, State, Step, SupportsStepCost
+from checker.model.system import EVENT_IGNORED, Deliver, Disconnected, Event, Local, State, Step, SupportsStepCost
 from checker.objects.world.network.packets import Segment
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
@@ -101,6 +101,7 @@ class AdaptedCluster(RaftCluster):
         self.restarted_leaders: set[str] = set()  # these lead on after a restart
         self._led: set[str] = set()  # these have heard a leader since they last stood or started
         self._stood: set[str] = set()  # these have campaigned since they started
+        self._timer_is_off: set[str] = set()  # these have ignored a timeout, and taken no step since
         self._asked: set[tuple[str, int, object]] = set()  # a candidate, its term, and a voter
         self._ended_waits: Counter[tuple[str, int]] = Counter()  # by a candidate and its term
 
@@ -151,6 +152,8 @@ class AdaptedCluster(RaftCluster):
         return not self.is_asyncio_in_suite or self.step_count < STEPS_WITH_PAUSES
 
     def _has_several(self, name: str, event: Event) -> bool:
+        if self.system.stepper.is_forward_only and type(event) is Local and not self._effective(name, event):
+            return True  # this selects the verb `event`; Raft's own verbs refuse an event without effect
         return not self._may_pause or super()._has_several(name, event)  # a written scenario has all outcomes
 
     def _accepts(self, envelope: Envelope) -> bool:
@@ -167,13 +170,22 @@ class AdaptedCluster(RaftCluster):
         """Check whether *name* is running, and an event of *kind* would do something there."""
         if kind == "timeout" and self.is_running(name) and (told := self._is_election_pending(name)) is not None:
             return told
-        steps = (
-            self.outcomes(name, self.local_event(kind)) if self.is_running(name) and kind in self.setup.kinds else ()
-        )
+        is_known = self.is_running(name) and kind in self.setup.kinds
+        steps = self._effective(name, self.local_event(kind)) if is_known else ()
         return any(
             one.violations or one.step.sends or one.step.outputs or one.step.state != self.servers[name]
             for one in steps
         )
+
+    def _effective(self, name: str, event: Event) -> Outcomes:
+        """Return the outcomes of *event*, without those in which *name* ignores it."""
+        return tuple(one for one in self.outcomes(name, event) if EVENT_IGNORED not in one.step.marks)
+
+    def _may_time_out(self, name: str) -> bool:
+        """Check whether the scheduler gives *name* a turn. With `forward_only`, only that turn fires the timer."""
+        if not self.system.stepper.is_forward_only:
+            return self.can(name, "timeout")
+        return self.is_running(name) and name not in self._timer_is_off and self._is_election_pending(name) is not False
 
     def _is_election_pending(self, name: str) -> bool | None:
         with OUTPUT.discarded():
@@ -439,7 +451,7 @@ class AdaptedCluster(RaftCluster):
             return (leader, name) not in self.cut and self.view(leader).term >= self.view(name).term
 
         deaf = (name for name in likely_winners(self) if not any(hears(name, leader) for leader in leaders))
-        return [name for name in deaf if self.can(name, "timeout")]
+        return [name for name in deaf if self._may_time_out(name)]
 
     def _time_out(self, lonely: list[str]) -> None:
         """Fire the election timer of one of *lonely*. They take turns, and the likeliest winner has every other one."""
@@ -456,8 +468,10 @@ class AdaptedCluster(RaftCluster):
         kind = TIMER_VERBS[timer]
         if self.connects is not None:
             self.connects.expect_message(name)
-        if kind in self.setup.kinds and self.outcomes(name, Local(kind)):
-            self.take(name, StepCause(Local(kind), kind))
+        is_possible = kind in self.setup.kinds and self.outcomes(name, Local(kind))
+        is_ignored = not is_possible or EVENT_IGNORED in self.take(name, StepCause(Local(kind), kind))
+        if is_ignored and timer is Timer.ELECTION:
+            self._timer_is_off.add(name)
 
     def is_work_held(self, name: str, kind: str) -> bool:
         return (kind != "timer" and name in self.slow_disks) or (kind == APPLY and name in self.held_state_machines)
@@ -467,14 +481,26 @@ class AdaptedCluster(RaftCluster):
         return "any_role" in self.setup.needs and self.is_running(name) and not self.leads(name)
 
     def accepts(self, name: str, operation: object) -> bool:
-        """Check whether *name* would take a read, or a command."""
+        """Check whether *name* would take a read, or a command. An attempt that it answers at once becomes a step."""
         command = MISDIRECTED_COMMAND if self.is_misdirected(name) else "command"
-        return bool(self.outcomes(name, self.local_event(READ if operation == READ else command)))
+        event = self.local_event(READ if operation == READ else command)
+        if self._effective(name, event):
+            return True
+        if any(self._is_answered(name, event, one.step) for one in self.outcomes(name, event)):
+            self.work(name, event.kind)
+        return False
+
+    def _is_answered(self, name: str, command: Local, step: Step) -> bool:
+        """Check whether *step* ends *command*. One that stays queued would add an entry that no line has asked for."""
+        requests = self.view(name).open_requests
+        is_refused = requests is not None and server_of(step.state).view.open_requests == requests
+        may_use_number = "sessions" not in self.system.features  # a retry reaches back only a few commands
+        return Confirmation("command", command.number) in step.outputs or (is_refused and may_use_number)
 
     def appends_commands(self, name: str) -> bool:
         """Check whether *name* would append a command. Unlike a client, this asks a server of any role."""
         if not self.is_running(name) or self.leads(name):
-            return self.is_running(name) and self.accepts(name, "write")
+            return self.is_running(name) and bool(self._effective(name, self.local_event("command")))
         number = self.local_event("command").number
         with OUTPUT.discarded():
             return self.system.stepper.appends_at_once(name, server_of(self.servers[name]), number)
@@ -499,7 +525,7 @@ class AdaptedCluster(RaftCluster):
         event = self.request_of(operation)
         if event.kind == "command" and self.is_misdirected(name):
             event = self.local_event(MISDIRECTED_COMMAND)
-        if not self.outcomes(name, event):
+        if not self._effective(name, event):
             leader = next((other for other in self.leaders(self.names) if other != name), None)
             answer = fx.Refused("the leader takes no command now") if self.leads(name) else fx.Redirected(leader)
             self._deliver_replies(name, [fx.Reply(operation.client, operation.serial, answer)])
@@ -528,6 +554,7 @@ class AdaptedCluster(RaftCluster):
         if server_of(step.state).view != server_of(before).view or not said <= self._said:
             self.idle_rounds = 0
         self._said |= said
+        self._timer_is_off.discard(name)
         accepted = (one.target for one in step.sends if type(one.message) is Segment and one.message.kind == "accept")
         self.has_half_open_connection |= any((name, peer) in self.cut for peer in accepted)
         term = server_of(step.state).view.term

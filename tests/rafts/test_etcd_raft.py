@@ -301,3 +301,10 @@ def test_the_countdown_agrees_with_the_timer_of_the_library(slow_disk):
     kinds += ["heartbeat", "write", "write", "write", "apply"] * 4
 
     assert compare_with_look_ahead(told, asked, kinds, seed=0, steps=500) == {True, False}
+
+
+@pytest.mark.parametrize(("features", "is_pending"), [(["forward_only"], True), ([], None)])
+def test_the_printed_field_ticks_left_is_read_only_with_its_opt_in(features, is_pending):
+    raft = RaftAdapter(PipeSystem([build()], nodes=("s1", "s2", "s3")), features=features)
+
+    assert raft.stepper.is_election_pending(raft.initial("s1")) is is_pending

@@ -1,17 +1,38 @@
-"""Asks a server how far its election timer has run, with the adapter's function `ticks_left`.
+"""Asks a server what its timers would do, with the adapter's functions `ticks_left` and `has_timer_work`.
 
-Without that function, the adapter fires the timer ahead and discards the result. A node that cannot be copied then has
-to replay all its events.
+Without them, the adapter fires a timer ahead and discards the result. A node that cannot be copied then has to replay
+all its events.
 """
 
 from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from operator import itemgetter
 
 from attrs import frozen
 
 from checker.model.description import show
 from checker.model.step_runner import describe_error
 from checker.model.system import State, System
+from checker.pipes.system import PipeState, PipeSystem
 from checker.raft.adapter.views import AdapterError, Reader, ReadFields
+
+
+def printed_field(name: str, system: System, features: Collection[str]) -> ReadFields | None:
+    """Return a reader of the field *name*, if *system* is a program that prints it, and has opted in."""
+    if "forward_only" not in features or not isinstance(system, PipeSystem):
+        return None
+    state = system.initial(system.actors[0])
+    fields = state.contents if isinstance(state, PipeState) else None
+    return itemgetter(name) if isinstance(fields, Mapping) and name in fields else None
+
+
+def ask_server(reader: Reader, state: State, name: str, read: ReadFields) -> object:
+    """Return the result of the adapter's function *read*, which is its argument *name*. Raise AdapterError for it."""
+    try:
+        return reader.ask(state, read)
+    except Exception as error:
+        raise AdapterError(f"the adapter's {name}= raised {describe_error(error)}") from error
 
 
 @frozen
@@ -29,10 +50,7 @@ class Countdown:
 
     def ticks_left(self, reader: Reader, state: State) -> int:
         """Return the ticks that are left in *state*. Raise AdapterError if the function returns no such number."""
-        try:
-            ticks = reader.ask(state, self.read)
-        except Exception as error:
-            raise AdapterError(f"the adapter's ticks_left= raised {describe_error(error)}") from error
+        ticks = ask_server(reader, state, "ticks_left", self.read)
         if not isinstance(ticks, int) or ticks < 0:
             raise AdapterError(f"the adapter's ticks_left= returned {show(ticks)}; return a whole number from 0")
         return ticks

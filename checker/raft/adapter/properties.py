@@ -13,7 +13,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.model.properties import Invariant, Monitor, MonitorMove, Property, Reason, StepRule
-from checker.model.system import ActorId, Deliver, Event, Local, State, Step
+from checker.model.system import EVENT_IGNORED, ActorId, Deliver, Event, Local, State, Step
 from checker.model.write_faults import CRASHED_IN_WRITE, FAIL_WRITE, FAULT_MARKS, WRITE_FAILED
 from checker.raft import properties as builtin
 from checker.raft.adapter.faults import FIRST_MISDIRECTED
@@ -240,8 +240,8 @@ def _term_never_falls(actor: ActorId, before: State, event: Event, step: Step) -
 # older than anything that a client had seen when the read began.
 
 
-_UNKNOWN_PLACE: Final = (0, -1)
-"""The index and term of a command whose write met a fault. A forwarded command has no known place either."""
+_UNKNOWN_TERM: Final = -1
+"""The term of a command whose write met a fault, or that the leader did not append. Its index is a lower bound."""
 
 
 @frozen
@@ -262,14 +262,17 @@ def _client_news(has_reads: bool, actor: ActorId, before: State, event: Event, s
     answers = tuple(output for output in step.outputs if isinstance(output, Confirmation))
     view = server_of(step.state).view
     commits = has_reads and view.role == LEADER and view.commit > server_of(before).view.commit
-    is_placed = FAULT_MARKS.isdisjoint(step.marks)
-    return (actor, call, answers, view.log, view.commit, has_reads, is_placed) if call or answers or commits else None
+    if not (call or answers or commits):
+        return None
+    place = (view.log.last_index, view.log.last_term) if FAULT_MARKS.isdisjoint(step.marks) else (0, _UNKNOWN_TERM)
+    if EVENT_IGNORED in step.marks:
+        place = view.commit + 1, _UNKNOWN_TERM
+    return actor, call, answers, view.log, view.commit, has_reads, place
 
 
 def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
-    actor, call, answers, log, commit, has_reads, is_placed = news
+    actor, call, answers, log, commit, has_reads, place = news
     if call is not None and call.kind == "command":
-        place = (log.last_index, log.last_term) if is_placed else _UNKNOWN_PLACE
         seen = evolve(seen, commands=(*seen.commands, (call.number, *place)))
     elif call is not None:
         seen = evolve(seen, reads=(*seen.reads, (call.number, seen.newest)))
@@ -285,7 +288,8 @@ def _follow_clients(seen: _Seen, news: tuple[Any, ...]) -> MonitorMove:
         is_read, reads = answer.kind == "read", dict(seen.reads)
         number = answer.value if is_read else answer.number
         index, term = places.get(number, (0, 0))
-        if (index, term) == _UNKNOWN_PLACE or (isinstance(number, int) and number >= FIRST_MISDIRECTED):
+        is_forwarded = isinstance(number, int) and number >= FIRST_MISDIRECTED
+        if is_forwarded or (term == _UNKNOWN_TERM and (is_read or index <= commit)):
             continue
         told = f"{actor} answered read {answer.number} with" if is_read else f"{actor} confirmed"
         is_committed = 0 < index <= commit and (index < log.base_index or log.has(index, term))

@@ -6,13 +6,14 @@ import copy
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import nullcontext, suppress
-from functools import cached_property, wraps
+from functools import cached_property, partial, wraps
 from typing import TypeVar, cast
 
 from attrs import evolve
 
 from checker.model.forward import FORWARD
 from checker.model.system import (
+    EVENT_IGNORED,
     ActorId,
     Deliver,
     Disconnected,
@@ -30,7 +31,7 @@ from checker.objects.runtimes.base import LOOP_TURN, TIMER
 from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.raft.adapter.clock import ServerClock
-from checker.raft.adapter.countdown import Countdown
+from checker.raft.adapter.countdown import Countdown, ask_server
 from checker.raft.adapter.events import adapted_events, adapted_kinds, find_timer, number_of, replaced_events
 from checker.raft.adapter.fault_free import first_leader
 from checker.raft.adapter.faults import FIRST_MISDIRECTED, MISDIRECTED, MISDIRECTED_COMMAND
@@ -45,7 +46,15 @@ from checker.raft.adapter.timers import (
     joined,
     sequences,
 )
-from checker.raft.adapter.views import NO_OPS, AdaptedServer, Confirmation, Reader, Waiting, impossible_value
+from checker.raft.adapter.views import (
+    NO_OPS,
+    AdaptedServer,
+    Confirmation,
+    Reader,
+    ReadFields,
+    Waiting,
+    impossible_value,
+)
 from checker.raft.features import ELAPSE, EXPIRE_LEADER, EXPIRE_QUORUM, EXPIRE_TRANSFER, EXPIRIES, FAIL_CALL
 from checker.raft.view import (
     APPEND,
@@ -83,13 +92,16 @@ class Stepper:
     With *has_replies*, the system answers commands itself.
     """
 
+    is_forward_only = False
+
     def __init__(
         self, system: System, reader: Reader, events: Mapping[str, str], features: Collection[str], *, has_replies: bool
     ) -> None:
         self.system, self.reader, self.events = system, reader, events
         self.timer = find_timer(system, events)
-        self.clock: ServerClock | None = None  # the adapter sets these three
+        self.clock: ServerClock | None = None  # the adapter sets these four
         self.countdown: Countdown | None = None
+        self.has_timer_work: ReadFields | None = None
         self.timed_greetings: frozenset[str] = frozenset()  # the types that a timer sends before a server can campaign
         self.features, self.has_replies = features, has_replies
         self._actors = {name: actor for actor, name in reader.names.items()}
@@ -117,6 +129,11 @@ class Stepper:
         else:  # a whole timeout may only queue one more write each time, and never start an election
             live.most_ticks = lambda: LEAST_TICKS if self._most_idle_timeouts == TIMEOUTS_OF_SILENCE else MOST_TICKS
         return live
+
+    @property
+    def original(self) -> Stepper:
+        """The stepper on the user's own system. It may look ahead, so a refused command does not use up its number."""
+        return self if self._original is None else self._original.original
 
     def expiry(self, meaning: str) -> str | None:
         """Return the kind of event that has *meaning*, which is one of `EXPIRIES`, or None if there is none."""
@@ -241,6 +258,12 @@ class Stepper:
         return any(0 < len(voters) < len(self.reader.founders) - 1 for voters in asked)
 
     @_measured
+    def only_asks_again(self) -> bool:
+        """True if a candidate starts no further election, and repeats its requests in the same term."""
+        candidates, kind = (last.state for _, _, last in self._first_elections[:1]), self.events["timeout"]
+        return not any(self._sequences(self.names[0], state, kind, self.campaigns, MOST_TICKS) for state in candidates)
+
+    @_measured
     def asks_later(self) -> bool:
         """True if a new candidate lets some time pass before it asks for votes. That time is part of its timeout."""
 
@@ -340,24 +363,15 @@ class Stepper:
 
         A candidate that starts no further election may ask for its votes again.
         """
-
-        def goes_on(state: State, step: Step) -> bool:
-            is_over = self.campaigns(state, step) or self.reader.server(step.state).role == LEADER
-            return is_over or (self._asks_for_votes(state, step) and self.asks_in_turn)
-
-        def asks(_state: State, step: Step) -> bool:
-            role = self.reader.server(step.state).role
-            return role == LEADER or (role == CANDIDATE and bool(step.sends))
-
         kind = self.events["timeout"]
-        if self.asks_later and (asked := self._until(name, server.state, kind, asks)):
+        if self.asks_later and (asked := self._until(name, server.state, kind, self._asks_as_candidate)):
             return asked
         found = sequences(
             self.system,
             self._actors[name],
             server.state,
             kind,
-            goes_on,
+            self._advances_election,
             self.most_ticks,
             lambda: self._most_idle_timeouts,
         )
@@ -370,6 +384,14 @@ class Stepper:
             return elections
         return self._until(name, server.state, kind, lambda _, step: self.greets(step), most)
 
+    def _advances_election(self, state: State, step: Step) -> bool:
+        is_over = self.campaigns(state, step) or self.reader.server(step.state).role == LEADER
+        return is_over or (self._asks_for_votes(state, step) and self.asks_in_turn)
+
+    def _asks_as_candidate(self, _state: State, step: Step) -> bool:
+        role = self.reader.server(step.state).role
+        return role == LEADER or (role == CANDIDATE and bool(step.sends))
+
     def greets(self, step: Step) -> bool:
         """Check whether *step* sends only messages outside of Raft. A server may need answers before it campaigns."""
         types = {self.reader.message(send.message).type.removesuffix("Response") for send in step.sends}
@@ -380,7 +402,7 @@ class Stepper:
         has_work = any(kind != "timer" for kind in self.free_kinds)
         steps = self._own(name, state, Local(self.events["timeout"])) if has_work else ()
         worked = (self._work_until(name, step, lambda later: self.campaigns(state, later)) for step in steps[:1])
-        return tuple(step for step in worked if step is not None)
+        return tuple(step for step, campaigns in worked if campaigns)
 
     def _asks_for_votes(self, _state: State, step: Step) -> bool:
         return any(self.reader.message(send.message).type == REQUEST_VOTE for send in step.sends)
@@ -413,9 +435,7 @@ class Stepper:
                 return steps
             if kind != self.timer:
                 return self._own(name, state, Local(kind))
-        pollers = max(0, view.log.last_index - view.commit) if kind == TIMER else 0  # each client may poll on a timer
-        most: Limit = pollers and (lambda: min(MOST_TICKS, (1 + pollers) * self.patience))
-        steps = self._until(name, state, kind, self._beats, most) if len(self._actors) > 1 else ()
+        steps = self._first_beat(name, state)
         while kind == self.timer and len(steps) == 1:
             reached = {send.target for send in steps[0].sends}
             if len(reached) >= len(self._actors) - 1 or self.reader.server(steps[0].state).role != LEADER:
@@ -428,6 +448,12 @@ class Stepper:
             steps = (joined(steps[0], more[0]),)
         return steps
 
+    def _first_beat(self, name: str, state: State) -> Steps:
+        kind, view = self.events["heartbeat"], self.reader.server(state)
+        pollers = max(0, view.log.last_index - view.commit) if kind == TIMER else 0  # each client may poll on a timer
+        most: Limit = pollers and (lambda: min(MOST_TICKS, (1 + pollers) * self.patience))
+        return self._until(name, state, kind, self._beats, most) if len(self._actors) > 1 else ()
+
     def _command(self, name: str, server: AdaptedServer, number: int) -> Steps:
         """Return the steps in which the leader appends the command. It may do so only with its next heartbeat."""
 
@@ -436,23 +462,27 @@ class Stepper:
 
     def _until_appended(self, name: str, server: AdaptedServer, step: Step) -> Steps:
         """Return *step* together with the background work or the heartbeat that makes the log grow, or nothing."""
-
-        def appends(step: Step) -> bool:  # the leader may have refused the command, and append its no-op later
-            log = self.reader.server(step.state).log
-            is_no_op = log.last_index in log and log.at(log.last_index).command in NO_OPS
-            return (log.last_index > server.view.log.last_index and not is_no_op) or CRASHED_IN_WRITE in step.marks
-
         log = self.reader.server(step.state).log
         if (log != server.view.log and log.last_index > 0) or not FAULT_MARKS.isdisjoint(step.marks):
             return (step,)
-        worked = self._work_until(name, step, appends)
-        if worked is not None:
+        return self._append_later(name, server, step)
+
+    def _appends(self, server: AdaptedServer, step: Step) -> bool:
+        """Check whether *step* appends a command. The leader may have refused it, and append its no-op later."""
+        log = self.reader.server(step.state).log
+        is_no_op = log.last_index in log and log.at(log.last_index).command in NO_OPS
+        return (log.last_index > server.view.log.last_index and not is_no_op) or CRASHED_IN_WRITE in step.marks
+
+    def _append_later(self, name: str, server: AdaptedServer, step: Step) -> Steps:
+        appends = partial(self._appends, server)
+        worked, has_appended = self._work_until(name, step, appends)
+        if has_appended:
             return (worked,)
         later = self._until(name, step.state, self.events["heartbeat"], lambda s, t: appends(t) or self._beats(s, t))
         return tuple(joined(step, one) for one in later if appends(one))
 
-    def _work_until(self, name: str, step: Step, holds: Callable[[Step], bool]) -> Step | None:
-        """Return *step* together with the background work after which *holds*, or None if the work ends before."""
+    def _work_until(self, name: str, step: Step, holds: Callable[[Step], bool]) -> tuple[Step, bool]:
+        """Continue *step* with background work until *holds*, or the work ends. Also return whether it holds."""
         kinds = [kind for kind in self.free_kinds if kind != "timer"]
         for _ in range(LEAST_TICKS):
             before = step
@@ -460,10 +490,10 @@ class Stepper:
                 for work in self._own(name, step.state, Local(kind))[:1]:
                     step = joined(step, work)
                 if step is not before and holds(step):
-                    return step
+                    return step, True
             if step.state == before.state:
                 break
-        return None
+        return step, False
 
     def appends_at_once(self, name: str, server: AdaptedServer, number: int) -> bool:
         """Check whether the command *number* would change the log of *server*, whatever its role."""
@@ -509,6 +539,8 @@ class Stepper:
                 return now.term == then.term and not responds(step)
             return self._asks_for_votes(before, step) or self.campaigns(before, step) or self._beats(before, step)
 
+        if self.has_timer_work and not ask_server(self.reader, state, "has_timer_work", self.has_timer_work):
+            return ()
         found = self._sequences(name, state, timer, lambda s, t: works(s, t) or costs(s, t))
         return tuple(joined(idle, last) for idle, last in found if not costs(idle.state, last))
 
@@ -574,7 +606,7 @@ class Stepper:
         waiting, marks, before = server.waiting, step.marks, server.view
         if CRASHED_IN_WRITE in marks:  # the view no longer shows what justified its replies, so they count as lost
             outputs, waiting, marks = (), (), (*marks, "restarted")
-        elif WRITE_FAILED in marks and view.log == before.log:
+        elif EVENT_IGNORED in marks or (WRITE_FAILED in marks and view.log == before.log):
             pass  # a command of this step has no entry to wait for
         elif not self.has_replies and isinstance(event, Local) and event.kind in self._commands:
             waiting += ((self.command_number(event), view.log.last_index, view.log.last_term),)

@@ -48,10 +48,11 @@ from checker.objects.system import ObjectSystem
 from checker.objects.world.output import OUTPUT
 from checker.pipes.system import PipeSystem
 from checker.raft.adapter.clock import NO_CLOCK, ServerClock, find_clock_event
-from checker.raft.adapter.countdown import Countdown
+from checker.raft.adapter.countdown import Countdown, printed_field
 from checker.raft.adapter.descriptions import own_message, own_state, shown_log, view_fields
 from checker.raft.adapter.events import events_left_out, find_events
 from checker.raft.adapter.faults import fault_features, fault_kinds
+from checker.raft.adapter.forward_only import forward_only
 from checker.raft.adapter.holding import HOLDING_GAP, HoldingStepper, shown_by
 from checker.raft.adapter.live import LiveRaft
 from checker.raft.adapter.ordinary import (
@@ -122,8 +123,9 @@ class RaftAdapter:
     *events* maps timeout, heartbeat, command, restart and the events of features to the system's names, where these
     differ. `{"restart": None}` declares that the servers keep nothing on disk. *features* are some of prevote,
     check_quorum, snapshots, reads, transfer, membership, learners, joint, reports, sessions and forwarding, and the
-    opt-in checks guarded_commands and ticks. *network* is the worst one that the implementation is made for.
+    opt-in checks of `OPT_INS`. *network* is the worst one that the implementation is made for.
     *first_index* is the index of the first entry of a log. *ticks_left* reads the election timer; see `Countdown`.
+    has_timer_work(state) tells whether the next timer has background work, such as a queued message.
     *habits* are departures from the paper that are on purpose; `checker.raft.habits` lists them.
     *deadlines* limit `election`, `contact`, `repair` and `step_down`, in election timeouts. They need the opt-in clock.
 
@@ -154,11 +156,13 @@ class RaftAdapter:
         trial: bool = True,
         deadlines: Mapping[str, float] | None = None,
         ticks_left: ReadFields | None = None,
+        has_timer_work: ReadFields | None = None,
     ) -> None:
         self._given, self._events, self._servers = system, events or {}, 3 if servers is None else servers
         self._has_named_size, self._own_settings = servers is not None, {} if settings is None else settings
         self.chosen_settings: Mapping[str, Any] = {}  # that differ from the defaults
-        self._readers, self._first_index, self._ticks_left = (server, message, reply), first_index, ticks_left
+        self._readers, self._first_index = (server, message, reply), first_index
+        self._timer_readers = {"ticks_left": ticks_left, "has_timer_work": has_timer_work}
         self._declared, self.network = frozenset(as_tuple("features", features)), network
         self._habits, self._heeds_trial = tuple(dict.fromkeys(as_tuple("habits", habits))), trial
         self._check_arguments()
@@ -290,13 +294,16 @@ class RaftAdapter:
         if greetings := begin_after_greetings(stepper):
             stepper = make()  # the first one has measured servers that had not greeted
             stepper.timed_greetings = greetings
-        stepper.countdown = Countdown.of(self._ticks_left, self.system, events["timeout"])
+        ticks_left, stepper.has_timer_work = (
+            read or printed_field(name, self.system, self._declared) for name, read in self._timer_readers.items()
+        )
+        stepper.countdown = Countdown.of(ticks_left, self.system, events["timeout"])
         if "clock" in self._declared:
             if (tick := find_clock_event(self.system, events)) is None:
                 raise AdapterError(f"features has 'clock', but {NO_CLOCK}")
             has_seconds = tick == "timer" and isinstance(self.system, ObjectSystem)
             stepper.clock = ServerClock(tick, (lambda: self._original._election_timeout_s) if has_seconds else None)
-        return stepper
+        return forward_only(stepper) if "forward_only" in self._declared else stepper
 
     @cached_property
     def _election_timeout_s(self) -> float:
@@ -429,12 +436,12 @@ class RaftAdapter:
             other._is_pinned = is_pinned
         return self._variants[key]
 
-    def live(self) -> LiveRaft | None:
-        """Return live servers, if the user's system has live nodes."""
+    def live(self, stepper: Stepper | None = None) -> LiveRaft | None:
+        """Return live servers, if the user's system has live nodes. *stepper* replaces the adapter's own."""
         nodes = shared_nodes(self.stepper.system)
         if isinstance(nodes, SteppedNodes):
             return None
-        return LiveRaft(self.stepper, nodes, lambda: self.ticker)
+        return LiveRaft(stepper or self.stepper, nodes, lambda: self.ticker)
 
     def _without_system_settings(self, *kept: str) -> RaftAdapter:
         kept += (*self._pinned_deadlines,)
@@ -452,7 +459,7 @@ class RaftAdapter:
         """Run a cluster without faults, once. Raise AdapterError if the adapter does not fit what happens."""
         if self.trial.error is not None and self._heeds_trial:
             raise self.trial.error
-        if self._ticks_left is not None and self.trial.error is None:
+        if self.trial.error is None and self.stepper.countdown is not None:
             self._original.shows(check_countdown)
 
     @property
@@ -568,7 +575,7 @@ class RaftAdapter:
         """Yield the declared features and habits, the events left out, and the *properties* that cannot fail."""
         yield from declared_features(self.reader)
         yield from events_left_out(self.system, self.stepper.events, self.local_kinds)
-        for name in ("any_role", "crash_points", "disk_faults", "slow_apply"):
+        for name in ("any_role", "crash_points", "disk_faults", "slow_apply", "forward_only"):
             if name in self.opt_ins_off:
                 yield Feature(f"feature {name}", frozenset(), f"features=[{name!r}]")
         for habit in self.habits:

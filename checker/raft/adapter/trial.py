@@ -85,12 +85,12 @@ class TrialResult:
 
 
 def run_trial(
-    stepper: Stepper, features: Collection[str], live: Callable[[], LiveNodes | None] = lambda: None
+    stepper: Stepper, features: Collection[str], live: Callable[[Stepper], LiveNodes | None] = lambda _: None
 ) -> TrialResult:
     """Return what the run has shown. Raise AdapterError if the servers cannot even be made and read."""
     with FORWARD, PREEMPTION.only_if(False):
         with suppress(Exception, SystemExit, StaleState):  # the second run meets it again
-            if (nodes := live()) is not None:
+            if (nodes := live(stepper.original)) is not None:
                 with closing(nodes):
                     result = _Trial(stepper, features, nodes).result()
                 if result.is_whole and not result.doubts:
@@ -125,6 +125,7 @@ class _Trial(FaultFreeRun):
         *,
         tries_every_timer: bool = False,
     ) -> None:
+        stepper = stepper.original  # the checks expect the commands 0 and 1
         self.stepper, self.features, self.tries_every_timer = stepper, features, tries_every_timer
         try:
             super().__init__(stepper, stepper.free_kinds, live)

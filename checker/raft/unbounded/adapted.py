@@ -51,6 +51,8 @@ class AdapterGuide(RaftGuide):
         self.costly = {"timer", *(() if "expire" in raft.stepper.events or self._sticks else ["expire"])} - {
             *self.background
         }
+        if self._features >= {"forward_only", "clock"}:  # `elapse` fires the same timers
+            self.redundant = self.costly - ({"expire"} if raft.stepper.countdown else set())
         self.view, self.has_strict_recovery = _view_of, "strict_recovery" in self._features
         self.write_kinds = () if counts_writes(raft.system, raft.stepper.events) else write_kinds(self.background)
 

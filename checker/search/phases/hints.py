@@ -19,6 +19,7 @@ class Hints(Histories):
     write_kinds: those of them that complete a write.
     slow_disks_rate: the share of runs in which the writes of all actors lag behind, so that most crashes lose some.
     costly: the names of events that seldom matter, and for which a live node has to go back.
+    redundant: those of them that random runs leave out, because another event does the same without going back.
     sampled_only: the budgets that complete searches leave at 0, because `permits` decides on their events.
     """
 
@@ -27,6 +28,7 @@ class Hints(Histories):
     write_kinds: Sequence[str] = ()
     slow_disks_rate = 0.5
     costly: Collection[str] = ()
+    redundant: Collection[str] = ()
     sampled_only: Collection[str] = ()
 
     def __init__(self, system: System) -> None:

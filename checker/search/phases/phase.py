@@ -216,7 +216,7 @@ class Style:
     def begin_at(self, actor: int, kind: EventKind, group: Iterable[int] | None = None) -> bool:
         """Let an event of *kind* happen at *actor*, with what comes before and after it. *group* takes part."""
         run, random = self.run, self.random
-        if kind.name in self.guide.costly and random.random() > COSTLY_RATE:
+        if kind.name in self.guide.costly and (random.random() > COSTLY_RATE or kind.name in self.guide.redundant):
             return False
         preparations = self.guide.preparations(kind)
         if preparations and self.chance(

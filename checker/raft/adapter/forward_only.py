@@ -1,0 +1,146 @@
+"""The opt-in `forward_only`: an event that a server has executed stays in the run, even if it achieved nothing.
+
+Take a `timeout` at a learner. `Stepper` fires the timer, sees no campaign, and discards the result. A node that cannot
+be copied then replays its whole history, and no property sees what the timer did. `ForwardStepper` returns the result
+as a step with the mark `EVENT_IGNORED`. It does the same for a heartbeat that sends nothing, and for a command that the
+leader does not append.
+
+A live node must take the same step as a saved state, so no limit here may depend on whether two states are equal.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import count
+from typing import Self
+
+from attrs import evolve
+
+from checker.model.preemption import PREEMPTION
+from checker.model.step_runner import MAX_OUTCOMES
+from checker.model.system import EVENT_IGNORED, Local, State, Step, Steps
+from checker.model.write_faults import CRASHED_IN_WRITE
+from checker.raft.adapter.holding import HoldingStepper
+from checker.raft.adapter.steps import Stepper
+from checker.raft.adapter.timers import MOST_TICKS, Limit, Test, joined
+from checker.raft.adapter.views import AdaptedServer
+from checker.raft.view import LEADER, configuration_of
+
+
+class ForwardStepper(Stepper):
+    """Keeps the steps that `Stepper` discards."""
+
+    is_forward_only = True
+
+    @classmethod
+    def of(cls, stepper: Stepper) -> Self:
+        """Return a stepper of the same Raft as *stepper*, which makes the measurements for both."""
+        forward = object.__new__(cls)
+        vars(forward).update(vars(stepper), _original=stepper)
+        return forward
+
+    def _fire(self, name: str, done: Step, kind: str, happens: Test, most: Limit = 0) -> tuple[Steps, bool]:
+        """Continue *done* with events *kind* until one passes *happens*. Return the outcomes, and whether one did."""
+        waiting: Steps = (done,)
+        with PREEMPTION.only_if(False):
+            for length in count(1):
+                found, missed = [], dict[State, Step]()
+                for idle in waiting:
+                    for step in self._own(name, idle.state, Local(kind)):
+                        if happens(idle.state, step) or CRASHED_IN_WRITE in step.marks:
+                            found.append(joined(idle, step))
+                        else:
+                            missed.setdefault(step.state, joined(idle, step))
+                if found:
+                    return tuple(found[:MAX_OUTCOMES]), True
+                waiting = tuple(missed.values())[:MAX_OUTCOMES] or waiting
+                if not missed or length >= (most() if callable(most) else most or self.patience):
+                    break
+        return waiting, False
+
+    def _until(self, name: str, state: State, kind: str, happens: Test, most: Limit = 0) -> Steps:
+        nothing = Step(state)
+        steps, has_happened = self._fire(name, nothing, kind, happens, most)
+        return steps if has_happened else tuple(_ignored(step) for step in steps if step is not nothing)
+
+    def _timeout(self, name: str, server: AdaptedServer) -> Steps:
+        def most() -> int:  # a Raft that campaigns only after a write would queue another one with each timeout
+            return min(self._most_idle_timeouts, self.patience) if self._first_elections or kind == self.timer else 1
+
+        kind, nothing = self.events["timeout"], Step(server.state)
+        happens = self._asks_as_candidate if self.asks_later else self._advances_election
+        steps, has_happened = self._fire(name, nothing, kind, happens, most)
+        if has_happened:
+            return steps
+        tried = (step for step in steps if step is not nothing)
+        return tuple(last for step in tried for last in self._finish_timeout(name, server, step, happens))
+
+    def _finish_timeout(self, name: str, server: AdaptedServer, step: Step, happens: Test) -> Steps:
+        """Continue *step*, in which the usual time for a campaign has passed."""
+        state, kind = server.state, self.events["timeout"]
+        is_greeting = (self.timed_greetings or not self._first_elections) and self.greets(step)
+        if is_greeting or self._asks_for_votes(state, step) or self.campaigns(state, step):
+            return (step,)
+        if not self._first_elections:
+            step, has_happened = self._work_until(name, step, lambda later: self.campaigns(state, later))
+            if has_happened:
+                return (step,)
+        most = self._most_further_timeouts(name, server)
+        steps, has_happened = self._fire(name, step, kind, happens, most) if most else ((step,), False)
+        return steps if has_happened else tuple(map(_ignored, steps))
+
+    def _most_further_timeouts(self, name: str, server: AdaptedServer) -> int:
+        """Return how many more events *server* gets after the usual time. A voter may have a much longer timeout."""
+        if self.fails_calls or not configuration_of(server.view, self.names).is_voter(name):
+            return 0
+        if self.events["timeout"] == self.timer:
+            return MOST_TICKS
+        is_partial = getattr(self.original.system, "is_partial", False)  # each of its idle events makes a new state
+        return 0 if is_partial or not self._first_elections else self.patience
+
+    def _advances_election(self, state: State, step: Step) -> bool:
+        return super()._advances_election(state, step) or (self._asks_for_votes(state, step) and self.only_asks_again)
+
+    def _heartbeat(self, name: str, state: State) -> Steps:
+        kind, view = self.events["heartbeat"], self.reader.server(state)
+        members = configuration_of(view, self.names).members
+        if len(members) == 1 and view.commit < view.log.last_index:
+            return self._until(name, state, kind, lambda s, t: self._commits(s, t) or self._beats(s, t))
+        if len(members) == 1 and kind != self.timer:
+            return self._own(name, state, Local(kind))
+        steps = self._first_beat(name, state)
+        if kind != self.timer or not steps or EVENT_IGNORED in steps[0].marks:
+            return steps
+        peers = {self._actors[peer] for peer in members if peer != name and peer in self._actors}
+        return tuple(last for step in steps for last in self._further_beats(name, step, peers))
+
+    def _further_beats(self, name: str, step: Step, peers: set[object]) -> Steps:
+        """Continue *step* with the timers of the *peers* that it has not reached, until one reaches no further peer."""
+        left = peers - {send.target for send in step.sends}
+        if not left or left == peers or self.reader.server(step.state).role != LEADER or self.beats_in_turn:
+            return (step,)
+        steps, _ = self._fire(name, step, self.events["heartbeat"], self._beats)
+        return tuple(last for more in steps for last in self._further_beats(name, more, left))
+
+    def _append_later(self, name: str, server: AdaptedServer, step: Step) -> Steps:
+        appends, requests = partial(self._appends, server), self.reader.server(step.state).open_requests
+        if requests is not None and requests == server.view.open_requests and not step.outputs:
+            return (_ignored(step),)  # the leader has refused it
+        step, has_happened = self._work_until(name, step, appends)
+        if has_happened:
+            return (step,)
+        steps, _ = self._fire(name, step, self.events["heartbeat"], lambda s, t: appends(t) or self._beats(s, t))
+        return tuple(one if appends(one) else _ignored(one) for one in steps)
+
+
+class ForwardHoldingStepper(HoldingStepper, ForwardStepper):
+    """The same for a Raft whose threads can be held."""
+
+
+def forward_only(stepper: Stepper) -> Stepper:
+    """Return the variant of *stepper* that discards no attempt."""
+    return (ForwardHoldingStepper if isinstance(stepper, HoldingStepper) else ForwardStepper).of(stepper)
+
+
+def _ignored(step: Step) -> Step:
+    return evolve(step, marks=(*step.marks, EVENT_IGNORED))
