@@ -139,6 +139,6 @@ def ticks_left(s: Server) -> int:
     return max(1, ELECTION_TICKS - s.ticks)
 
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock"]
 raft = RaftAdapter(cluster, server=server, features=OPT_INS, ticks_left=ticks_left)
 careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=OPT_INS)

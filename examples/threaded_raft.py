@@ -146,6 +146,6 @@ def server(s: Server) -> dict[str, Any]:
     return small_raft.server(s) | {"applied": s.applied}
 
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock"]
+OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock"]
 raft = RaftAdapter(cluster, server=server, features=OPT_INS)
 careless = RaftAdapter(lambda names: cluster(names, CarelessServer), server=server, features=OPT_INS)

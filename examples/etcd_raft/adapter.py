@@ -6,7 +6,7 @@ from pathlib import Path
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role", "slow_apply"]
+OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock", "any_role", "slow_apply"]
 FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", "sessions", "forwarding")
 
 
@@ -21,7 +21,6 @@ def adapt(*flags: str) -> RaftAdapter:
     return RaftAdapter(
         lambda names: PipeSystem([build(), *flags], nodes=names),
         features=(*features, *OPT_INS),
-        ticks_left=lambda server: server["ticks_left"],
     )
 
 

@@ -29,6 +29,7 @@ def message(packet: dict[str, Any]) -> dict[str, Any]:
 
 
 OPT_INS = ["guarded_commands", "crash_points", "disk_faults", "strict_recovery", "clock", "any_role", "answers"]
+OPT_INS += ["forward_only"]
 raft = RaftAdapter(
     lambda names: PipeSystem([build_program(__file__)], nodes=names),
     message=message,

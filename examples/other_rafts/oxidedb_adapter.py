@@ -46,6 +46,6 @@ def message(m: Any) -> dict[str, Any]:
 
 
 events = {"command": lambda r, number: r.propose(b"%d," % number, timeout=0), "compact": compact}
-OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role", "crash_points"]
+OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock", "any_role", "crash_points"]
 options = {"server": server, "message": message, "features": ["snapshots", *OPT_INS]}
 raft = RaftAdapter(lambda names: ObjectSystem(names, lambda name, _: start(name, names), events=events), **options)

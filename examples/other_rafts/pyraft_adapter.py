@@ -105,7 +105,7 @@ raft = RaftAdapter(
     message=message,
     network="tcp",
     events={"restart": None},
-    features=["guarded_commands", "strict_recovery", "clock"],
+    features=["guarded_commands", "forward_only", "strict_recovery", "clock"],
     habits=["no_single_server"],
     trial=False,
 )

@@ -59,4 +59,5 @@ def cluster(names: tuple[str, ...]) -> ObjectSystem:
     )
 
 
-raft = RaftAdapter(cluster, server=server, message=message, features=["guarded_commands", "strict_recovery", "clock"])
+OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock"]
+raft = RaftAdapter(cluster, server=server, message=message, features=OPT_INS)

@@ -35,6 +35,6 @@ raft = RaftAdapter(
     lambda names: cluster(names, EVENTS | MORE_EVENTS, ignore=(), **SETTINGS),
     server=server,
     message=message,
-    features=["snapshots", "guarded_commands", "strict_recovery", "clock", "any_role", "crash_points"],
+    features=["snapshots", "guarded_commands", "forward_only", "strict_recovery", "clock", "any_role", "crash_points"],
     network="tcp",
 )

@@ -2,7 +2,7 @@
 
 from checker import PipeSystem, RaftAdapter, build_program
 
-OPT_INS = ["guarded_commands", "strict_recovery", "clock", "any_role"]
+OPT_INS = ["guarded_commands", "forward_only", "strict_recovery", "clock", "any_role"]
 FEATURES = ("snapshots", "reads", "transfer", "membership", "learners", "joint", "reports", *OPT_INS)
 
 raft = RaftAdapter(

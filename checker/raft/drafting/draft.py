@@ -252,7 +252,7 @@ class _Drafter:
         return ""
 
     def _choose_opt_ins(self) -> None:
-        stepper, features = self._adapter().stepper, ["guarded_commands", "strict_recovery"]
+        stepper, features = self._adapter().stepper, ["guarded_commands", "forward_only", "strict_recovery"]
         with OUTPUT.discarded(), FORWARD, PREEMPTION.only_if(False), suppress(Exception):  # the suite will show it
             if stepper.appends_at_once(NAMES[1], first_leader(stepper).server(NAMES[1]), 0):
                 self.options["habits"] = Guess('["unguarded_commands"]', "a follower appended a command")

@@ -20,7 +20,7 @@ func ApplicationSystem(newApplication func() Application) raftframetest.System {
 	}
 	features := []string{
 		"prevote", "check_quorum", "snapshots", "reads", "transfer", "membership", "learners",
-		"guarded_commands", "strict_recovery", "clock", "any_role", "disk_faults", "slow_apply", "answers",
+		"guarded_commands", "forward_only", "strict_recovery", "clock", "any_role", "disk_faults", "slow_apply", "answers",
 	}
 	// The library caps the back-off of heartbeats at half of its HeartbeatTimeout.
 	deadlines := map[string]float64{"contact": 1}
