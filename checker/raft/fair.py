@@ -17,9 +17,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import TypeVar
 
+from checker.objects.world.network.packets import Segment
 from checker.raft.features import FAIL_CALL, MOST_OPEN_CALLS
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.view import CANDIDATE, LEADER, ServerView
+from checker.runs.moves import DELIVER, DISCONNECT
 from checker.runs.run import Packet, SampledRun
 from checker.search.phases.phase import MOST_MESSAGES
 
@@ -95,7 +97,22 @@ class RunScheduler:
 
     def fail_call(self, server: int) -> bool:
         """Let *server* get past a silent peer. It may call its peers in turn, or wait until all RPCs have ended."""
-        return self.run.happen(server, FAIL_CALL)
+        return self.run.happen(server, FAIL_CALL) if FAIL_CALL in self.run.rules.kinds else self._refuse(server)
+
+    def _refuse(self, server: int) -> bool:
+        """End a `connect` of *server* to a peer that is gone. An asyncio server has no event for that."""
+        run = self.run
+        gone = (peer for peer in range(len(run.states)) if run.rules.is_tcp and peer not in self.servers)
+        return any(self._is_connecting(server, peer) and run.disconnect(server, peer) for peer in gone)
+
+    def _is_connecting(self, server: int, peer: int) -> bool:
+        """Check whether a `connect` is in flight, or is the last thing that has happened between two servers."""
+        messages = [one.message for one in self.run.flight if (one.source, one.target) == (server, peer)]
+        moves = (move for move in reversed(self.run.moves) if move.verb in (DELIVER, DISCONNECT))
+        last = next((move for move in moves if {move.actor, move.peer} == {server, peer}), None)
+        if last is not None and last.actor == peer and last.has_message:
+            messages.append(last.message)
+        return any(type(message) is Segment and message.kind == "connect" for message in messages)
 
     def give_up_calls(self) -> bool:
         """Let the open RPCs fail, and deliver what follows. Return False if messages go on."""

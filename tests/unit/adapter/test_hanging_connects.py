@@ -6,7 +6,9 @@ from contextlib import suppress
 
 import pytest
 
-from checker import ObjectSystem, RaftAdapter
+from checker import ObjectSystem, RaftAdapter, Unbounded, check
+from checker.raft.fair import RunScheduler
+from checker.runs.run import SampledRun
 from examples import small_raft
 
 pytestmark = pytest.mark.extended
@@ -104,3 +106,21 @@ def test_an_own_scenario_keeps_its_steps_and_names_the_connect(result_of, tmp_pa
 
     assert result.verdict == "fail"
     assert "`disconnect s2 s1`" in result.warnings[0].message
+
+
+def test_recovery_refuses_a_connect_to_a_server_that_is_gone():
+    raft = adapt(OneSender)
+
+    report = check(raft, properties=raft.properties, network="tcp", strategy=Unbounded(runs=8))
+
+    assert [found.reason for found in report.violations] == []
+
+
+def test_recovery_refuses_a_connect_that_a_crashed_server_has_lost():
+    run = SampledRun.of(adapt(OneSender), live=False, network="tcp")
+    for server, kind in (0, "crash"), (1, "timeout"):
+        run.happen(server, kind)
+        RunScheduler(run, ()).settle()
+    scheduler = RunScheduler(run, (), gone=[0])
+
+    assert [scheduler.fail_call(1), scheduler.fail_call(1), scheduler.fail_call(2)] == [True, False, False]
