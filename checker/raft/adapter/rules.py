@@ -72,7 +72,7 @@ class ServerStep:
 
 def _terms(move: ServerStep) -> Reason:
     """A server may answer a message of any term with a refusal, or not at all. It may tell a candidate again that it
-    has its vote, and a leader may do its own work in the same step.
+    has its vote, and a leader may do its own work in the same step. A follower may finish another leader's request.
     """
     message, before, after = move.received, move.before, move.after
     if message.term is None or message.type not in (REQUEST_VOTE, APPEND, SNAPSHOT):
@@ -82,7 +82,9 @@ def _terms(move: ServerStep) -> Reason:
         accepts = move.grants(VOTE) is not None and not (before.vote == move.source and message.term < before.term)
     else:
         is_own = after.role == LEADER and after.log.starts_with(before.log) and after.log.last_term == after.term
-        accepts = (changes or after.commit > before.commit) and not is_own
+        granted = {target for target, response in move.sent(APPENDED) if response.grant}
+        is_deferred = bool(granted) and move.source not in granted
+        accepts = (changes or after.commit > before.commit) and not (is_own or is_deferred)
     if accepts and message.term < before.term:
         return f"accepted {message.type} of term {message.term} in term {before.term} (§5.1)"
     if accepts and message.term > after.term:
@@ -185,6 +187,8 @@ def _follower_commit(move: ServerStep) -> Reason:
     if after.commit < before.commit:
         is_literal = message.commit > before.commit
         return None if is_literal else f"went back from commit index {before.commit} to {after.commit} (figure 2)"
+    if before.role == after.role == LEADER:  # `leader_commit` judges that
+        return None
     if after.commit > message.commit:
         return f"committed index {after.commit}, beyond the leader's {message.commit} (§5.3)"
     if message.index is None or message.entries is None or after.log.has(after.commit, after.term):
