@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from random import Random
 from typing import Final, cast
 
@@ -24,7 +24,7 @@ from checker.search.phases.findings import counterexample_of
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.nearby import NearbySearch
 from checker.search.phases.search import without_bounds
-from checker.search.phases.shrink import FailedRun, Finding
+from checker.search.phases.shrink import FailedRun, Finding, confirming
 from checker.search.phases.variants import Mode, Question, Variant, Variation, every_property
 from checker.search.problem import Predicates
 from checker.search.report import Counterexample
@@ -157,7 +157,8 @@ class Recheck:
             if variant.is_live and self._failure(check, variant, Mode.LIVE) is None:
                 return None
         try:
-            failure = self._failure(check, variant, Mode.STEPPED)
+            with confirming(RECOVERS) if variant.is_live else nullcontext():
+                failure = self._failure(check, variant, Mode.STEPPED)
         except Found as found:
             return FailedRun(found.run, found.reason, len(found.run.moves)).finding(found.name)
         return None if failure is None else failure.finding(RECOVERS)
