@@ -5,6 +5,7 @@ mod store;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use openraft::{error::*, network::RPCOption, raft::*, ChangeMembers::*, *};
 use store::{Store, Types};
@@ -25,7 +26,7 @@ impl<T: Clone + Default> Disk<T> {
     }
 }
 
-/// A peer that grants each vote, and takes each entry.
+/// A peer that grants each vote, and takes each entry unless the request has a command.
 struct Peer;
 type Called<T> = Result<T, RPCError<u64, EmptyNode, RaftError<u64>>>;
 type Streamed = Result<SnapshotResponse<u64>, StreamingError<Types, Fatal<u64>>>;
@@ -40,9 +41,12 @@ impl RaftNetworkFactory<Types> for Peer {
 impl RaftNetwork<Types> for Peer {
     async fn append_entries(
         &mut self,
-        _: AppendEntriesRequest<Types>,
+        args: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Called<AppendEntriesResponse<u64>> {
+        if args.entries.iter().any(|entry| matches!(entry.payload, EntryPayload::Normal(_))) {
+            std::future::pending::<()>().await;
+        }
         Ok(AppendEntriesResponse::Success)
     }
     async fn vote(&mut self, args: VoteRequest<u64>, _: RPCOption) -> Called<VoteResponse<u64>> {
@@ -87,4 +91,27 @@ async fn a_crash_during_a_snapshot_installation_prevents_the_restart() {
 
     assert!(at_crash.snapshot.is_none() && at_crash.log.is_empty());
     assert!(start(Disk(Arc::new(Mutex::new(vec![at_crash])))).await.is_err());
+}
+
+/// The crate answers a client when it applies or truncates the entry. A snapshot beyond the log does neither.
+#[tokio::test(start_paused = true)]
+async fn a_write_that_a_snapshot_covers_is_never_answered() {
+    for (snapshot_index, is_answered) in [(2, true), (5, false)] {
+        let config = Config { enable_tick: false, ..Config::default() };
+        let store = Store(Disk::default(), Arc::default());
+        let raft = Raft::new(1, config.into(), Peer, store.clone(), store).await.unwrap();
+        raft.initialize(BTreeSet::from([1, 2, 3])).await.unwrap();
+        raft.wait(None).applied_index(Some(1), "it leads").await.unwrap();
+        let answer = raft.client_write_ff(7).await.unwrap();
+        let metrics = raft.wait(None).log_index(Some(2), "it has appended").await.unwrap();
+        let last_log_id = Some(LogId::new(CommittedLeaderId::new(2, 2), snapshot_index));
+        let last_membership = (*metrics.membership_config).clone();
+        let meta = SnapshotMeta { last_log_id, last_membership, ..SnapshotMeta::default() };
+
+        let snapshot = Snapshot { meta, snapshot: Box::default() };
+        raft.install_full_snapshot(Vote::new_committed(2, 2), snapshot).await.unwrap();
+
+        raft.wait(None).applied_index(Some(snapshot_index), "it has installed").await.unwrap();
+        assert_eq!(tokio::time::timeout(Duration::from_secs(3600), answer).await.is_ok(), is_answered);
+    }
 }
