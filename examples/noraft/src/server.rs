@@ -159,7 +159,9 @@ impl Server {
                 let has_previous = self.node.log().entries().contains(read_position(cause));
                 fields["grant"] = json!(has_previous || last_position.term == *term);
             }
-            Message::AppendEntriesReply { .. } => fields["grant"] = json!(false),
+            Message::AppendEntriesReply { term, last_position, .. } => {
+                fields["grant"] = json!(last_position.term == *term);
+            }
             _ => {}
         }
         self.sends.push((to, fields));
