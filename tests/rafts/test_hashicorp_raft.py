@@ -113,6 +113,7 @@ exchange
 reconfigure remove s3 to s1
 deliver AppendEntries s1 -> s2
 reconfigure learner s2 to s1
+reconfigure add s2 to s1
 deliver AppendEntriesResponse s2 -> s1
 expect s1.commit == 5 and s1.members contains s2
 """
