@@ -33,7 +33,7 @@ PACKAGES = ("raftframe", "checker", "scenarios", "bank_app")
 PROGRAMS = {"raftframe": "scenarios.cli", "bank": "bank_app.cli"}
 SAMPLES = Path(__file__).resolve().with_name("files") / "programs" / "faa20dc"
 MAPS = {"marks", "events", "first_depth", "about", "before", "after", "logs", "not_reduced", "sometimes", "files"}
-MAPS |= {"not_exercised"}
+MAPS |= {"not_exercised", "known_counts", "known_findings", "strategies", "found_by"}
 COMMANDS = (
     "run vote.scenario language/race.scenario",
     "run vote.scenario {mutant} forgets_vote_on_restart",
@@ -60,6 +60,10 @@ COMMANDS_SINCE_0_4 = (
     "run ../9cf3333/till.scenario",
     "replay ../9cf3333/till.scenario",
     "help verbs",
+)
+COMMANDS_SINCE_0_5 = (
+    "check --system ../3ac34021/till.py:tills --runs 30 --workers 1 --keep-going",
+    "run ../3ac34021/premise.scenario ../3ac34021/gossip.scenario",
 )
 
 
@@ -181,8 +185,11 @@ def record():
         for name, command in commands_of(program).items():
             yield from (f"flag {program} {name} {flag}" for flag in flags_of(command))
     is_first = "--bound" not in flags_of(commands_of("raftframe")["check"])
-    templates = COMMANDS + (COMMANDS_SINCE_0_3 if "init" in commands_of("raftframe") else ())
-    for template in templates + (COMMANDS_SINCE_0_4 if "lab" in commands_of("raftframe") else ()):
+    templates = list(COMMANDS)
+    for added, commands in (("init", COMMANDS_SINCE_0_3), ("lab", COMMANDS_SINCE_0_4), ("draft", COMMANDS_SINCE_0_5)):
+        if added in commands_of("raftframe"):
+            templates += commands
+    for template in templates:
         command = template.format(
             bound="--limit" if is_first else "--bound", mutant="--state-map" if is_first else "--mutant"
         )

@@ -12,7 +12,7 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
 FILES = Path(__file__).with_name("files")
-RELEASES = {"0.1.0": "d73e53f", "0.2.0": "faa20dc", "0.3.0": "0e60c6d", "0.4.0": "9cf3333"}
+RELEASES = {"0.1.0": "d73e53f", "0.2.0": "faa20dc", "0.3.0": "0e60c6d", "0.4.0": "9cf3333", "0.5.0": "3ac34021"}
 BIN = Path(sys.executable).parent
 
 each_release = pytest.mark.parametrize("release", RELEASES)

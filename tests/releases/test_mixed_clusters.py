@@ -13,7 +13,7 @@ from raftframe.comms.keys import ClusterKey
 from raftframe.comms.udp import loopback_addresses
 from raftframe.release import RELEASE
 
-from .support import each_release, source_of
+from .support import RELEASES, each_release, source_of
 
 NAMES = ("s1", "s2", "s3")
 
@@ -95,7 +95,7 @@ def test_a_rolling_upgrade_keeps_the_state(cluster, release):
 
 @pytest.mark.parametrize(
     ("majority", "latecomer"),
-    [("0.2.0", None), (None, "0.2.0"), ("0.3.0", None), (None, "0.3.0"), ("0.4.0", None), (None, "0.4.0")],
+    [pair for release in [*RELEASES][1:] for pair in ((release, None), (None, release))],
 )
 def test_snapshots_travel_between_this_version_and_a_release(cluster, majority, latecomer):
     for name in ("s1", "s2"):

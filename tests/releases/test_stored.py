@@ -121,7 +121,7 @@ def test_a_checkpoint_of_raft_is_resumed_or_left_alone(release, tmp_path, caplog
     assert {name: json.loads(output)[name] for name in expected} == expected
     assert "cannot be continued" not in caplog.text or contents(tmp_path) == before
     assert release != "0.1.0" or "it has format 3" in caplog.text
-    assert release != "0.4.0" or "cannot be continued" not in caplog.text
+    assert release not in ("0.4.0", "0.5.0") or "cannot be continued" not in caplog.text
 
 
 @pytest.mark.parametrize(
@@ -230,9 +230,32 @@ def test_a_counterexample_of_a_live_system_fails_as_a_scenario_and_as_a_trace(re
 
     (_, scenario), (code, trace) = report_of("replay", f"{name}.scenario"), report_of("replay", f"{name}.json")
 
-    assert scenario["cause"] == violated.replace("recovers", "eventually")
+    assert scenario["cause"] == (violated.replace("recovers", "eventually") if release == "0.4.0" else violated)
     assert (code, trace["reason"].partition(":")[0]) == (1, violated)
     assert_read_whole(f"{name}.json")
+
+
+@pytest.mark.extended
+@since("0.5.0")
+@pytest.mark.parametrize("name", ["store", "gossip", "torn", "till", "till_no_handler_error_keyerror_in_till_look_up"])
+def test_a_counterexample_of_a_service_fails_as_a_scenario_and_as_a_trace(release, name, tmp_path):
+    violated = sample(release, "services.tar.xz", tmp_path)[name]["property"]
+
+    (_, scenario), (code, trace) = report_of("replay", f"{name}.scenario"), report_of("replay", f"{name}.json")
+
+    assert (scenario["cause"], code, trace["reason"].partition(":")[0]) == (violated, 1, violated)
+    assert_read_whole(f"{name}.json")
+
+
+@pytest.mark.extended
+@since("0.5.0")
+def test_run_and_check_know_each_entry_of_a_baseline(release, tmp_path):
+    expected = sample(release, "baseline.tar.xz", tmp_path)
+
+    (_, ran), (_, searched) = report_of("run", "."), report_of("check", *expected["search"])
+
+    assert (ran["known_bug"], ran["not_exercised"]) == (expected["failures"], expected["not_exercised"])
+    assert (searched["verdict"], len(searched["known_findings"])) == ("known-bug", expected["findings"])
 
 
 def test_a_trace_of_a_stuck_cluster_that_names_no_demand_still_fails(tmp_path):
@@ -259,6 +282,8 @@ def test_recorded_failures_are_still_known(release, tmp_path):
         ("0.3.0", "own_systems", "test_tokens.py", "one_token"),
         ("0.4.0", "own_systems", "test_tokens.py", "one_token"),
         ("0.4.0", "live_systems", "test_hall.py", "no_overbooking"),
+        ("0.5.0", "live_systems", "test_hall.py", "no_overbooking"),
+        ("0.5.0", "services", "test_store.py", "linearizable"),
     ],
 )
 def test_a_written_test_still_fails(release, name, file, violated, tmp_path):
