@@ -12,6 +12,7 @@ import gzip
 import io
 import json
 import lzma
+import os
 import re
 import sys
 import tempfile
@@ -156,6 +157,20 @@ def _scan(path: Path, stream: IO[bytes], decoder: codecs.IncrementalDecoder, lim
 def _check_size(path: Path, size: int) -> None:
     if size > MOST_BYTES:
         raise UsageError(f"{path} has more than {MOST_BYTES >> 20:,} MiB, which is the limit")
+
+
+def read_limited(path: Path, most_bytes: int, kind: str) -> bytes:
+    """Return the content of *path*, which is *kind*, such as "a baseline". Raise UsageError if it is too large."""
+    with path.open("rb") as file:
+        size, blocks = os.fstat(file.fileno()).st_size, []
+        if size <= most_bytes:
+            size = 0  # a pipe or a device has no size in advance
+            while size <= most_bytes and (block := file.read(_BLOCK)):
+                blocks.append(block)
+                size += len(block)
+    if size > most_bytes:
+        raise UsageError(f"{path} has more than {most_bytes >> 20:,} MiB, which is the limit for {kind}")
+    return b"".join(blocks)
 
 
 def too_long(what: str, longest: int) -> str:

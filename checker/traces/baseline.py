@@ -9,9 +9,11 @@ from typing import Any, Final
 from attrs import asdict, define, field, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.input_files import read_limited
 from checker.traces.files import write_file
 
 FORMAT: Final = 2
+MOST_BYTES: Final = 256 << 20
 _KEYS: Final = ("format", "failures", "not_exercised", "findings")
 
 
@@ -64,7 +66,9 @@ class Baseline:
 
 def _read_json(path: Path) -> dict[str, Any]:
     try:
-        content = json.loads(path.read_bytes())
+        content = json.loads(read_limited(path, MOST_BYTES, "a baseline"))
+    except UsageError:
+        raise
     except FileNotFoundError:
         raise UsageError(f"there is no file {path}; make it with `raftframe run --record-failures {path}`") from None
     except OSError as error:
