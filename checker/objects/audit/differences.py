@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, Final
@@ -12,8 +11,10 @@ from checker.model.step_differences import MAX_TEXT, explain_differences
 from checker.model.step_runner import describe_event
 from checker.model.system import Local, Send
 from checker.objects.ground.choices import NodeEvent, without_options
+from checker.objects.memory.key_parts import are_alike
 from checker.objects.memory.messages import unpack
 from checker.objects.memory.paths import contents, path_to
+from checker.objects.memory.snapshots import Snapshotter
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 
 MAX_SHOWN: Final = 3
@@ -54,10 +55,6 @@ def outer_cause(runner: ObjectRunner) -> str:
             f"state has escaped to {', '.join(escaped[:MAX_SHOWN])}: write control=[{escaped[0].partition('.')[0]!r}]"
             f", so that each node has its own"
         )
-    names = Counter((kind.__module__, kind.__qualname__) for kind in runner.kinds)
-    anew = sorted(name for (_, name), count in names.items() if count > 1)
-    if anew:
-        return f"the class {anew[0]} is made anew in each run: define it at the top level of its module"
     of_threads = '; if only a held thread has one in a variable, write interleave="none"' * runner.driver.has_threads
     return (
         "something outside of the modules under control, such as a global variable of a library (name the library in "
@@ -81,6 +78,17 @@ def _results(one: Any, other: Any) -> str:
         before, after = (describe(readable(reaction)) for _, reaction in (one, other))
         return "its state is another one" if before == after else explain_differences(before, after, "{}, then {}")
     return f"{_result(one)}, then {_result(other)}"
+
+
+def react_alike(one: Reaction, other: Reaction) -> bool:
+    """Check whether two reactions are equal. A member of an enumeration that the step defines counts by its name."""
+    if one == other:
+        return True
+    snapshotter, keys = Snapshotter(orders_dicts=False), []
+    for reaction in (one, other):
+        sends = [(send.target, unpack(send.message)) for send in reaction.sends]
+        keys.append(snapshotter.take((sends, [*map(unpack, reaction.replies)], reaction.marks, reaction.choice)).key)
+    return are_alike(*keys)
 
 
 def readable(reaction: Reaction) -> dict[str, list[Any]]:

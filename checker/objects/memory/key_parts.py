@@ -166,6 +166,32 @@ class ValueSplit:
         self.has_floats, self.may_be_constant = bool(floats), bool(constants)
 
 
+def are_alike(one: Any, other: Any) -> bool:
+    """Check whether two keys, or two of their words, are equal if a class counts by its name alone.
+
+    A class that a step defines is a new object in each run. Two of one name can differ in what their methods have
+    captured, so this must not decide whether two states are the same.
+    """
+    if one is other:
+        return True
+    if isinstance(one, type) and isinstance(other, type):
+        return name_of_class(one) == name_of_class(other)
+    if type(one) is not type(other):
+        return bool(one == other)
+    if type(one) is tuple:
+        return len(one) == len(other) and all(map(are_alike, one, other))
+    if type(one) is ValuesWord:
+        return are_alike(one.values, other.values)
+    if type(one) is ValueSplit:
+        return are_alike(one.types, other.types)
+    return bool(one.name == other.name if type(one) is AttributeLayout else one == other)
+
+
+def name_of_class(kind: type) -> tuple[str, str]:
+    """Return the module and the qualified name of a class."""
+    return kind.__module__, kind.__qualname__
+
+
 def pick_items(names: Sequence[Any]) -> Pick:
     """Return a function that returns the items of a dict or tuple at *names*."""
     if not names:

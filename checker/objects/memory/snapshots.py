@@ -72,8 +72,8 @@ class Snapshotter(ForeignObjects):
 
     Attributes named in *ignore* (`attribute`, or `Class.attribute`) are put back, but are not part of the key: they
     have a key of their own, `hidden`. Objects of a class with IS_ENVIRONMENT, such as `Node`, are left as they are.
-    Without *orders_dicts*, the order of a dict is no part of the key either. If a snapshot *is_partial*, it puts back
-    whatever can be written, and leaves the rest as it is.
+    Without *orders_dicts*, the order of a dict is no part of the key either, and functions that were compiled from the
+    same text are equal. If a snapshot *is_partial*, it puts back whatever can be written, and leaves the rest as it is.
     """
 
     def __init__(self, ignore: Iterable[str] = (), *, orders_dicts: bool = True, is_partial: bool = False) -> None:
@@ -86,7 +86,7 @@ class Snapshotter(ForeignObjects):
         self.changed: list[SavedContents] | None = None  # since the snapshot before the last one, if it was of use
         self._known: dict[int, SavedContents] = {}  # present contents, by the identity of their list, dict or set
         self._constants: dict[int, tuple[Any, tuple[Any, ...]]] = {}  # object, its part of the key
-        self._functions: dict[int, tuple[Any, Marker, tuple[Any, ...]]] = {}
+        self._functions: dict[int, tuple[Any, Marker | types.CodeType, tuple[Any, ...]]] = {}
         self._handlers: dict[type, Handler] = {
             bool: self._bool,
             float: self._float,
@@ -619,7 +619,8 @@ class Snapshotter(ForeignObjects):
             parts = () if hasattr(thing, "IS_TOOL") else (thing.__defaults__, thing.__kwdefaults__, thing.__closure__)
             if len(self._functions) >= MAX_KNOWN:
                 self._functions.clear()
-            known = self._functions[identity(thing)] = thing, self._mark(thing.__code__), parts if any(parts) else ()
+            code = self._mark(thing.__code__) if self._orders_dicts else thing.__code__
+            known = self._functions[identity(thing)] = thing, code, parts if any(parts) else ()
         self._out.append(known[1])
         if known[2]:
             self._each(known[2])

@@ -7,12 +7,13 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Protocol, TypeAlias
 
-from attrs import frozen
+from attrs import field, frozen
 
 from checker.model.description import describe
 from checker.model.real_types import builtin_type
 from checker.model.system import ActorId
 from checker.objects.ground.choices import NodeEvent, Taken
+from checker.objects.memory.key_parts import name_of_class
 from checker.objects.memory.paths import contents
 from checker.objects.steps.runner import History, ObjectRunner, Reaction
 from checker.objects.views.attributes import UNKNOWN, attribute_in, class_in
@@ -72,7 +73,7 @@ class Record:
         self.repeated: dict[NodeEvent, History] = {}  # from which each event has given its outcome again
         self.fingerprint = b""
         self.description: Any = None  # for traces
-        self.alike: set[Record] = set()  # states that differ in the order of dicts only
+        self.alike: set[Record] = set()  # states that differ only in the order of dicts, or in redefined classes
         self.kind: type | None = None  # of the object
         self.viewer: Viewer | None = None
 
@@ -102,7 +103,7 @@ class Record:
 class RaisedError:
     """An exception that the user's code raised."""
 
-    kind: type[Exception]
+    kind: type[Exception] = field(eq=name_of_class)  # a step that defines its class makes a new one each time
     text: str
 
 

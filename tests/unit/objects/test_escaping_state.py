@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import collections
 import importlib
 import itertools
 import os
@@ -158,15 +157,6 @@ def test_a_counter_of_a_library_is_named(payments):
 
 def test_a_library_in_control_belongs_to_each_node(payments, fresh_process):
     assert check_shop(payments, control=["payments"]).violations[0].property == "paid_first"
-
-
-def test_a_class_that_an_event_makes_is_named():
-    def add(items):
-        items.append(collections.namedtuple("Pair", "a b")(1, 2))
-
-    report = check(ObjectSystem(["a"], lambda *_: [], events={"add": add}), bounds=TWICE)
-
-    assert "the class Pair is made anew in each run" in report.violations[0].reason
 
 
 def test_objects_that_are_nested_too_deeply_are_refused():
