@@ -86,17 +86,28 @@ func (t *table) Snapshot() (raft.FSMSnapshot, error) {
 		copied.Revision = 0
 	case "aliased_snapshot":
 		copied.Items = t.Items
+	case "empty_snapshot":
+		clear(copied.Items)
 	}
 	return copied, nil
 }
 
+// Restore changes nothing if it fails: the library would go on to apply entries to what is left.
 func (t *table) Restore(source io.ReadCloser) error {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
-	if seededBug != "merging_restore" { // encoding/json adds to a map
-		t.contents = contents{}
+	var restored contents
+	switch seededBug {
+	case "merging_restore": // encoding/json adds to a map
+		restored.Items = t.Items
+	case "clearing_restore":
+		clear(t.Items)
 	}
-	return json.NewDecoder(source).Decode(&t.contents)
+	if err := json.NewDecoder(source).Decode(&restored); err != nil {
+		return err
+	}
+	t.contents = restored
+	return nil
 }
 
 type snapshot contents

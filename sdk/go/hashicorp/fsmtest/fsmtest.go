@@ -9,7 +9,11 @@
 //  4. A snapshot has the whole state. Restore accepts short reads.
 //  5. An Apply or Restore between Snapshot and Persist does not change the snapshot.
 //  6. Restore discards the earlier state.
-//  7. Persist and Restore report I/O errors.
+//  7. Persist returns the error of any Write, and of Close if it calls that. It may also panic.
+//  8. If a Read fails, Restore returns an error and leaves the state as it was, or it stops the server.
+//
+// Snapshot may return an error for some states, as the library then keeps its log. Reads fail at every offset of ten
+// snapshots, or at 4,096 offsets of a larger one, and at a few offsets of the others.
 //
 // Instances run in bubbles of testing/synctest, which have their own clocks.
 package fsmtest
@@ -33,13 +37,21 @@ type Machine[F raft.FSM] struct {
 	// Command draws the data of an entry. Use few keys, so that commands affect each other.
 	Command func(random *rand.Rand) []byte
 	// State returns all that a client can see, without reading the clock. It may return the instance itself. Values are
-	// compared deeply, with unexported fields. Locks, channels and functions are left out, and nil equals empty.
+	// compared deeply, with unexported fields. Locks, channels, functions and the caches of protobuf messages are left
+	// out, and nil equals empty.
 	State func(F) any
+	// Response returns the part of a response to a command that must be equal on all servers. The default is all of it.
+	Response func(response any) any
+	// RestoreExits says that Restore ends the process at an error, as log.Fatal does. No Read fails then.
+	RestoreExits bool
 	// Logs is the number of logs to draw. The default is 60.
 	Logs int
 }
 
 const longestLog = 24
+
+// The first thoroughLogs get I/O errors at up to manyFaults places, and the others at fewFaults.
+const thoroughLogs, manyFaults, fewFaults = 10, 4096, 4
 
 // attempts is how often a shorter log may pass before it is rejected. No seed controls the order of a map.
 const attempts = 30
@@ -54,19 +66,24 @@ func Check[F raft.FSM](t *testing.T, machine Machine[F]) {
 
 // trial is a log, and the places at which a rule takes a snapshot and restores it.
 type trial struct {
-	log  []raft.Log
-	cut  int // the number of entries in the snapshot
-	used int // the number of entries that an instance has applied before Restore
+	log    []raft.Log
+	cut    int // the number of entries in the snapshot
+	used   int // the number of entries that an instance has applied before Restore
+	faults int // see faultPlaces
 }
 
 // failure is a broken rule. want and got are empty if there are no two values.
-type failure struct{ what, want, got string }
+type failure struct {
+	what, want, got string
+	isRefusal       bool // Snapshot has returned an error, which ends a trial and breaks no rule
+}
 
 func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
 	if machine.New == nil || machine.Command == nil || machine.State == nil || machine.Logs < 0 {
 		return "fsmtest.Machine needs New, Command and State, and Logs must not be negative"
 	}
 	c := newChecker(t, func() raft.FSM { return machine.New() }, func(fsm raft.FSM) any { return machine.State(fsm.(F)) })
+	c.responseOf, c.restoreExits = machine.Response, machine.RestoreExits
 	defer close(c.waits)
 	trials, found := c.draw(machine.Command, machine.Logs)
 	if found != nil {
@@ -75,19 +92,36 @@ func firstFailure[F raft.FSM](t *testing.T, machine Machine[F]) string {
 	replays, hasChanged := make([]history, len(trials)), false
 	for i, one := range trials {
 		if replays[i], found = c.replay(one); found != nil {
-			return c.report(rule{"a replay of the log fails", func(*checker, trial, history) {}}, one, found)
+			return c.report(rule{broken: "a replay of the log fails"}, one, found)
 		}
 		hasChanged = hasChanged || slices.ContainsFunc(replays[i].states, func(s string) bool { return s != replays[i].states[0] })
 	}
 	if !hasChanged {
 		return "no command changes the state, so nothing was tested; check Command and State. The state is " + replays[0].states[0]
 	}
-	for _, rule := range rules { // a later rule would also fail for the cause of an earlier one
+	return c.checkRules(trials, replays)
+}
+
+// checkRules stops at the first broken rule, since a later one would also fail for its cause.
+func (c *checker) checkRules(trials []trial, replays []history) string {
+	refusal := ""
+	for _, rule := range rules {
+		refusals, hasPassed := 0, false
 		for i, one := range trials {
-			if found := catch(func() { rule.check(c, one, replays[i]) }); found != nil {
+			if found := catch(func() { rule.check(c, one, replays[i]) }); found == nil {
+				hasPassed = hasPassed || replays[i].states[one.cut] != replays[i].states[0]
+			} else if found.isRefusal {
+				refusal, refusals = found.what, refusals+1
+			} else {
 				return c.report(rule, one, found)
 			}
 		}
+		if refusals > 0 && !hasPassed {
+			return "snapshots cannot be tested, and the log would grow for ever: " + refusal
+		}
+	}
+	if refusal != "" {
+		c.t.Log("some snapshots were not tested: " + refusal)
 	}
 	return ""
 }
@@ -98,27 +132,42 @@ func (c *checker) draw(command func(*rand.Rand) []byte, count int) (trials []tri
 		count = 60
 	}
 	random := rand.New(rand.NewPCG(1, 2))
-	members := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "s1", Address: "s1"}}})
 	found = catch(func() {
 		c.with(0, func(in *instance) {
-			for range count {
+			for number := range count {
 				log, index, term := make([]raft.Log, 1+random.IntN(longestLog)), uint64(0), uint64(1)
 				for i := range log {
-					if index++; random.IntN(8) == 0 {
+					if index++; i > 0 && random.IntN(8) == 0 {
 						index, term = index+1, term+1
 					}
 					log[i] = raft.Log{Index: index, Term: term, AppendedAt: time.Now().Add(time.Duration(index) * time.Second)}
-					if in.takesConfigurations() && random.IntN(8) == 0 {
-						log[i].Type, log[i].Data = raft.LogConfiguration, members
+					if in.takesConfigurations() && (i == 0 || random.IntN(8) == 0) { // each real log begins with one
+						log[i].Type, log[i].Data = raft.LogConfiguration, configuration(1+random.IntN(3))
 					} else {
 						log[i].Data = slices.Clone(command(random))
 					}
 				}
-				trials = append(trials, trial{log, random.IntN(len(log) + 1), random.IntN(len(log) + 1)})
+				one := trial{log, random.IntN(len(log) + 1), random.IntN(len(log) + 1), fewFaults}
+				if number < thoroughLogs {
+					one.faults = manyFaults
+				}
+				if in.takesConfigurations() {
+					one.cut = max(one.cut, 1)
+				}
+				trials = append(trials, one)
 			}
 		})
 	})
 	return trials, found
+}
+
+func configuration(size int) []byte {
+	var members raft.Configuration
+	for i := range size {
+		name := fmt.Sprint("s", i+1)
+		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(name)})
+	}
+	return raft.EncodeConfiguration(members)
 }
 
 // shrink removes entries as long as the rule stays broken.
@@ -126,15 +175,9 @@ func (c *checker) shrink(rule rule, one trial, found *failure) (trial, *failure)
 	for length := -1; length != len(one.log); {
 		length = len(one.log)
 		for i := length - 1; i >= 0; i-- {
-			shorter := one.without(i)
-			for range attempts {
-				replay, again := c.replay(shorter)
-				if again == nil {
-					again = catch(func() { rule.check(c, shorter, replay) })
-				}
-				if again != nil {
+			if shorter := one.without(i); i > 0 || one.log[0].Type != raft.LogConfiguration {
+				if again := c.failAgain(rule, shorter); again != nil {
 					one, found = shorter, again
-					break
 				}
 			}
 		}
@@ -142,8 +185,27 @@ func (c *checker) shrink(rule rule, one trial, found *failure) (trial, *failure)
 	return one, found
 }
 
+// failAgain returns a failure of the rule, or of the replay if the rule has no check.
+func (c *checker) failAgain(rule rule, one trial) *failure {
+	for range attempts {
+		replay, found := c.replay(one)
+		if rule.check != nil {
+			if found != nil {
+				continue
+			}
+			found = catch(func() { rule.check(c, one, replay) })
+		}
+		if found != nil && !found.isRefusal {
+			return found
+		} else if rule.injectsFaults { // each attempt is many runs already
+			break
+		}
+	}
+	return nil
+}
+
 func (one trial) without(place int) trial {
-	shorter := trial{slices.Delete(slices.Clone(one.log), place, place+1), one.cut, one.used}
+	shorter := trial{slices.Delete(slices.Clone(one.log), place, place+1), one.cut, one.used, one.faults}
 	if place < one.cut {
 		shorter.cut--
 	}

@@ -1,6 +1,7 @@
 package fsmtest
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"unsafe"
 
 	"github.com/hashicorp/raft"
 )
@@ -46,6 +48,12 @@ func (m *table) Apply(entry *raft.Log) any {
 	case m.trait != "idle":
 		m.Items[key] = "set"
 	}
+	switch m.trait {
+	case "unsafe response":
+		return []any{m.Count, unsafe.Pointer(m)}
+	case "timed response", "selected response":
+		return []any{m.Count, time.Now()}
+	}
 	return m.Count
 }
 
@@ -60,13 +68,31 @@ func (m *table) Snapshot() (raft.FSMSnapshot, error) {
 		return m, nil
 	case "counts snapshots":
 		m.Count++
+	case "refuses some snapshots", "refuses snapshots":
+		if len(m.Items) == 1 || len(m.Items) > 1 && m.trait == "refuses snapshots" {
+			return nil, errors.New("busy")
+		}
 	}
 	return &table{trait: m.trait, Items: maps.Clone(m.Items), Count: m.Count}, nil
 }
 
 func (m *table) Persist(sink raft.SnapshotSink) error {
-	if err := json.NewEncoder(sink).Encode(m); err != nil && m.trait != "ignores writes" {
+	err := json.NewEncoder(sink).Encode(m)
+	if err == nil && m.trait == "ignores the second write" {
+		sink.Write([]byte("\n"))
+	}
+	switch {
+	case err != nil && m.trait == "panics at errors":
+		panic(err)
+	case err != nil && m.trait == "only cancels":
+		return sink.Cancel()
+	case err != nil && m.trait != "ignores writes":
 		return err
+	case m.trait == "ignores close":
+		defer sink.Close()
+		return nil
+	case m.trait == "leaves the sink open":
+		return nil
 	}
 	return sink.Close()
 }
@@ -80,18 +106,55 @@ func (m *table) Release() {
 func (m *table) Restore(source io.ReadCloser) error {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	if m.trait != "merges" {
-		m.Items = map[string]string{}
+	var restored table
+	switch m.trait {
+	case "merges":
+		restored.Items = m.Items
+	case "clears first", "panics at errors", "exits":
+		clear(m.Items)
+	case "clears a hidden field first":
+		m.Count = 0
 	}
-	if buffer := make([]byte, 1000); m.trait == "reads once" {
-		count, _ := source.Read(buffer)
-		return json.Unmarshal(buffer[:count], m)
+	var data bytes.Buffer
+	err := json.NewDecoder(io.TeeReader(source, &data)).Decode(&restored)
+	switch {
+	case err != nil && m.trait == "panics at errors":
+		panic(err)
+	case err != nil && (m.trait == "ignores reads" || m.trait == "ignores one read" && data.Len() == 13):
+		return nil
+	case err != nil && m.trait == "clears at one read" && data.Len() == 13:
+		clear(m.Items)
 	}
-	if err := json.NewDecoder(source).Decode(m); m.trait != "ignores reads" {
-		return err
+	if err == nil {
+		m.Items, m.Count = restored.Items, restored.Count
 	}
-	return nil
+	return err
 }
+
+// hastyTable expects the whole snapshot from one Read.
+type hastyTable struct{ *table }
+
+func (m hastyTable) Restore(source io.ReadCloser) error {
+	buffer := make([]byte, 1000)
+	count, _ := source.Read(buffer)
+	return m.table.Restore(io.NopCloser(bytes.NewReader(buffer[:count])))
+}
+
+// memberTable needs a configuration before its first command. It keeps that among its items.
+type memberTable struct{ *table }
+
+func (m memberTable) StoreConfiguration(_ uint64, configuration raft.Configuration) {
+	m.Items["members"] = fmt.Sprint(configuration.Servers)
+}
+
+func (m memberTable) Apply(entry *raft.Log) any {
+	if m.Items["members"] == "" {
+		panic("no members")
+	}
+	return m.table.Apply(entry)
+}
+
+func (m *table) items() any { return m.Items }
 
 type batchingTable struct{ *table }
 
@@ -110,7 +173,13 @@ func (m batchingTable) ApplyBatch(entries []*raft.Log) (responses []any) {
 }
 
 func reportOf(t *testing.T, trait string) string {
+	var selected func(any) any
+	if trait == "selected response" {
+		selected = func(response any) any { return response.([]any)[0] }
+	}
 	return firstFailure(t, Machine[raft.FSM]{
+		Response:     selected,
+		RestoreExits: trait == "exits",
 		New: func() raft.FSM {
 			machine := &table{trait: trait, Items: map[string]string{}}
 			if trait == "leaves a goroutine" {
@@ -120,23 +189,25 @@ func reportOf(t *testing.T, trait string) string {
 				}()
 			} else if strings.HasPrefix(trait, "batches") {
 				return batchingTable{machine}
+			} else if trait == "reads once" {
+				return hastyTable{machine}
+			} else if trait == "stores configurations" {
+				return memberTable{machine}
 			}
 			return machine
 		},
 		Command: func(random *rand.Rand) []byte {
 			return fmt.Appendf(nil, "%s %c", []string{"set", "set", "delete"}[random.IntN(3)], 'a'+random.IntN(3))
 		},
-		State: func(fsm raft.FSM) any {
-			if batching, ok := fsm.(batchingTable); ok {
-				return batching.Items
-			}
-			return fsm.(*table).Items
-		},
+		State: func(fsm raft.FSM) any { return fsm.(interface{ items() any }).items() },
 	})
 }
 
 func TestCorrectMachinesPass(t *testing.T) {
-	for _, trait := range []string{"", "appended at", "holds the lock", "leaves a goroutine", "batches"} {
+	for _, trait := range []string{
+		"", "appended at", "holds the lock", "leaves a goroutine", "batches", "stores configurations", "unsafe response",
+		"selected response", "refuses some snapshots", "leaves the sink open", "panics at errors", "exits",
+	} {
 		if report := reportOf(t, trait); report != "" {
 			t.Errorf("%s: %s", trait, report)
 		}
@@ -161,7 +232,16 @@ func TestEachBugIsNamedWithAShrunkLog(t *testing.T) {
 		{"alias", "a later Apply changes a snapshot", 2},
 		{"merges", "does not discard the earlier state", 2},
 		{"ignores writes", "Persist hides an error", 0},
+		{"ignores the second write", "Write failed after", 0},
+		{"only cancels", "but Persist returned nil", 0},
+		{"ignores close", "Close failed, but Persist returned nil", 0},
 		{"ignores reads", "Restore hides an error", 1},
+		{"ignores one read", "Read failed after 13 of", 1},
+		{"clears first", "a failed Restore changes the state", 1},
+		{"clears at one read", "Read failed after 13 of", 1},
+		{"clears a hidden field first", "a failed Restore changes the state", 2},
+		{"refuses snapshots", "the log would grow for ever: Snapshot returns the error: busy", 0},
+		{"timed response", "Machine.Response", 1},
 	} {
 		report := reportOf(t, bug.trait)
 
@@ -177,22 +257,5 @@ func TestAReportShowsBothValues(t *testing.T) {
 
 	if !strings.Contains(report, `": "2001-02-04"}`+"\n  want: {") || !strings.HasSuffix(report, `": "2000-01-01"}`) {
 		t.Error(report)
-	}
-}
-
-func TestRenderShowsContents(t *testing.T) {
-	type ring struct {
-		sync.Mutex
-		next  *ring
-		items map[int]any
-		table sync.Map
-	}
-	value := &ring{items: map[int]any{2: errors.New("no"), 1: time.Unix(0, 0), 3: []byte("x"), 4: time.Second, 5: []int(nil)}}
-	value.next = value
-	value.table.Store("k", 1.5)
-
-	want := `{next: cycle, items: {1: 1970-01-01T00:00:00Z, 2: error("no"), 3: "x", 4: 1000000000, 5: []}, table: {"k": 1.5}}`
-	if got := render(value); got != want {
-		t.Error(got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"raftframe/hashicorp/internal/contents"
 	"raftframe/internal/shared"
 	"runtime"
 	"slices"
@@ -24,12 +25,16 @@ type checker struct {
 	bubbles  uint64
 	waits    chan time.Duration
 	timeouts chan (<-chan struct{})
+
+	responseOf   func(any) any // or nil
+	restoreExits bool
 }
 
 const longestPatience = 100 * time.Millisecond
 
 func newChecker(t *testing.T, newFSM func() raft.FSM, stateOf func(raft.FSM) any) *checker {
-	c := &checker{t, newFSM, stateOf, longestPatience, 0, make(chan time.Duration), make(chan (<-chan struct{}))}
+	c := &checker{t: t, newFSM: newFSM, stateOf: stateOf, patience: longestPatience}
+	c.waits, c.timeouts = make(chan time.Duration), make(chan (<-chan struct{}))
 	go func() { // only a goroutine outside of the bubbles has the real clock
 		for wait := range c.waits {
 			timeout := make(chan struct{})
@@ -75,10 +80,14 @@ func (c *checker) with(offset time.Duration, use func(*instance)) {
 		}
 		time.Sleep(offset)
 		found = catch(func() {
-			in := &instance{fsm: c.newFSM(), stateOf: c.stateOf}
-			use(in)
-			if closer, ok := in.fsm.(io.Closer); ok { // after a panic, it might wait for a lock
+			in := &instance{checker: c, fsm: c.newFSM()}
+			ended := catch(func() { use(in) })
+			// After a panic, Close might wait for a lock.
+			if closer, ok := in.fsm.(io.Closer); ok && !in.hasStopped && (ended == nil || ended.isRefusal) {
 				_ = closer.Close()
+			}
+			if ended != nil {
+				panic(ended)
 			}
 		})
 	})
@@ -107,12 +116,36 @@ func (c *checker) inOrder(first, second func()) {
 
 // instance calls a state machine as the library does.
 type instance struct {
-	fsm     raft.FSM
-	stateOf func(raft.FSM) any
-	delay   time.Duration // before each entry of follow
+	checker    *checker
+	fsm        raft.FSM
+	delay      time.Duration // before each entry of follow
+	hasStopped bool
 }
 
-func (in *instance) state() string { return render(in.stateOf(in.fsm)) }
+func (in *instance) state() string {
+	text, isWhole := contents.Render(in.checker.stateOf(in.fsm))
+	if !isWhole {
+		fail("the state has an unsafe.Pointer, which cannot be compared; return its contents from Machine.State")
+	}
+	return text
+}
+
+// response leaves out unsafe pointers, since the library allows any response.
+func (in *instance) response(entry raft.Log, value any) string {
+	if in.checker.responseOf != nil && entry.Type == raft.LogCommand {
+		value = in.checker.responseOf(value)
+	}
+	text, _ := contents.Render(value)
+	return text
+}
+
+// stops reports whether a call panics, which stops a server.
+func (in *instance) stops(call func()) bool {
+	in.hasStopped = catch(call) != nil
+	return in.hasStopped
+}
+
+const otherResponse = "%s gives another response to entry %d (Machine.Response can select what must be equal)"
 
 func (in *instance) takesConfigurations() bool {
 	_, hasBatches := in.fsm.(raft.BatchingFSM)
@@ -125,7 +158,7 @@ func (in *instance) follow(who string, one trial, replay history, applied int) {
 	expect(in.state(), replay.states[applied], "%s has another state than a replay", who)
 	for i := applied; i < len(one.log); i++ {
 		time.Sleep(in.delay)
-		expect(in.apply(one.log[i : i+1])[0], replay.responses[i], "%s gives another response to entry %d", who, i+1)
+		expect(in.apply(one.log[i : i+1])[0], replay.responses[i], otherResponse, who, i+1)
 		expect(in.state(), replay.states[i+1], "%s has another state after entry %d", who, i+1)
 	}
 }
@@ -138,18 +171,20 @@ func (in *instance) apply(entries []raft.Log) (responses []string) {
 		copies[i] = &entry
 	}
 	if batching, ok := in.fsm.(raft.BatchingFSM); ok && len(entries) > 0 {
-		for _, response := range batching.ApplyBatch(slices.Clone(copies)) {
-			responses = append(responses, render(response))
+		values := batching.ApplyBatch(slices.Clone(copies))
+		expect(fmt.Sprint(len(values)), fmt.Sprint(len(entries)), "ApplyBatch returns a wrong number of responses")
+		for i, value := range values {
+			responses = append(responses, in.response(entries[i], value))
 		}
-		expect(fmt.Sprint(len(responses)), fmt.Sprint(len(entries)), "ApplyBatch returns a wrong number of responses")
 	} else {
-		for _, entry := range copies {
-			responses = append(responses, render(in.applyOne(entry)))
+		for i, entry := range copies {
+			responses = append(responses, in.response(entries[i], in.applyOne(entry)))
 		}
 	}
 	for i, entry := range entries {
 		if !bytes.Equal(copies[i].Data, entry.Data) {
-			expect(render(copies[i].Data), render(entry.Data), "Apply changes the data of an entry, which the leader may still send")
+			got, want := fmt.Sprintf("%q", copies[i].Data), fmt.Sprintf("%q", entry.Data)
+			expect(got, want, "Apply changes the data of an entry, which the leader may still send")
 		}
 	}
 	return responses
@@ -166,7 +201,7 @@ func (in *instance) applyOne(entry *raft.Log) any {
 func (in *instance) snapshot() raft.FSMSnapshot {
 	snapshot, err := in.fsm.Snapshot()
 	if err != nil {
-		fail("Snapshot returns the error: %v", err)
+		panic(&failure{what: fmt.Sprint("Snapshot returns the error: ", err), isRefusal: true})
 	} else if snapshot == nil {
 		fail("Snapshot returns nil")
 	}
@@ -181,7 +216,7 @@ func (in *instance) restore(snapshot io.Reader) {
 
 func persist(snapshot raft.FSMSnapshot) []byte {
 	defer snapshot.Release()
-	target := &sink{}
+	target := &sink{room: -1}
 	if err := snapshot.Persist(target); err != nil {
 		fail("Persist returns the error: %v", err)
 	} else if target.isCancelled {
@@ -190,30 +225,11 @@ func persist(snapshot raft.FSMSnapshot) []byte {
 	return target.data
 }
 
-// sink ignores Cancel after Close, as FileSnapshotStore does.
-type sink struct {
-	data                                      []byte
-	isFull, hasRefused, isClosed, isCancelled bool
-}
-
-func (s *sink) Write(data []byte) (int, error) {
-	if s.isFull || s.isClosed {
-		s.hasRefused = s.hasRefused || len(data) > 0
-		return 0, errDisk
-	}
-	s.data = append(s.data, data...)
-	return len(data), nil
-}
-
-func (s *sink) ID() string    { return "snapshot" }
-func (s *sink) Close() error  { s.isClosed = true; return nil }
-func (s *sink) Cancel() error { s.isCancelled = !s.isClosed; return nil }
-
 func fail(format string, values ...any) { panic(&failure{what: fmt.Sprintf(format, values...)}) }
 
 func expect(got, want, format string, values ...any) {
 	if got != want {
-		panic(&failure{fmt.Sprintf(format, values...), want, got})
+		panic(&failure{what: fmt.Sprintf(format, values...), want: want, got: got})
 	}
 }
 

@@ -2,38 +2,39 @@ package fsmtest
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"testing/iotest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // rule is a part of the contract. Its check calls fail if an instance differs from the replay.
 type rule struct {
-	broken string
-	check  func(c *checker, one trial, replay history)
+	broken        string
+	check         func(c *checker, one trial, replay history)
+	injectsFaults bool
 }
 
 var rules = []rule{
-	{"Apply is not deterministic; look for the order of a map, a random number or a global variable", sameClock},
-	{"Apply is not deterministic; it may read the clock. Put the time into the command, or use Log.AppendedAt", laterClock},
-	{"ApplyBatch depends on where a batch ends", batches},
-	{"taking a snapshot changes the state machine", snapshotIsPassive},
-	{"a snapshot does not restore the whole state", snapshotIsWhole},
-	{"Restore fails on short reads; use io.ReadFull or io.ReadAll", shortReads},
-	{"a later Apply changes a snapshot; copy the state in Snapshot, not in Persist", applyBeforePersist},
-	{"Restore does not discard the earlier state", restoreIntoUsed},
-	{"a later Restore changes a snapshot; copy the state in Snapshot, not in Persist", restoreBeforePersist},
-	{"the snapshot of a restored instance does not have the whole state", secondSnapshot},
-	{"Persist hides an error of its sink", failingSink},
-	{"Restore hides an error of its reader", failingReader},
+	{"Apply is not deterministic; look for the order of a map, a random number or a global variable", sameClock, false},
+	{"Apply is not deterministic; it may read the clock. Put the time into the command, or use Log.AppendedAt", laterClock, false},
+	{"ApplyBatch depends on where a batch ends", batches, false},
+	{"taking a snapshot changes the state machine", snapshotIsPassive, false},
+	{"a snapshot does not restore the whole state", snapshotIsWhole, false},
+	{"Restore fails on short reads; use io.ReadFull or io.ReadAll", shortReads, false},
+	{"a later Apply changes a snapshot; copy the state in Snapshot, not in Persist", applyBeforePersist, false},
+	{"Restore does not discard the earlier state", restoreIntoUsed, false},
+	{"a later Restore changes a snapshot; copy the state in Snapshot, not in Persist", restoreBeforePersist, false},
+	{"the snapshot of a restored instance does not have the whole state", secondSnapshot, false},
+	{"Persist hides an error of its sink", failingSink, true},
+	{"Restore hides an error of its reader", failingReader, true},
+	{"a failed Restore changes the state; decode into a new value first, or panic", failedRestore, true},
 }
 
 // skew changes each unit of the clock, from the year to the nanosecond.
 const skew = 400*24*time.Hour + time.Hour + time.Minute + time.Second + time.Millisecond + time.Microsecond + 1
-
-var errDisk = errors.New("simulated I/O error")
 
 func sameClock(c *checker, one trial, replay history) {
 	c.with(0, func(in *instance) { in.follow("a second replica", one, replay, 0) })
@@ -51,7 +52,7 @@ func batches(c *checker, one trial, replay history) {
 		responses := append(in.apply(one.log[:one.cut]), in.apply(one.log[one.cut:])...)
 		who := fmt.Sprintf("a replica with batches of %d and %d entries", one.cut, len(one.log)-one.cut)
 		for i, response := range responses {
-			expect(response, replay.responses[i], "%s gives another response to entry %d", who, i+1)
+			expect(response, replay.responses[i], otherResponse, who, i+1)
 		}
 		expect(in.state(), replay.states[len(one.log)], "%s has another state", who)
 	})
@@ -60,8 +61,12 @@ func batches(c *checker, one trial, replay history) {
 func snapshotIsPassive(c *checker, one trial, replay history) {
 	c.with(0, func(in *instance) {
 		in.apply(one.log[:one.cut])
-		in.snapshot().Release() // the library may drop a snapshot
-		persist(in.snapshot())
+		if found := catch(func() {
+			in.snapshot().Release() // the library may drop a snapshot
+			persist(in.snapshot())
+		}); found != nil && !found.isRefusal {
+			panic(found)
+		}
 		in.follow("a replica that took snapshots "+after(one.cut), one, replay, one.cut)
 	})
 }
@@ -95,6 +100,9 @@ func restoreBeforePersist(c *checker, one trial, replay history) {
 
 func secondSnapshot(c *checker, one trial, replay history) {
 	first := min(one.used, one.cut)
+	if len(one.log) > 0 && one.log[0].Type == raft.LogConfiguration {
+		first = max(first, 1)
+	}
 	data := c.snapshotOf(trial{log: one.log, cut: first})
 	c.with(0, func(in *instance) {
 		in.restore(bytes.NewReader(data))
@@ -102,27 +110,6 @@ func secondSnapshot(c *checker, one trial, replay history) {
 		data = persist(in.snapshot())
 	})
 	c.restored(bytes.NewReader(data), one, replay)
-}
-
-func failingSink(c *checker, one trial, _ history) {
-	c.with(0, func(in *instance) {
-		in.apply(one.log[:one.cut])
-		snapshot, full := in.snapshot(), &sink{isFull: true}
-		defer snapshot.Release()
-		if snapshot.Persist(full) == nil && full.hasRefused && !full.isCancelled {
-			fail("Write failed, but Persist returned nil and did not call Cancel")
-		}
-	})
-}
-
-func failingReader(c *checker, one trial, replay history) {
-	data := c.snapshotOf(one)
-	c.with(0, func(in *instance) {
-		half := io.MultiReader(bytes.NewReader(data[:len(data)/2]), iotest.ErrReader(errDisk))
-		if in.fsm.Restore(io.NopCloser(half)) == nil {
-			expect(in.state(), replay.states[one.cut], "Read failed in the middle of a snapshot, but Restore returned nil")
-		}
-	})
 }
 
 // snapshotOf returns a snapshot at the cut that is persisted at once.

@@ -1,0 +1,133 @@
+package fsmtest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"testing/iotest"
+)
+
+var errWrite = errors.New("simulated I/O error")
+
+// errRead has the way out, since it is all that a user sees if Restore calls log.Fatal.
+var errRead = errors.New("simulated I/O error (if Restore ends the process here, set RestoreExits in fsmtest.Machine)")
+
+// sink behaves like that of FileSnapshotStore: only the first call of Close or Cancel has an effect.
+type sink struct {
+	data                  []byte
+	room                  int // the number of writes that succeed, or -1 for all
+	failsClose            bool
+	isClosed, isCancelled bool
+	writes                int
+	failedCall            string
+}
+
+func (s *sink) Write(data []byte) (int, error) {
+	if len(data) == 0 {
+		return 0, nil
+	} else if s.isClosed || s.writes == s.room {
+		s.failedCall = fmt.Sprintf("Write failed after %d bytes", len(s.data))
+		return 0, errWrite
+	}
+	s.data, s.writes = append(s.data, data...), s.writes+1
+	return len(data), nil
+}
+
+func (s *sink) Close() error {
+	wasOpen := !s.isClosed
+	if s.isClosed = true; wasOpen && s.failsClose {
+		s.failedCall = "Close failed"
+		return errWrite
+	}
+	return nil
+}
+
+func (s *sink) Cancel() error {
+	s.isCancelled, s.isClosed = s.isCancelled || !s.isClosed, true
+	return nil
+}
+
+func (s *sink) ID() string { return "snapshot" }
+
+// failingSink fails each Write in turn, and Close.
+func failingSink(c *checker, one trial, _ history) {
+	complete := &sink{room: -1, failsClose: true}
+	c.persistTo(complete, one)
+	for _, room := range one.faultPlaces(complete.writes - 1) {
+		c.persistTo(&sink{room: room}, one)
+	}
+}
+
+func (c *checker) persistTo(target *sink, one trial) {
+	c.with(0, func(in *instance) {
+		in.apply(one.log[:one.cut])
+		snapshot := in.snapshot()
+		var err error
+		if in.stops(func() { err = snapshot.Persist(target) }) {
+			return
+		}
+		if snapshot.Release(); err == nil && target.failedCall != "" {
+			fail("%s, but Persist returned nil. The library may then compact its log without a snapshot", target.failedCall)
+		}
+	})
+}
+
+func failingReader(c *checker, one trial, replay history) {
+	c.restoreWithFaults(one, func(in *instance, offset, size int, err error) {
+		if err == nil {
+			who := fmt.Sprintf("Read failed after %d of %d bytes, but Restore returned nil, and the replica", offset, size)
+			in.follow(who, one, replay, one.cut)
+		}
+	})
+}
+
+// failedRestore demands the old state: the library only logs the error, and goes on with the entries of the old log.
+func failedRestore(c *checker, one trial, replay history) {
+	c.restoreWithFaults(one, func(in *instance, offset, size int, err error) {
+		if err == nil {
+			return
+		}
+		who := fmt.Sprintf("Read failed after %d of %d bytes, Restore returned an error, and the replica", offset, size)
+		expect(in.state(), replay.states[one.used], "%s has lost its state %s", who, after(one.used))
+		if !one.reusesInstances() { // only later responses show the fields that State leaves out
+			in.follow(who, one, replay, one.used)
+		}
+	})
+}
+
+// restoreWithFaults fails the reader of Restore at each offset, and calls judge unless Restore panics.
+func (c *checker) restoreWithFaults(one trial, judge func(in *instance, offset, size int, err error)) {
+	if c.restoreExits {
+		return
+	}
+	data := c.snapshotOf(one)
+	for offsets := one.faultPlaces(len(data)); len(offsets) > 0; {
+		c.with(0, func(in *instance) {
+			in.apply(one.log[:one.used])
+			for isUsable := true; isUsable && len(offsets) > 0; {
+				var err error
+				offset := offsets[0]
+				offsets = offsets[1:]
+				source := io.MultiReader(bytes.NewReader(data[:offset]), iotest.ErrReader(errRead))
+				if in.stops(func() { err = in.fsm.Restore(io.NopCloser(source)) }) {
+					return
+				}
+				judge(in, offset, len(data), err)
+				isUsable = err != nil && one.reusesInstances()
+			}
+		})
+	}
+}
+
+// reusesInstances reports whether an instance whose Restore has failed serves for the next offset too, which saves time.
+func (one trial) reusesInstances() bool { return one.faults == manyFaults }
+
+// faultPlaces returns the numbers from 0 to last, or an evenly spaced selection if they are too many.
+func (one trial) faultPlaces(last int) (places []int) {
+	count := min(last, one.faults)
+	for i := range count + 1 {
+		places = append(places, i*last/max(count, 1))
+	}
+	return places
+}
