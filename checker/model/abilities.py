@@ -1,33 +1,78 @@
-"""Makes `isinstance` with an optional protocol of a system give the same answer on every version of Python."""
+"""Looks up the optional members of a system, and never mistakes a user's own attribute for one.
+
+A user's system is any object, so it may have an attribute `live` or `advice` for its own purposes. Only the public
+hooks below are looked up there, and their lists must not grow. All other hooks belong to raftframe's own systems, to
+subclasses of those or of a `Supports...` protocol, and to wrappers that forward with `__getattr__`. So a new hook
+changes nothing for an existing system.
+"""
 
 from __future__ import annotations
 
+import inspect
+from collections.abc import Callable
 from functools import cache
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 if TYPE_CHECKING:
     from abc import ABCMeta as _ProtocolType
 else:
     _ProtocolType = type(Protocol)
 
+PUBLIC_METHODS: Final = {
+    **dict.fromkeys(("reference", "advice", "not_explored", "is_symmetric", "with_fixed_size", "close"), 0),
+    **dict.fromkeys(("describe_message", "hidden_difference", "with_settings", "with_servers"), 1),
+    **dict.fromkeys(("describe_state", "describe_details", "log_of", "read", "features", "validate_network"), 2),
+    **dict.fromkeys(("rename", "rename_kind"), 2),
+    "departure": 4,
+}
+"""The hooks that a user's system may define as methods, each with its number of arguments."""
+PUBLIC_VALUES: Final = frozenset({"network", "takes_commands", "states_per_step", "ignored", "settings", "sizes"})
 
-class Ability(_ProtocolType):
-    """The metaclass of a protocol that an object may also fulfil through `__getattr__`, as a wrapper does.
 
-    From Python 3.12 on, a plain protocol overlooks such attributes. The ability would be silently off.
-    """
+def hook(system: object, name: str, default: Any = None) -> Any:  # Any: each hook has its own type
+    """Return the optional member *name* of *system*, or *default* if it has none or uses the name for itself."""
+    if name in PUBLIC_METHODS:
+        method: Any = getattr(system, name, None)
+        fits = _takes(method.__func__, 1 + PUBLIC_METHODS[name]) if inspect.ismethod(method) else callable(method)
+        return method if fits else default
+    if name in PUBLIC_VALUES or _is_ours(type(system)) or not _defines(system, name):
+        return getattr(system, name, default)
+    return default
 
-    def __instancecheck__(cls, instance: object) -> bool:
-        if not all(hasattr(instance, name) for name in _methods_of(cls)):  # much faster than the test of `typing`
-            return False
-        if super().__instancecheck__(instance):
-            return True
-        names = vars(cls).get("__protocol_attrs__")  # before Python 3.12, the answer above is final
-        if not names or not hasattr(type(instance), "__getattr__"):
-            return False
-        return all(getattr(instance, name, None) is not None for name in names)
+
+def _defines(system: object, name: str) -> bool:
+    return hasattr(type(system), name) or name in getattr(system, "__dict__", ())
 
 
 @cache
-def _methods_of(ability: type) -> list[str]:
-    return [name for name, value in vars(ability).items() if callable(value) and not name.startswith("_")]
+def _is_ours(kind: type) -> bool:
+    """Check whether *kind* is one of raftframe's classes, or inherits from one. `System` does not count."""
+    from checker.model.reachable_code import origin_of  # it is slow to import
+
+    bases = (base for base in kind.__mro__ if isinstance(base, Ability) or Protocol not in base.__bases__)
+    return any(origin_of(base.__module__) == "shipped" for base in bases)
+
+
+@cache
+def _takes(function: Callable[..., object], count: int) -> bool:
+    try:
+        inspect.signature(function, follow_wrapped=False).bind(*range(count))
+    except TypeError:
+        return False
+    return True
+
+
+class Ability(_ProtocolType):
+    """The metaclass of an optional protocol of a system. `isinstance` checks that each member is a `hook`.
+
+    A plain protocol would accept any attribute of the name. From Python 3.12 on, it would also overlook those that a
+    wrapper has through `__getattr__`, and the ability would be silently off.
+    """
+
+    def __instancecheck__(cls, instance: object) -> bool:
+        return all(hook(instance, name) is not None for name in _members_of(cls))
+
+
+@cache
+def _members_of(ability: type) -> list[str]:
+    return [name for name in (*vars(ability), *inspect.get_annotations(ability)) if not name.startswith("_")]

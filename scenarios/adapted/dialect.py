@@ -127,17 +127,23 @@ class AdaptedRaft(RaftDialect):
         known = [kind for kind, event in system.reader.events.items() if not event.distance]  # these have verbs
         known += ["elapse"] * ("clock" in system.features)
         events = dict.fromkeys((*ADAPTED_RAFT.events, *(kind for kind in own.events if kind not in known)))
-        shadowed = () if "clock" in system.features else {"elapse", "measure"} & {*events}  # by the user's own events
         can_check_quorum = any(value is True for value in system.settings.get("check_quorum", ()))
         return evolve(
             ADAPTED_RAFT,
-            verbs={name: verb for name, verb in ADAPTED_RAFT.verbs.items() if name not in shadowed},
             default_servers=len(own.actors),
             events=(*events,),
             budgets=own.budgets,
             opt_ins_off=system.opt_ins_off,
             built=system.features.union(CONDITIONS, system.habits, ["check_quorum"] * can_check_quorum),
         )
+
+    @classmethod
+    def vocabulary_for(cls, system: System, path: str) -> Vocabulary:
+        """A file of the conformance suite means the verb, even if the Raft has an event of the same name."""
+        words = cls.vocabulary_of(system)
+        if not is_in_suite(path):
+            return words
+        return evolve(words, events=tuple(kind for kind in words.events if kind not in words.verbs))
 
     @property
     def standard_properties(self) -> tuple[Property, ...]:

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import takewhile
 from typing import cast
 
 from attrs import evolve, field, frozen
@@ -32,7 +33,7 @@ from scenarios.language.terms import Node, children
 from scenarios.language.text import unquoted, words_in
 from scenarios.language.tree import Statement
 from scenarios.language.verbs import Verb
-from scenarios.language.vocabulary import BUILTIN_PARAMETERS, Vocabulary
+from scenarios.language.vocabulary import BUILTIN_PARAMETERS, ORIGINAL_VERBS, Vocabulary
 
 _FIRST_WORD = re.compile(r"\S+")
 
@@ -141,7 +142,7 @@ class Assembler:
         start, optional = _skip_try(reader.line.text)
         word = cast(re.Match[str], _FIRST_WORD.match(reader.line.text + " ?", start))[0]
         known = self._vocabulary.option_verbs if scope.options else self._vocabulary.statement_verbs
-        event = None if scope.options else self._event_in(reader, start, word)
+        event = None if scope.options else self._event_in(reader, start, word, bool(block.children))
         if event is not None:
             self._refuse_block(event[0], block, scope)
             statement = _event(reader, start, *event)
@@ -160,7 +161,7 @@ class Assembler:
             return tree.Try(statement, span=reader.line.span())
         return statement
 
-    def _event_in(self, reader: LineReader, start: int, word: str) -> tuple[str, int] | None:
+    def _event_in(self, reader: LineReader, start: int, word: str, has_block: bool = False) -> tuple[str, int] | None:
         """Return the kind of the local event on the line, and the place where its servers begin, or None.
 
         A kind may have the name of one of our verbs, such as `release`. Then the line is the event if only servers
@@ -171,7 +172,7 @@ class Assembler:
         if not words.is_open:
             kinds = [kind for kind in words.events if kind not in ("crash", "restart")]
             kinds += filter(armed_by, [text[start:].partition(" at ")[0]])  # a `sweep` may have armed any write
-        elif word != "call" and (verb is None or not reader.fits(verb.rule, start + len(word))):
+        elif word != "call" and (verb is None or not _may_be_verb(verb, reader, start, has_block)):
             found = re.match(r"[\w.-]+( [^\s=<>!\"]+)*?(?= at )|[\w.-]+", text[start:])
             kinds = [found[0]] if found else []
         else:
@@ -180,10 +181,7 @@ class Assembler:
             found = re.compile(rf"{re.escape(kind)}( +at(?= ))?(?= |$)").match(text, start)
             if found is None:
                 continue
-            written = next((one[0] for one in words_in(text, found.end())), "")
-            first = unquoted(written)
-            has_servers = words.is_open or first.startswith("$") or words.selector_kind(first) in ("server", "role")
-            has_servers |= first != written and first in words.actors  # in quotes, `"all"` is an actor
+            has_servers = words.is_open or _has_only_servers(text, found.end(), words, word not in ORIGINAL_VERBS)
             if (verb is None and not words.is_open) or (has_servers and reader.fits("actors", found.end())):
                 return kind, found.end()
         return None
@@ -319,6 +317,29 @@ class Assembler:
             hint = suggest(word, words.option_verbs) if scope.options else suggest_verb(word, words)
             hint = hint or "`raftframe help` lists all verbs"
             reader.error(f"unknown {kind} `{word}`", span, hint)
+
+
+def _has_only_servers(text: str, start: int, words: Vocabulary, takes_groups: bool) -> bool:
+    """Check whether *text* has servers from *start* on, and nothing else but a choice."""
+    kinds = ("server", "role", "group") if takes_groups else ("server", "role")
+
+    def is_server(written: str) -> bool:
+        name = unquoted(written)
+        is_quoted_actor = name != written and name in words.actors  # in quotes, `"all"` is an actor
+        return is_quoted_actor or name.startswith("$") or words.selector_kind(name) in kinds
+
+    first, *others = [*takewhile(lambda word: word[0] != "(", (one[0] for one in words_in(text, start)))] or [""]
+    return is_server(first) and all(is_server(word) or words.selector_kind(word) == "group" for word in others)
+
+
+def _may_be_verb(verb: Verb, reader: LineReader, start: int, has_block: bool) -> bool:
+    """Check whether the line has the form of *verb*. Without a block, `sweep ann bob` can only be a user's event."""
+    end = start + len(verb.name)
+    if not reader.fits(verb.rule, end):
+        return False
+    if verb.name in ORIGINAL_VERBS or verb.block != "statements" or has_block:
+        return True
+    return any(word[0] in re.findall(r"\w+", verb.syntax) for word in words_in(reader.line.text, end))
 
 
 def _check_option(statement: Statement, reader: LineReader) -> None:

@@ -34,6 +34,20 @@ KEYWORDS: Final = frozenset(
 BUILTIN_PARAMETERS: Final = ("servers", "peers", "quorum")
 """`$servers`, `$peers` (all but one) and `$quorum` (the smallest majority) follow from `servers:`."""
 
+ORIGINAL_VERBS: Final = frozenset(
+    {"advance", "always", "await", "call", "campaign", "case", "client", "crash", "cut", "define", "delay", "deliver"}
+    | {"disconnect", "disk", "drop", "duplicate", "elect", "event", "eventually", "exchange", "expect", "expire"}
+    | {"explore", "flush", "for", "heal", "heartbeat", "hold", "ignore", "isolate", "let", "limit", "never", "note"}
+    | {"on", "partition", "pause", "prune", "reach", "reconfigure", "release", "reorder", "repeat", "resend", "restart"}
+    | {"resume", "run", "section", "settle", "show", "sometimes", "step", "tick", "timeout", "transfer", "use", "vary"}
+    | {"when", "whenever"}
+)  # fmt: skip
+"""The verbs that are as old as scenarios about users' systems. Never add one.
+
+Only these may win over a user's event of the same name, as in `release all`. Any other verb came later, so
+`sweep all` must stay the event.
+"""
+
 _COMMON_VERBS: Final = by_name({**GROUPS, **CLIENTS})
 
 Features: TypeAlias = Mapping[str, str | None]

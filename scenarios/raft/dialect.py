@@ -14,7 +14,7 @@ from raftframe.effects import Timer
 from raftframe.entries import Noop
 from raftframe.values import text_of
 from scenarios.language.terms import Condition, Contains, Word
-from scenarios.language.vocabulary import Vocabulary
+from scenarios.language.vocabulary import ORIGINAL_VERBS, Vocabulary
 from scenarios.raft import verbs
 from scenarios.raft.clients import Clients, Operation
 from scenarios.raft.cluster import RaftCluster
@@ -41,7 +41,8 @@ class RaftDialect(RaftSetup, Dialect):
     @classmethod
     def vocabulary_of(cls, system: System) -> Vocabulary:
         plain = super().vocabulary_of(system)
-        events = tuple(kind for kind in plain.events if kind not in ANY_RAFT.verbs)
+        reserved = ORIGINAL_VERBS.intersection(ANY_RAFT.verbs)
+        events = tuple(kind for kind in plain.events if kind not in reserved)
         return evolve(ANY_RAFT, actors=plain.actors, events=events, budgets={**ANY_RAFT.budgets, **plain.budgets})
 
     def finish(self, run: Any) -> None:

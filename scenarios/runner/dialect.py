@@ -14,6 +14,7 @@ from typing import Any, ClassVar, TypeAlias
 
 from attrs import evolve, frozen
 
+from checker.model.abilities import hook
 from checker.model.properties import Property, as_property
 from checker.model.system import System
 from checker.model.system_info import SystemInfo, describe_fault_model, system_name
@@ -76,6 +77,11 @@ class Dialect(Setup):
             budgets={kind.name: kind.budget for kind in system.local_kinds} | NETWORK_BUDGETS,
         )
 
+    @classmethod
+    def vocabulary_for(cls, system: System, path: str) -> Vocabulary:
+        """Return the words of the file *path* about *system*."""
+        return cls.vocabulary_of(system)
+
     @property
     def searched_properties(self) -> tuple[Property, ...]:
         """The standard properties that end a search."""
@@ -84,7 +90,7 @@ class Dialect(Setup):
     @property
     def write_fault_class(self) -> type[WriteFault]:
         """The way in which a `sweep` reaches the writes of this system."""
-        counts_writes = getattr(self.system, "counts_writes", False) and FINISH_WRITE not in self.kinds
+        counts_writes = hook(self.system, "counts_writes", False) and FINISH_WRITE not in self.kinds
         return ArmedFault if counts_writes else PendingWriteFault
 
     def own_property(self, given: Any, name: str) -> Property:  # Any: the user's object

@@ -16,6 +16,7 @@ from typing import Any, Final, cast
 from attrs import evolve
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.abilities import hook
 from checker.model.live import DEADLINE_SUFFIX, SupportsSettings
 from checker.model.properties import as_property
 from checker.model.step_runner import NOT_USER_CODE
@@ -111,7 +112,7 @@ def vocabulary_by_import(path: str, header: Header) -> Vocabulary:
         with suppress(UsageError):  # `own_dialect` reports it, at its line
             system = with_named_settings(system, header.settings)  # they may change its events
         names = tuple(system.settings) if isinstance(system, SupportsSettings) else ()
-        return evolve(dialect_class(system).vocabulary_of(system), settings=names)
+        return evolve(dialect_class(system).vocabulary_for(system, path), settings=names)
 
 
 def dialect_class(system: System) -> type[Dialect]:
@@ -258,7 +259,7 @@ def named_settings(system: System, texts: Iterable[tuple[str, str]]) -> dict[str
     values = {}
     for name, text in texts:
         if name not in known and name.endswith(DEADLINE_SUFFIX):
-            if not hasattr(type(system), "deadlines"):
+            if hook(system, "deadlines") is None:
                 raise UsageError("a deadline needs a RaftAdapter with features=['clock']")
             values[name] = text  # the system checks it
             continue
