@@ -30,6 +30,7 @@ from checker.engine.tables.tables import Tables
 from checker.engine.watchdog import Watchdog
 from checker.engine.workers import Workers
 from checker.errors import DiskError, LimitError, StaleCheckpointError
+from checker.model.abilities import hook
 from checker.model.state_space import Action
 
 LISTED_TOGETHER: Final = CHUNKS * MAX_STATES  # states: as many as one round can expand
@@ -166,7 +167,7 @@ class FullSearch(Search):
             return False
         assert isinstance(self.store, HashStore)
         self.property_checker.log = []
-        with getattr(self.tables.system, "adopt_unpickled_states", nullcontext)():
+        with hook(self.tables.system, "adopt_unpickled_states", nullcontext)():
             learnt = self.checkpoint_writer.load()
         if learnt is None:
             self.store.links.truncate(1)

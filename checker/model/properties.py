@@ -23,6 +23,7 @@ from typing import Any, ClassVar, TypeAlias, TypeVar
 from attrs import field, frozen
 
 from checker.errors import UsageError
+from checker.model.abilities import hook
 from checker.model.description import describe, shorten, show
 from checker.model.real_types import with_real_types, without_real_types
 from checker.model.system import ActorId, Event, State, Step
@@ -192,7 +193,7 @@ def as_property(given: AnyProperty) -> Property:
 
 def properties_for(system: object, given: Iterable[AnyProperty], *, adds_own: bool) -> tuple[AnyProperty, ...]:
     """Return the properties to check on *system*. A `Service` hides its clients from them, and *adds_own*."""
-    complete = getattr(system, "complete_properties", None)
+    complete = hook(system, "complete_properties")
     return tuple(given if complete is None else complete(given, adds_own=adds_own))
 
 

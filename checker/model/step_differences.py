@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from checker.model.abilities import hook
 from checker.model.description import Description, describe, differences, shorten
 from checker.model.system import State, Step, SupportsReading, System, as_steps
 
@@ -36,7 +37,7 @@ def describe_fields(system: System, state: State) -> Description:
     if not isinstance(system, SupportsReading):
         return opened(state)
     # A trace describes each state after its step and before the next one, when the object has moved on.
-    description: Description = getattr(system, "read_description", system.read)(state, opened)
+    description: Description = hook(system, "read_description", system.read)(state, opened)
     return description
 
 

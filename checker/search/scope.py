@@ -12,6 +12,7 @@ from functools import partial
 from attrs import evolve
 
 from checker.errors import EmptyPassWarning
+from checker.model.abilities import hook
 from checker.model.properties import Property
 from checker.model.reachable_code import origin_of
 from checker.model.state_space import DROPS, DUPLICATES, FAULTS, StateSpace
@@ -31,8 +32,8 @@ def with_scope(report: Report, problem: SearchProblem) -> Report:
     space, checked = problem.space, problem.properties
     given: tuple[Property, ...] = (*checked.invariants, *checked.step_rules, *checked.monitors)
     temporal = () if problem.liveness is None else problem.liveness.properties
-    list_features = getattr(space.system, "features_to_report", None) or getattr(space.system, "features", None)
-    features: tuple[Feature, ...] = (*list_features(space.bounds, given),) if callable(list_features) else ()
+    list_features = hook(space.system, "features_to_report") or hook(space.system, "features")
+    features: tuple[Feature, ...] = (*list_features(space.bounds, given),) if list_features else ()
     unchecked = {*checked.silent, *(feature.disables for feature in features)}
     names = (*(one.name for one in given if one.name not in unchecked), *(one.name for one in temporal))
     seen = {*report.happened, *(mark for mark, count in report.marks.items() if count)}
@@ -73,7 +74,7 @@ def _nothing_happened(report: Report, space: StateSpace) -> Iterator[Gap]:
 
 def _no_success(report: Report, problem: SearchProblem, seen: Set[str]) -> Iterator[Gap]:
     """Yield a gap if the system has a mark for a successful operation, as a `Service` does, and no step made it."""
-    mark = getattr(problem.space.system, "success_mark", None)
+    mark = hook(problem.space.system, "success_mark")
     is_whole_story = problem.space.start is None and problem.predicates.goal is None  # a scenario has earlier calls
     if mark is not None and _may_pass(report, problem) and is_whole_story and mark not in {*seen, *report.unconfirmed}:
         yield Gap(GapKind.NO_SUCCESS)
@@ -83,7 +84,7 @@ def _no_recovery(report: Report, problem: SearchProblem, *, has_property: bool) 
     """Yield a gap if the unchecked condition of a `Service` is all that was asked, or if its checks never ended."""
     was_wanted = not has_property or (report.sampling is not None and report.sampling.inconclusive > 0)
     system = problem.space.system
-    has_condition = hasattr(system, "success_mark") and getattr(system, "recovered", None)
+    has_condition = hook(system, "success_mark") and hook(system, "recovered")
     has_failed = any(found.property == "recovers" for found in report.violations)
     if _may_pass(report, problem) and was_wanted and has_condition and not has_failed:
         yield Gap(GapKind.NO_RECOVERY)

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from attrs import evolve
 
+from checker.model.abilities import hook
 from checker.model.channels import ExactMessage
 from checker.model.debugging import DEBUGGING, HandlerCall
 from checker.model.network import Traffic
@@ -57,7 +58,7 @@ def sent_message(message: NumberedMessage, system: System | None = None) -> Sent
 
 
 def _own_message(system: System | None, message: Message) -> OwnFields | None:
-    describe = getattr(system, "describe_own_message", None)
+    describe = hook(system, "describe_own_message")
     return None if describe is None else OwnFields(partial(describe, message))
 
 
@@ -80,7 +81,7 @@ class Recorder:
         self._application = system if isinstance(system, SupportsApplication) else None
         self._changes: dict[int, tuple[State, State | None]] = {}  # by step, until its commands are described
         self._last_applied = 0
-        self._describe_own = getattr(system, "describe_own_state", None)
+        self._describe_own = hook(system, "describe_own_state")
 
     def step(
         self,

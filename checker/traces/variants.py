@@ -9,6 +9,7 @@ from typing import Any, Final
 from attrs import frozen
 
 from checker.errors import UsageError
+from checker.model.abilities import hook
 from checker.model.live import SupportsSettings, SupportsSizes
 from checker.model.system import System
 from checker.traces.trace import Trace
@@ -37,7 +38,7 @@ class TraceVariant:
         settings = {name: value for name, value in pairs if f" {name}={value} " in f" {text} "}
         if len(" ".join(f"{name}={value}" for name, value in settings.items())) != len(text):
             raise UsageError(f"the run has the settings {text}, which the system no longer offers")
-        is_resized = len(trace.actors) != len(system.actors) and hasattr(system, "with_servers")
+        is_resized = len(trace.actors) != len(system.actors) and hook(system, "with_servers") is not None
         spares = len(system.actors) - system.sizes[0] if isinstance(system, SupportsSizes) and system.sizes else 0
         return cls(len(trace.actors) - spares if is_resized else None, settings)
 

@@ -13,11 +13,23 @@ from typing import Any, Final, TypeVar
 import attrs
 from attrs import evolve, frozen
 
+from checker.model.abilities import hook
 from checker.model.lanes import shared_nodes
-from checker.model.live import Chooser, LiveNodes, SteppedNodes
+from checker.model.live import Chooser, LiveNodes, SteppedNodes, SupportsLiveNodes
 from checker.model.properties import Monitor, Predicate, StepRule
 from checker.model.real_types import without_real_types
-from checker.model.system import ActorId, Deliver, Event, Local, State, Step, Steps, System
+from checker.model.system import (
+    ActorId,
+    Deliver,
+    Event,
+    Local,
+    State,
+    Step,
+    Steps,
+    SupportsHistories,
+    SupportsReading,
+    System,
+)
 
 T = TypeVar("T")
 CRASH: Final = Local("crash")  # only a prefix has it
@@ -51,12 +63,12 @@ class WithCrashed:
         self._system: System = system
         self._is_reliable = is_reliable
         self.actors, self.local_kinds, self.initial = system.actors, system.local_kinds, system.initial
-        vars(self).update({name: getattr(system, name) for name in _PASSED_ON if hasattr(system, name)})
+        vars(self).update({name: found for name in _PASSED_ON if (found := hook(system, name)) is not None})
         if hasattr(system, "describe_state"):
             self.describe_state = _SeesThrough(system.describe_state)
-        if hasattr(system, "hidden_difference"):
+        if isinstance(system, SupportsHistories):
             self.hidden_difference = lambda state: system.hidden_difference(unwrapped(state))
-        if hasattr(system, "live"):
+        if isinstance(system, SupportsLiveNodes):
             self.live = self._live
 
     def _live(self) -> LiveNodes | None:
@@ -78,8 +90,9 @@ class WithCrashed:
 
     def read(self, state: State, question: Callable[[Any], Any]) -> Any:
         """Return the answer to *question* about what *state* stands for."""
-        read = getattr(self._system, "read", None)
-        return question(unwrapped(state)) if read is None else read(unwrapped(state), question)
+        if isinstance(self._system, SupportsReading):
+            return self._system.read(unwrapped(state), question)
+        return question(unwrapped(state))
 
 
 class _LiveWithCrashed(LiveNodes):

@@ -16,6 +16,7 @@ from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
 from checker.errors import is_refusal
+from checker.model.abilities import hook
 from checker.model.exclusive import exclusive
 from checker.model.system_info import SupportsWarnings, SystemInfo, record_for_pytest
 from checker.programs import programs_of
@@ -179,7 +180,7 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     The caller does this inside `importing_from(folders)`.
     """
     run.attempt(run.finish)
-    system = getattr(run.setup.system, "system", run.setup.system)  # the user's, if an adapter wraps it
+    system = hook(run.setup.system, "system", run.setup.system)  # the user's, if an adapter wraps it
     if run.current and isinstance(system, SupportsWarnings):
         for warning in system.take_warnings():
             run.warn(warning, run.current)

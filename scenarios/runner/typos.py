@@ -23,6 +23,7 @@ from typing import Final, TypeAlias
 
 from attrs import frozen
 
+from checker.model.abilities import hook
 from checker.model.step_runner import NOT_USER_CODE
 from scenarios.language import terms, tree
 from scenarios.language.loaded import Instance
@@ -170,7 +171,7 @@ class _KnownWords:
         from checker.pipes import PipeSystem  # most runs need none of it
 
         system = self._cluster.system
-        return isinstance(getattr(system, "system", system), PipeSystem)  # an adapter has its system
+        return isinstance(hook(system, "system", system), PipeSystem)  # an adapter has its system
 
 
 @lru_cache(maxsize=16)

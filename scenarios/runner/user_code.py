@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from checker.errors import UsageError, did_you_mean
+from checker.model.abilities import hook
 from checker.model.description import show
 from checker.model.live import SupportsSizes
 from checker.model.state_space import initial_state, validate_system
@@ -101,7 +102,7 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
         if servers is not None and "servers" not in inspect.signature(found).parameters:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
         found = found(**({"servers": servers} if servers is not None else {}))
-    elif servers is not None and hasattr(found, "with_servers"):
+    elif servers is not None and hook(found, "with_servers"):
         # If only this size cannot start, that fails the runs of this size, and no others.
         _system(reference, found, None)
         resized: System = found.with_servers(servers)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from checker import RaftAdapter, Unbounded, check, find_mutant
-from checker.model.live import SteppedNodes
+from checker.model.live import SteppedNodes, SupportsLiveNodes
 from checker.raft.adapter.builtin import adapt
 from checker.raft.adapter.changes import ChangeReader
 from checker.raft.adapter.views import AdapterError, Reader
@@ -139,7 +139,7 @@ class Wide:
         self.width, self.begin, self.take, self.close = nodes.width, nodes.begin, nodes.take, nodes.close
 
 
-class WideLedger(Ledger):
+class WideLedger(Ledger, SupportsLiveNodes):
     widths = []  # noqa: RUF012
 
     def live(self):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Final
 
+from checker.model.abilities import hook
 from checker.model.system import EventKind, System
 from checker.model.write_faults import CRASH, FAIL, FAIL_WRITE, FINISH_WRITE, REPAIR_DISK, SEARCHED_FAULTS
 from checker.raft.adapter.views import AdapterError
@@ -24,7 +25,7 @@ _NEEDED_EVENTS: Final = {
 
 def counts_writes(system: System, events: Mapping[str, str]) -> bool:
     """Check whether the servers restart from files that they write within their steps."""
-    return getattr(system, "counts_writes", False) and events.get("restart") in ("restart", "power_failure")
+    return hook(system, "counts_writes", False) and events.get("restart") in ("restart", "power_failure")
 
 
 def write_kinds(background: Sequence[str]) -> Sequence[str]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Final
 
+from checker.model.abilities import hook
 from checker.model.forward import FORWARD
 from checker.model.preemption import PREEMPTION
 from checker.model.step_runner import MAX_OUTCOMES
@@ -64,7 +65,7 @@ def _sequences(
     system: System, actor: ActorId, state: State, kind: str, happens: Test, most: Limit, most_idle: Limit
 ) -> list[tuple[int, Step, Step]]:
     waiting, seen, last_change, event = [Step(state)], {state}, 0, Local(kind)
-    visible = getattr(system, "visible", _visible)  # live nodes have states of another kind
+    visible = hook(system, "visible", _visible)  # live nodes have states of another kind
     for length in count(1):
         found, missed = [], []
         for idle in waiting:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from random import Random
 
+from checker.model.abilities import hook
 from checker.model.system import EventKind, State, Step, System
 from checker.model.write_faults import FINISH_WRITE, REPAIR_DISK
 from checker.objects.runtimes.base import LOOP_TURN
@@ -38,7 +39,7 @@ class Hints(Histories):
                 self.budgets.setdefault(kind.budget or kind.name, []).append(kind)
             if kind.name == FINISH_WRITE and kind.budget is None:
                 self.background = self.write_kinds = (FINISH_WRITE,)
-        if LOOP_TURN in self.budgets and getattr(system, "has_threads", False):
+        if LOOP_TURN in self.budgets and hook(system, "has_threads", False):
             self.background = (*self.background, LOOP_TURN)  # or the next restart would hide most races
 
     def follow_up(self, kind: EventKind) -> str | None:

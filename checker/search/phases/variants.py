@@ -10,6 +10,7 @@ from typing import Any, Final, NamedTuple
 from attrs import evolve, frozen
 
 from checker.errors import UsageError
+from checker.model.abilities import hook
 from checker.model.lanes import shared_nodes
 from checker.model.live import LiveNodes, SteppedNodes, SupportsSettings, SupportsSizes
 from checker.model.properties import Property
@@ -234,7 +235,7 @@ class Variants:
         if self._question.space.start is not None:
             return  # Each run begins there. A forgotten state differs from its copy, as if a step had changed it.
         for variant in (self.given, *self._open.values()):
-            getattr(variant.question.space.system, "forget_states", lambda: None)()
+            hook(variant.question.space.system, "forget_states", lambda: None)()
 
     def close(self) -> None:
         """End the live nodes of all variants."""

@@ -12,6 +12,7 @@ import click
 from attrs import evolve, frozen
 
 from checker.errors import CheckerError, UsageError
+from checker.model.abilities import hook
 from checker.model.debugging import DEBUGGING
 from checker.model.temporal import TemporalProperty
 from checker.search.phases import RECOVERS
@@ -144,7 +145,7 @@ def _test(options: CheckOptions, subject: Subject, failure: Counterexample, path
     if failure.property == RECOVERS:  # only a scenario has the recovery check
         return render_scenario_test(subject.write(failure, path, options.command_line()), RECOVERS)
     system = importable_name(options.reference, "" if options.servers is None else f"servers={options.servers}")
-    is_resized = system.arguments is None and hasattr(subject.system, "with_servers")  # else a function has the size
+    is_resized = system.arguments is None and hook(subject.system, "with_servers")  # else a function has the size
     system = evolve(system, calls=TraceVariant(options.servers if is_resized else None, subject.pinned).calls)
     reference = subject.references.get(failure.property)
     violated = None if reference is None else importable_name(reference)
