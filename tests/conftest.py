@@ -11,6 +11,7 @@ from contextlib import suppress
 import pytest
 from hypothesis import HealthCheck, settings
 
+from checker import exit_work
 from checker.model.preemption import PREEMPTION
 from checker.model.second_process import SWITCH
 from tests.selection.reports import FileTimes, StrictSkips
@@ -32,6 +33,10 @@ with suppress(ImportError):  # old versions do not look for constants
     from hypothesis.internal.conjecture import providers
 
     providers.is_local_module_file = lambda _path: False
+
+
+# Commands run in this process, where pytest and the tests have exit handlers and open files of their own.
+exit_work._exit_handlers = exit_work._unfinished_objects = lambda: iter(())
 
 
 def pytest_runtest_setup() -> None:

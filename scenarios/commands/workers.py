@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import _thread
 import io
+import itertools
 import math
 import os
 import pickle
@@ -29,6 +30,7 @@ import click
 from attrs import Factory, define
 
 from checker.errors import CheckerError, UsageError
+from checker.exit_work import find_exit_work
 from checker.machine import require_unix, usable_cores
 from scenarios.commands import signals
 from scenarios.commands.common import ended_by_ctrl_c
@@ -51,7 +53,8 @@ def worker_count(jobs: int, requested: int | None) -> int:
     # A fork has none of the threads that the user's modules have started on import.
     if not hasattr(os, "fork") or threading.active_count() > 1 or _is_traced():
         return 1
-    return max(1, min(usable_cores(), jobs // MIN_JOBS_PER_WORKER))
+    count = min(usable_cores(), jobs // MIN_JOBS_PER_WORKER)
+    return count if count > 1 and find_exit_work() is None else 1
 
 
 def _is_traced() -> bool:
@@ -72,11 +75,16 @@ def run_in_workers(
     `on_death(job, cause)`, and a new worker takes over. Ctrl-C interrupts the running jobs: all results so far are
     yielded, and KeyboardInterrupt follows.
     """
+    has_warned = False
     with ended_by_ctrl_c() as is_interrupted, closing(_Pool(run, jobs, count, on_death)) as pool:
         for number in range(len(jobs)):
             outcome = pool.outcome_of(number, is_interrupted)
             if outcome is None:
                 break
+            if outcome.exit_work is not None and not has_warned:
+                has_warned = True
+                lost = f"what the workers collect for {outcome.exit_work} is lost"
+                click.echo(f"warning: {lost}; pass --workers 1 to keep it", err=True)
             yield from outcome.replay()
         if pool.is_stopping or is_interrupted():
             raise KeyboardInterrupt
@@ -90,6 +98,7 @@ class _JobOutcome(Generic[Result]):
     printed: list[tuple[str, bytes]] = Factory(list)
     error: Exception | None = None
     is_interrupted: bool = False
+    exit_work: str | None = None
 
     def replay(self) -> Iterator[Result]:
         """Print, yield and raise as the job did."""
@@ -273,12 +282,14 @@ def _serve(parent: int, connection: Connection, run: Callable[[int], Iterable[Re
             io.TextIOWrapper(_CapturedStream(name, printed), "utf-8", "backslashreplace", write_through=True)
             for name in ("stdout", "stderr")
         )
-        while True:
+        for done in itertools.count(1):
             job = connection.recv()
             with redirect_stdout(stdout), redirect_stderr(stderr):
                 outcome = _run_job(run, job, stop)
             _flush()  # a logging handler may have kept the real stream
             outcome.printed = printed
+            if done.bit_count() == 1:  # it is slow, and a module mostly registers its handler at its first use
+                outcome.exit_work = find_exit_work()
             _ResultPickler(answer := io.BytesIO()).dump(outcome)
             connection.send_bytes(answer.getbuffer())
             printed.clear()

@@ -20,6 +20,7 @@ from typing import Any, Final, Protocol
 from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
 from checker.errors import CheckerError, UsageError
+from checker.exit_work import find_exit_work
 from checker.model.step_runner import describe_error
 from checker.search.phases.sampler import Sampler, Tally, Task
 
@@ -159,6 +160,9 @@ class SamplerPool:
     def start(self, seeds: Sequence[int], time_s: float, *, is_optional: bool) -> None:
         """Start one worker for each of *seeds*. Raise UsageError if they cannot start, unless that *is_optional*."""
         self.has_started, self._is_optional = True, is_optional
+        if is_optional and seeds and (exit_work := find_exit_work()):
+            self.excuse = f"what a worker collects for {exit_work} would be lost; --workers N accepts that"
+            return
         try:
             packed = pack(self._task) if seeds else b""
         except Exception as error:
