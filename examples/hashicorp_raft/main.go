@@ -4,6 +4,7 @@ package main
 import (
 	"encoding/json"
 	"io"
+	"raftframe"
 	"raftframe/hashicorp"
 	"strconv"
 
@@ -11,6 +12,7 @@ import (
 )
 
 func main() {
+	raftframe.FailedSyncLosesData()
 	newMachine := func() hashicorp.Application { return NewMachine() }
 	hashicorp.MainWith(newMachine, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply)
 }

@@ -38,6 +38,10 @@ type Program struct {
 // goroutines and of the packages that build on it. Call it before their Main.
 func EnableDiskFaults() { shared.HasDiskFaults = true }
 
+// FailedSyncLosesData makes the failures of [EnableDiskFaults] as harsh as on Linux: after a failed sync, the next one
+// succeeds, but stores nothing unless the file was written again. Call it before Main.
+func FailedSyncLosesData() { shared.FailedSyncLosesData = true }
+
 // EventKind is a kind of event without a message: a timer, a request, a crash.
 type EventKind struct {
 	Name string

@@ -42,6 +42,7 @@ VARIANTS = {
     "atomics": (),
     "identity_hashes": CRASHES,
     "fail_stop": (*CRASHES, "failed_writes"),
+    "second_sync": (*CRASHES, "failed_writes"),
 }
 REAL_CALLS = {  # a part of the line that a warning or a refusal must name
     "real_file": "WORLD_FILE",
@@ -237,3 +238,19 @@ def test_disk_faults_are_off_until_a_program_opts_in_and_reports_say_so(name):
     assert "fail write" not in [kind.name for kind in program.local_kinds]
     assert "to let them survive or fail" in describe_crashes(program)
     assert "loses or keeps" in describe_crashes(shared_program(name))
+
+
+@pytest.mark.parametrize("name", ["go"])  # a failed write of the other SDKs is undone, so they have no second sync
+@pytest.mark.parametrize(
+    ("mode", "writes_again", "stored"), [("lossy", False, 0), ("lossy", True, 1), ("faults", False, 1)]
+)
+def test_a_second_sync_stores_nothing_once_a_program_opts_in(name, mode, writes_again, stored):
+    system = new_program(name, mode).with_settings({"row": "second_sync", "fixed": writes_again, "slow_disk": True})
+    failed = system.step("office", system.step("office", system.initial("office"), SELL).state, Local("fail write"))
+
+    synced = system.step("office", failed.state, Local("finish_write"))
+
+    assert not synced.sends[0].message.get("error")
+    assert system.step("office", synced.state, Local("restart")).state["stored"] == stored
+    assert ("a failed sync loses no data" in describe_crashes(system)) == (mode == "faults")
+    assert bool(re.search(r"after a failed sync.*\(main.go:", system.not_explored() or "")) == (mode == "faults")

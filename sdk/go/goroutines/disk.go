@@ -19,6 +19,7 @@ var ErrWriteFailed = fmt.Errorf("simulated disk: %w", syscall.EIO)
 type file struct {
 	versions [][]byte
 	synced   int // the number of changes before versions[0]
+	failed   int // the number of changes when the last failed sync began
 }
 
 // pendingWrite is a write whose goroutine waits for the disk.
@@ -75,8 +76,11 @@ func (n *Node) isFailStop(value any) bool {
 }
 
 func crashEffect() string {
-	if shared.HasDiskFaults {
-		return "loses or keeps unsynced writes (setting unsynced_writes)"
+	const effect = "loses or keeps unsynced writes (setting unsynced_writes)"
+	if shared.HasDiskFaults && shared.FailedSyncLosesData {
+		return effect
+	} else if shared.HasDiskFaults {
+		return effect + ", a failed sync loses no data (raftframe.FailedSyncLosesData)"
 	}
 	return "loses unsynced writes (to let them survive or fail: raftframe.EnableDiskFaults)"
 }
@@ -103,10 +107,27 @@ func (n *Node) AppendFile(name string, data []byte) {
 func (n *Node) RemoveFile(name string) { n.file(name).set(nil) }
 
 // Sync makes a file durable as it is now. It takes the time of a [Node.Write].
-func (n *Node) Sync(name string) { n.Write(n.file(name).beginSync()) }
+func (n *Node) Sync(name string) { _ = n.sync(n.file(name), false) }
 
-// TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. The changes of the file then stay unsynced.
-func (n *Node) TrySync(name string) error { return n.TryWrite(n.file(name).beginSync()) }
+// TrySync is a [Node.Sync] that can fail like [Node.TryWrite]. The changes of the file then stay unsynced. With
+// [raftframe.FailedSyncLosesData], no later sync stores them until the file is written again.
+func (n *Node) TrySync(name string) error { return n.sync(n.file(name), true) }
+
+func (n *Node) sync(f *file, canFail bool) error {
+	changes, finish := f.changes(), f.beginSync()
+	if shared.FailedSyncLosesData && f.failed == changes {
+		finish = func() {} // Linux takes the pages of a failed sync for clean
+	}
+	err := n.write(finish, canFail)
+	if err != nil {
+		f.failed = max(f.failed, changes)
+	} else if f.failed > 0 && !shared.FailedSyncLosesData {
+		calls := make([]uintptr, 32)
+		warnOnce(calls[:runtime.Callers(3, calls)], "a sync succeeded after a failed sync and stored everything, "+
+			"but Linux may have dropped the data; raftframe.FailedSyncLosesData tries that")
+	}
+	return err
+}
 
 func (n *Node) file(name string) *file {
 	if n.files[name] == nil {
@@ -119,9 +140,11 @@ func (f *file) current() []byte { return f.versions[len(f.versions)-1] }
 
 func (f *file) set(content []byte) { f.versions = append(f.versions, content) }
 
+func (f *file) changes() int { return f.synced + len(f.versions) - 1 }
+
 // beginSync returns the function that makes the current content durable. A late call brings nothing older back.
 func (f *file) beginSync() (finish func()) {
-	changes := f.synced + len(f.versions) - 1
+	changes := f.changes()
 	return func() {
 		if changes > f.synced {
 			f.versions, f.synced = f.versions[changes-f.synced:], changes

@@ -204,7 +204,7 @@ func (n *Node) onPanic(value any) {
 	}
 }
 
-// warned has the calls that have changed a real file.
+// warned has the calls that have got a warning.
 var warned = map[uintptr]bool{}
 
 // onRealIO refuses a socket, even if the service recovers, and warns of a file.
@@ -213,9 +213,14 @@ func (n *Node) onRealIO(isSocket bool, calls []uintptr) {
 		refusal := &shared.Panic{Value: shared.Unmodelled("a real socket; use Node.Call"), Stack: shared.Stack(calls)}
 		n.onPanic(refusal)
 		panic(refusal)
-	} else if !warned[calls[0]] {
+	}
+	warnOnce(calls, "a node changes a real file, which all runs share and no crash affects; use Node.WriteFile")
+}
+
+// warnOnce warns at the first call from the place calls[0].
+func warnOnce(calls []uintptr, text string) {
+	if !warned[calls[0]] {
 		warned[calls[0]] = true
-		text := "a node changes a real file, which all runs share and no crash affects; use Node.WriteFile"
 		shared.Warnings = append(shared.Warnings, shared.Problem{Error: text, Stack: shared.Stack(calls)})
 	}
 }

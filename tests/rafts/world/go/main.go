@@ -28,8 +28,11 @@ type shop struct {
 }
 
 func main() {
-	if os.Args[1] == "faults" {
+	if os.Args[1] != "plain" {
 		raftframe.EnableDiskFaults()
+	}
+	if os.Args[1] == "lossy" {
+		raftframe.FailedSyncLosesData()
 	}
 	settings := map[string][]any{"fixed": {false, true}}
 	for _, row := range os.Args[2:] {
@@ -132,10 +135,18 @@ func (s *shop) save(ticket int) error {
 	s.node.WriteFile("sold", make([]byte, ticket))
 	if s.Row == "lost_write" && !s.Fixed {
 		return nil
-	} else if err := s.node.TrySync("sold"); s.Row != "failing_write" || s.Fixed {
-		return err
 	}
-	return nil
+	err := s.node.TrySync("sold")
+	switch {
+	case err != nil && s.Row == "second_sync" && s.Fixed:
+		return s.save(ticket)
+	case err != nil && s.Row == "second_sync":
+		s.node.Sync("sold")
+		return nil
+	case s.Row == "failing_write" && !s.Fixed:
+		return nil
+	}
+	return err
 }
 
 func (s *shop) timestamp() int64 {

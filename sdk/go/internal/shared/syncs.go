@@ -1,0 +1,4 @@
+package shared
+
+// FailedSyncLosesData says that the program has called raftframe.FailedSyncLosesData.
+var FailedSyncLosesData bool
