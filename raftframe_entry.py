@@ -186,6 +186,8 @@ def _name_systems(item: pytest.Item) -> None:
 
 def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 does not export its class
     """Name the systems that tests ran on. The reports carry them, also from the workers of pytest-xdist."""
+    for line in _skip_reasons(terminalreporter):
+        terminalreporter.write_line(f"raftframe {line}")
     reports = (report for group in terminalreporter.stats.values() for report in group)
     properties = [pair for report in reports for pair in getattr(report, "user_properties", ())]
     systems, fault_models = ([value for name, value in properties if name == key] for key in SYSTEM_PROPERTIES)
@@ -197,6 +199,25 @@ def pytest_terminal_summary(terminalreporter: Any) -> None:  # Any: pytest 8.0 d
             lines[MOST_SUMMARY_LINES:] = [f"systems: {(len(lines) - MOST_SUMMARY_LINES) // 2} more; -v lists them"]
         for line in lines:
             terminalreporter.write_line(f"raftframe {line}")
+
+
+def _skip_reasons(terminalreporter: Any) -> Iterator[str]:
+    """Yield why scenario files are skipped, if all of them are. The suite counts only without other files."""
+    root, suite = terminalreporter.config.rootpath, HOME / "scenarios" / "library" / "portable"
+    results = [
+        (outcome, report)
+        for outcome, group in terminalreporter.stats.items()
+        for report in group
+        if getattr(report, "when", None) == "call" and report.location[0].endswith(".scenario")
+    ]
+    own = [pair for pair in results if suite not in (root / pair[1].location[0]).resolve().parents]
+    if terminalreporter.hasopt("skipped") or any(outcome != "skipped" for outcome, _ in own or results):
+        return
+    by_reason: dict[str, list[str]] = {}
+    for _, report in own or results:
+        by_reason.setdefault(report.longrepr[2].removeprefix("Skipped: "), []).append(report.location[0])
+    for reason, (first, *others) in by_reason.items():
+        yield f"skipped {first}{f' and {len(others)} more' if others else ''}: {reason}"
 
 
 def _paths_in_suite(config: pytest.Config) -> list[str]:

@@ -72,10 +72,24 @@ class SuitePrinter:
             click.echo(f"  = {line}", err=not self.is_text)
 
     def finish(self) -> None:
-        """Print the grouped failures, and then the systems that ran."""
+        """Print the grouped failures, why nothing has run if so, and then the systems that ran."""
         self.print_groups()
+        self._print_skips()
         for line in summarize_systems(result.system_info for result in self._results) if self.is_text else ():
             click.echo(line)
+
+    def _print_skips(self) -> None:
+        """Give the reasons if all of the user's own files are skipped. The suite's table has them for several files."""
+        own = [result for result in self._results if not is_in_suite(result.id)]
+        results = own or (self._results if len(self._results) == 1 else [])
+        if not self.is_text or self.is_verbose or any(result.verdict != "skip" for result in results):
+            return
+        by_reason: dict[str, list[str]] = {}
+        for result in results:
+            if not (result.warnings or result.unmet_premise):  # `add` has printed those
+                by_reason.setdefault(result.reason, []).append(short_name(result.id))
+        for reason, (first, *others) in by_reason.items():
+            click.echo(f"{'SKIP':9} {first}{f' and {len(others)} more' if others else ''}  ({reason})")
 
     def print_groups(self) -> None:
         """Print one entry for each cause of the failures that have had only a line."""
