@@ -10,6 +10,7 @@ import json
 import os
 import re
 from collections.abc import Mapping
+from contextlib import suppress
 from functools import cache, cached_property, partial
 from pathlib import Path
 from typing import Any, Final
@@ -91,8 +92,8 @@ def __getattr__(name: str) -> System:
 
 
 def _system_of(name: str) -> System:
-    tags = os.environ.get("RAFTFRAME_GO_TAGS")
-    program = build_go_tests(Path.cwd(), *([f"-tags={tags}"] if tags else []))
+    given = {flag: os.environ.get(f"RAFTFRAME_GO_{flag.upper()}") for flag in ("tags", "ldflags")}
+    program = build_go_tests(Path.cwd(), *(f"-{flag}={value}" for flag, value in given.items() if value))
     start = (*_REDIRECTED, str(program), f"-test.run={run_pattern(name)}")
     nodes, judge = (*start, "raftframe-nodes", name), (*start, "raftframe-invariants", name)
     try:
@@ -133,7 +134,9 @@ def _workload(name: str, operations: list[str] | None) -> Workload:
 
 
 def _service(system: PipeSystem, judge: tuple[str, ...], described: Mapping[str, Any]) -> Service:
-    clients, names, is_raft = described["workload"], described["recovered"] or [], is_on_raft(system)
+    clients, names, is_raft = described["workload"], described["recovered"] or [], False
+    with suppress(ProgramError):  # a node fails when it starts, which searches and scenarios report
+        is_raft = is_on_raft(system)
     checks = [_GoCheck(judge, at, name) for at, name in enumerate(names, len(described["invariants"] or []))]
     return (RaftService if is_raft else Service)(
         system,

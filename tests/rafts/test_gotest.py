@@ -53,12 +53,59 @@ def test_a_library_is_no_program():
         ("TestFaultsAt/empty", 0, ["PASS: TestFaultsAt/empty"]),
         ("TestFaultsAt/typo", 1, ["names 'bb'; did you mean"]),
         ("TestTwice", 1, ["only once"]),
+        ("TestStartPanics/service_search", 1, ["your code fails when node s1 starts: panic: no folder (main_test.go"]),
+        ("TestStartPanics/raft_scenario", 1, ["your code fails when node s1 starts: panic: no folder (main_test.go"]),
+        ("TestStartPanics/main_search", 1, ["your System.Main fails", "panic: no folder"]),
+        ("TestAdvice/timers", 1, ["System.Timers names 'usr'"]),
+        ("TestAdvice/deadline", 1, ['write Raft.Features: []string{"clock"}']),
+        ("TestAdvice/event", 1, ["add it to Program.Events"]),
     ],
 )
 def test_a_go_test_reports(test, code, texts):
     output = go_test(TALLY, test, code=code)
 
     assert [text for text in texts if text not in output] == [], output
+
+
+@pytest.mark.parametrize(
+    ("words", "replay"),
+    [
+        (["-args", "-user"], """RAFTFRAME_GO_ARGS='["-user"]' raftframe replay"""),
+        (["-args", "user"], """RAFTFRAME_GO_ARGS='["user"]' raftframe replay"""),
+        (["-short"], """RAFTFRAME_GO_ARGS='["-test.short=true"]' raftframe replay"""),
+        (
+            ["-ldflags=-X gotest/cmd/tally.linked=yes"],
+            "RAFTFRAME_GO_LDFLAGS='-X gotest/cmd/tally.linked=yes' raftframe",
+        ),
+    ],
+)
+def test_the_nodes_and_the_replay_get_the_flags_of_go_test(words, replay):
+    try:
+        output = run(TALLY, "go", "test", "-run=TestSelected", *words, code=1)
+        replayed = run(TALLY, "sh", "-c", output.partition("replay: ")[2].splitlines()[0], code=1)
+    finally:
+        shutil.rmtree(TALLY / "reports", ignore_errors=True)
+
+    assert replay in output
+    assert "it has reached 2" in replayed
+
+
+def test_a_pass_is_not_cached(monkeypatch):
+    command = ("go", "test", "-run=TestSelected", ".")
+    run(TALLY, *command)
+    monkeypatch.setenv("TALLY_USER", "yes")
+
+    output = run(TALLY, *command, code=1)
+    shutil.rmtree(TALLY / "reports")
+
+    assert "it has reached 2" in output
+
+
+def test_a_pass_shows_its_warnings_without_v():
+    output = run(TALLY, "go", "test", "-run=TestWarning")
+
+    assert "TestWarning: warning: no property was given" in output
+    assert "add one with System.Invariants" in output
 
 
 def test_a_missing_command_is_named():

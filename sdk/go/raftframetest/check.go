@@ -53,6 +53,9 @@ func Check(t *testing.T, system System, search Search) {
 	}
 	for c := newCommand(t, system); ; search.Seed++ {
 		result := c.search(search)
+		for _, warning := range result.Warnings {
+			c.warn("warning: " + warning)
+		}
 		if result.Verdict != "fail" {
 			c.reportSearch(result)
 			return
@@ -74,15 +77,15 @@ func (c command) reportViolations(violations []violation) (areOfLibrary bool) {
 	c.t.Helper()
 	areOfLibrary = true
 	for _, found := range violations {
-		headline, file := found.Property+" violated: "+found.Reason, found.Files.Scenario
+		headline, file := found.Property+" violated: "+forGo(found.Reason), found.Files.Scenario
 		if file != "" && c.isOfLibrary(file) {
 			c.t.Logf("a failure of the library, which the reference has too: %s\npage: %s", headline, found.Files.HTML)
 			continue
 		}
 		if scenario, err := os.ReadFile(inPackage(file)); err == nil {
-			headline += fmt.Sprintf("\n\n%s\nreplay: raftframe replay %s", scenario, file)
+			headline += fmt.Sprintf("\n\n%s\nreplay: %s", scenario, replayCommand(file))
 		}
-		c.t.Errorf("%s\npage: %s", headline, found.Files.HTML)
+		c.t.Errorf("%s\npage: %s\nfolder: %s", headline, found.Files.HTML, packageFolder)
 		areOfLibrary = false
 	}
 	return areOfLibrary
@@ -128,8 +131,7 @@ func (c command) reportSearch(result searchResult) {
 	if result.Sampling != nil {
 		summary = fmt.Sprintf("%s: %d random runs with %d events", result.Verdict, result.Sampling.Runs, result.Sampling.Events)
 	}
-	lines := slices.Concat([]string{summary}, result.Warnings, []string{result.NextStep})
-	text := strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
+	text := strings.TrimSpace(summary + "\n" + forGo(result.NextStep))
 	if result.Verdict == "pass" || result.Verdict == "known-bug" {
 		c.t.Log(text)
 	} else {

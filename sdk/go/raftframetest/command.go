@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
 	"testing"
 	"time"
 )
@@ -29,10 +28,11 @@ type command struct {
 	t       *testing.T
 	system  System
 	reports string // a folder, relative to the package
+	warned  map[string]bool
 }
 
 func newCommand(t *testing.T, system System) command {
-	return command{t, system, filepath.Join("reports", identifier(t))}
+	return command{t, system, filepath.Join("reports", identifier(t)), map[string]bool{}}
 }
 
 // run calls a subcommand, and decodes its JSON into result. It returns what the command says if it gives no verdict.
@@ -47,7 +47,7 @@ func (c command) run(result any, variables []string, subcommand string, argument
 	process := exec.CommandContext(ctx, "raftframe", arguments...)
 	var printed, log bytes.Buffer
 	process.Dir, process.Stdout, process.Stderr, process.WaitDelay = packageFolder, &printed, &log, time.Second/2
-	process.Env = append(append(os.Environ(), tagsVariable()...), variables...)
+	process.Env = append(append(os.Environ(), testVariables()...), variables...)
 	err := process.Run()
 	switch code := process.ProcessState.ExitCode(); {
 	case errors.Is(err, exec.ErrNotFound):
@@ -55,19 +55,7 @@ func (c command) run(result any, variables []string, subcommand string, argument
 	case ctx.Err() != nil:
 		return errors.New("raftframe has not finished within the -timeout of go test")
 	case code != 0 && code != 1 && code != 3 || json.Unmarshal(printed.Bytes(), result) != nil:
-		return fmt.Errorf("raftframe %s: %v\n%s", subcommand, err, log.Bytes())
-	}
-	return nil
-}
-
-// tagsVariable passes the build tags of this test on to the command's build.
-func tagsVariable() []string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, setting := range info.Settings {
-			if setting.Key == "-tags" {
-				return []string{"RAFTFRAME_GO_TAGS=" + setting.Value}
-			}
-		}
+		return fmt.Errorf("raftframe %s: %v\n%s", subcommand, err, forGo(log.String()))
 	}
 	return nil
 }

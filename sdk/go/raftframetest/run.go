@@ -2,7 +2,6 @@ package raftframetest
 
 import (
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,16 +34,16 @@ func Run(t *testing.T, system System, paths ...string) {
 	var failed []instance
 	for _, file := range result.Results {
 		for _, diagnostic := range file.Diagnostics {
-			t.Log(diagnostic)
+			c.warn(diagnostic)
 		}
 		for _, one := range file.Instances {
 			if one.Verdict == "fail" {
 				failed, failedFiles = append(failed, one), append(failedFiles, file.Path)
 			} else if one.Verdict == "unknown" {
-				t.Errorf("%s has no verdict: %s", one.ID, one.Reason)
+				t.Errorf("%s has no verdict: %s", one.ID, forGo(one.Reason))
 			}
 			for _, warning := range one.Warnings {
-				t.Logf("%s: warning: %s", one.ID, warning)
+				c.warn(one.ID + ": warning: " + warning)
 			}
 		}
 	}
@@ -73,7 +72,7 @@ func (c command) reportScenarios(failed []instance, references []map[string][]sc
 		}
 		texts := []string{one.ID + " fails; its page is in " + c.reports}
 		for _, failure := range own {
-			texts = append(texts, failure.Text)
+			texts = append(texts, forGo(failure.Text))
 		}
 		c.t.Error(strings.Join(texts, "\n"))
 	}
@@ -89,14 +88,12 @@ func notIn(known, failures []scenarioFailure) []scenarioFailure {
 }
 
 // scenariosIn returns the scenario files below a path, or else the path. In a folder, a file would keep the system
-// that its header names. Reading the files also tells go test that its cached result depends on them.
+// that its header names.
 func scenariosIn(path string) (files []string) {
 	root := inPackage(path)
 	_ = filepath.WalkDir(root, func(file string, entry fs.DirEntry, err error) error { // the command reports errors
-		if err == nil && !entry.IsDir() {
-			if _, _ = os.Stat(file); strings.HasSuffix(file, ".scenario") {
-				files = append(files, filepath.Join(path, strings.TrimPrefix(file, root)))
-			}
+		if err == nil && !entry.IsDir() && strings.HasSuffix(file, ".scenario") {
+			files = append(files, filepath.Join(path, strings.TrimPrefix(file, root)))
 		}
 		return nil
 	})

@@ -7,13 +7,16 @@
 //  1. A test or subtest makes one call. The code before it gives the same [System] in each process.
 //  2. That code leaves no goroutine running.
 //
+// These processes get the test's arguments, environment, -tags and -ldflags, but not -race or -cover. Go's test cache
+// cannot see what they read, so it is off for a run that calls Check or Run. Warnings show without -v, except that go
+// test hides all output of a passing package if it is given a list of packages.
+//
 // In the folder of the package, other commands take the system of TestStore as scenarios.gotest:TestStore.
 package raftframetest
 
 import (
 	"bufio"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -73,15 +76,17 @@ var callers sync.Map // the tests that have made their call
 // enter reports whether this process is the one of go test. In any other, it serves the command if t is the wanted test.
 func enter(t *testing.T, system System) bool {
 	t.Helper()
-	if role := flag.Arg(0); role == "raftframe-nodes" || role == "raftframe-invariants" {
-		if flag.Arg(1) == identifier(t) {
+	if role != "" {
+		if wantedTest == identifier(t) {
 			os.Stdout = os.NewFile(3, "answers") // the test and its TestMain may print to standard output
-			system.serve(role)
+			system.serve()
 			os.Exit(0)
 		}
 		return false
 	}
-	if _, isSecond := callers.LoadOrStore(t, true); isSecond {
+	if err := disableCache(); err != nil {
+		t.Fatalf("go test would cache this result, and might show it when it is stale; add -count=1: %v", err)
+	} else if _, isSecond := callers.LoadOrStore(t, true); isSecond {
 		t.Fatal("a test can call Check or Run only once; put each call into its own t.Run")
 	} else if system.Main == nil {
 		t.Fatal("System.Main is nil; give the function that serves the nodes")
@@ -91,7 +96,7 @@ func enter(t *testing.T, system System) bool {
 	return true
 }
 
-func (s System) serve(role string) {
+func (s System) serve() {
 	if role == "raftframe-invariants" {
 		s.serveInvariants()
 	} else if number, err := strconv.Atoi(os.Getenv(referenceVariable)); err == nil && number < len(s.References) {

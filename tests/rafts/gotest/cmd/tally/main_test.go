@@ -4,7 +4,9 @@ package main
 
 import (
 	"errors"
+	"flag"
 	"fmt"
+	"os"
 	"raftframe"
 	"raftframe/raftframetest"
 	"testing"
@@ -76,6 +78,48 @@ func TestTime(t *testing.T) {
 func TestRecovered(t *testing.T) {
 	system := raftframetest.System{Main: main, Recovered: []raftframetest.Invariant{belowTwo}, Timers: []string{"user"}}
 	raftframetest.Check(t, system, search())
+}
+
+var hasUserFlag, linked = flag.Bool("user", false, "count the event user"), ""
+
+// Only the nodes look at what selects the bug.
+func TestSelected(t *testing.T) {
+	system := with(belowTwo)
+	system.Main = func() {
+		serve(*hasUserFlag || flag.Arg(0) == "user" || testing.Short() || linked != "" || os.Getenv("TALLY_USER") != "")()
+	}
+	raftframetest.Check(t, system, search("--without=library"))
+}
+
+func TestWarning(t *testing.T) {
+	raftframetest.Check(t, raftframetest.System{Main: main}, search())
+}
+
+func TestStartPanics(t *testing.T) {
+	program := raftframe.Program{Nodes: []string{"s1", "s2", "s3"}, New: func(raftframe.Start) raftframe.Node { panic("no folder") }}
+	for _, name := range []string{"timeout", "heartbeat", "command", "restart"} {
+		program.Events = append(program.Events, raftframe.EventKind{Name: name, Numbered: name == "command"})
+	}
+	for name, system := range map[string]raftframetest.System{
+		"plain":   {Main: program.Main},
+		"service": {Main: program.Main, Workload: &raftframetest.Workload{Name: "counter"}},
+		"raft":    {Main: program.Main, Raft: &raftframetest.Raft{}},
+		"main":    {Main: func() { panic("no folder") }},
+	} {
+		t.Run(name+"_search", func(t *testing.T) { raftframetest.Check(t, system, search()) })
+		t.Run(name+"_scenario", func(t *testing.T) { raftframetest.Run(t, system, "start.scenario") })
+	}
+}
+
+func TestAdvice(t *testing.T) {
+	for name, system := range map[string]raftframetest.System{
+		"timers":   {Main: main, Recovered: []raftframetest.Invariant{belowTwo}, Timers: []string{"usr"}},
+		"feature":  {Main: main, Raft: &raftframetest.Raft{Features: []string{"clok"}}},
+		"deadline": {Main: main, Raft: &raftframetest.Raft{Deadlines: map[string]float64{"election": 5}}},
+		"event":    {Main: main, Raft: &raftframetest.Raft{}},
+	} {
+		t.Run(name, func(t *testing.T) { raftframetest.Check(t, system, search()) })
+	}
 }
 
 // witness shows the name of its last event.

@@ -1,0 +1,92 @@
+package raftframetest
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// argumentsVariable takes the test's own arguments through the command to the processes that it starts, as JSON.
+const argumentsVariable = "RAFTFRAME_GO_ARGS"
+
+// role is "raftframe-nodes" or "raftframe-invariants" in a process of the command, and "" in that of go test.
+// wantedTest is the identifier of the test that such a process serves.
+var role, wantedTest string
+
+// The command ends its arguments with the role and the test. The user's replace them before any flag is parsed.
+func init() {
+	last := len(os.Args) - 2
+	if last < 1 || os.Args[last] != "raftframe-nodes" && os.Args[last] != "raftframe-invariants" {
+		return
+	}
+	role, wantedTest = os.Args[last], os.Args[last+1]
+	var own []string
+	if text := os.Getenv(argumentsVariable); text != "" && json.Unmarshal([]byte(text), &own) != nil {
+		fmt.Fprintf(os.Stderr, "%s is %s; write a JSON array, such as [\"-short\"]\n", argumentsVariable, text)
+		os.Exit(2)
+	}
+	os.Args = slices.Concat(os.Args[:last], own)
+}
+
+// startArguments is a copy, since a test may change os.Args.
+var startArguments = slices.Clone(os.Args[1:])
+
+// ownArguments returns the arguments without the flags of package testing, except -short.
+func ownArguments(arguments []string) (own []string) {
+	for i := 0; i < len(arguments); i++ {
+		name, _, hasValue := strings.Cut(strings.TrimLeft(arguments[i], "-"), "=")
+		known := flag.Lookup(name)
+		if known == nil || !strings.HasPrefix(name, "test.") || name == "test.short" {
+			own = append(own, arguments[i])
+		} else if _, isSwitch := known.Value.(interface{ IsBoolFlag() bool }); !hasValue && !isSwitch {
+			i++
+		}
+	}
+	return own
+}
+
+// testVariables returns the environment variables with which the command builds and starts this test as go test has.
+func testVariables() (variables []string) {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range info.Settings {
+			if setting.Key == "-tags" || setting.Key == "-ldflags" {
+				variables = append(variables, "RAFTFRAME_GO_"+strings.ToUpper(setting.Key[1:])+"="+setting.Value)
+			}
+		}
+	}
+	if own := ownArguments(startArguments); own != nil {
+		text, _ := json.Marshal(own) // strings have no error
+		variables = append(variables, argumentsVariable+"="+string(text))
+	}
+	return variables
+}
+
+// replayCommand returns the line for a shell that replays a scenario on the system of this test.
+func replayCommand(file string) string {
+	var line string
+	for _, variable := range testVariables() {
+		name, value, _ := strings.Cut(variable, "=")
+		line += name + "='" + strings.ReplaceAll(value, "'", `'\''`) + "' "
+	}
+	return line + "raftframe replay " + file
+}
+
+// disableCache keeps go test from caching the result of this process.
+//
+// Go's cache knows only the variables that this process reads, and the files that it reads inside the module. The
+// result also depends on what the nodes read, and on the command. Go caches nothing without its log of these inputs.
+var disableCache = sync.OnceValue(func() error {
+	log := flag.Lookup("test.testlogfile")
+	if log == nil || log.Value.String() == "" {
+		return nil
+	}
+	if err := os.Remove(log.Value.String()); err != nil { // package testing goes on writing to the removed file
+		return err
+	}
+	return os.WriteFile(log.Value.String(), nil, 0o600) // a second M.Run opens it again
+})
