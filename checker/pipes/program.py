@@ -6,6 +6,7 @@ import linecache
 import os
 import re
 import select
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -54,7 +55,7 @@ class Program:
     """A running program. It ends with `close`, with this object, or with the process that started it.
 
     Close the program after a ProgramError: a late line would be taken for the next answer. *variables* are added to its
-    environment.
+    environment. So is RAFTFRAME_TMPDIR, the path of a folder that the program may create, and that ends with it.
     """
 
     def __init__(self, command: Sequence[str], timeout_s: float, variables: Mapping[str, str] | None = None) -> None:
@@ -62,6 +63,8 @@ class Program:
         self.owner, self.timeout_s = os.getpid(), timeout_s
         with ExitStack() as stack:
             log = stack.enter_context(tempfile.TemporaryFile("ab+"))
+            folder = os.path.join(tempfile.gettempdir(), f"raftframe-{os.urandom(8).hex()}")
+            stack.callback(shutil.rmtree, folder, ignore_errors=True)
             process = subprocess.Popen(
                 command,
                 stdin=subprocess.PIPE,
@@ -69,11 +72,11 @@ class Program:
                 stderr=log,
                 bufsize=0,
                 start_new_session=True,
-                env={**os.environ, **variables} if variables else None,
+                env={**os.environ, **(variables or {}), "RAFTFRAME_TMPDIR": folder},
             )
             stack.enter_context(process)
             stack.callback(_kill_group, process.pid)
-            watcher = stack.enter_context(_watch(process.pid))
+            watcher = stack.enter_context(_watch(process.pid, folder))
             stack.callback(watcher.kill)
             self.close = weakref.finalize(self, _end, stack.pop_all(), self.owner)
         assert process.stdin is not None and process.stdout is not None  # they are pipes
@@ -244,13 +247,14 @@ def _has_debugger(group: int) -> bool:
     return False
 
 
-def _watch(group: int) -> subprocess.Popen[bytes]:
-    """Start a shell that kills *group* when its input ends: that happens however this process ends, even by SIGKILL.
+def _watch(group: int, folder: str) -> subprocess.Popen[bytes]:
+    """Start a shell that kills *group* and removes *folder* when its input ends.
 
-    A program in a long step would not notice the end of its own input.
+    That happens however this process ends, even by SIGKILL. A program in a long step would not notice the end of its
+    own input.
     """
     return subprocess.Popen(
-        ["/bin/sh", "-c", f"read line; kill -s KILL -- -{group}"],
+        ["/bin/sh", "-c", f'read line; kill -s KILL -- -{group}; rm -rf -- "$0"', folder],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,

@@ -22,6 +22,9 @@ def note(name):
     with open(os.path.join(os.path.dirname(__file__), name), "a") as file:
         print(os.getpid(), file=file)
 note("started")
+os.makedirs(os.environ["RAFTFRAME_TMPDIR"] + "/data")
+with open(os.path.join(os.path.dirname(__file__), "folders"), "a") as file:
+    print(os.environ["RAFTFRAME_TMPDIR"], file=file)
 print('{"nodes": ["a"], "events": [{"name": "go"}, {"name": "hang"}]}', flush=True)
 for line in sys.stdin:
     if '"hang"' in line:
@@ -58,6 +61,10 @@ def _running(folder):
     return sum(not state.startswith(b"Z") for state in listed.stdout.split())
 
 
+def _left_folders(folder):
+    return list(filter(os.path.exists, (folder / "folders").read_text().splitlines()))
+
+
 def _comes_true(condition):
     end_s = time.monotonic() + 60
     while not condition() and time.monotonic() < end_s:
@@ -72,7 +79,7 @@ def _system(folder):
 def test_a_program_ends_with_its_scenario_though_the_result_is_kept(folder):
     result = run_file(folder / "a.scenario")
 
-    assert _running(folder) == 0
+    assert (_running(folder), _left_folders(folder)) == (0, [])
     assert result.instances[0].ok
 
 
@@ -117,7 +124,7 @@ def _interrupted(folder, how, *words):
             output, _ = process.communicate(timeout=60)
         finally:
             process.kill()
-    assert _comes_true(lambda: _running(folder) == 0)
+    assert _comes_true(lambda: _running(folder) == 0 and not _left_folders(folder))
     return process.returncode, output
 
 
