@@ -146,6 +146,7 @@ func (s *server) answer(before []byte, request *request) (printed []byte) {
 			s.drop(request.ID)
 			printed = appendJSON(before, caught.Problem())
 		}
+		printed = shared.Folder.Hide(printed, len(before))
 	}()
 	if request.Drop {
 		s.drop(request.ID)

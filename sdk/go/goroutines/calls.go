@@ -15,7 +15,7 @@ var ErrNoResponse = errors.New("no response in time")
 
 // Message is a call or its response. A response repeats the arguments, which tell a reader what it acknowledges.
 type Message struct {
-	// Call differs between all calls to one node, so that no old response fits a new call.
+	// Call differs between all calls to one node, so that no old response fits a new call. It is empty after Send.
 	Call   string          `json:"call"`
 	Method string          `json:"method"`
 	Args   json.RawMessage `json:"args"`
@@ -66,6 +66,14 @@ func (n *Node) Go(to, method string, args any) func(reply any) error {
 	}
 }
 
+// Send sends a one-way message, which the network may lose or delay like a request. It does not block. The peer gets it
+// in [Service.Serve], whose results are dropped.
+func (n *Node) Send(to, method string, args any) {
+	encoded, fields := encodeDescribed(args)
+	n.send(to, Message{Method: method, Args: encoded}, fields)
+	n.Wake()
+}
+
 // FailCalls gives up each call that is open for the patience-th time that this method is called.
 //
 // A timer would not do: it could end a call within the step that makes it, before the request can arrive.
@@ -95,7 +103,10 @@ func (n *Node) send(to string, message Message, fields []byte) {
 	if len(fields) > 0 {
 		data = append(append(data, fields...), ',')
 	}
-	data = append(append(append(data, `"call":"`...), message.Call...), `","method":`...)
+	if message.Call != "" {
+		data = append(append(append(data, `"call":"`...), message.Call...), `",`...)
+	}
+	data = append(data, `"method":`...)
 	data = append(append(append(data, encode(message.Method)...), `,"args":`...), message.Args...)
 	if message.Reply != nil {
 		data = append(append(data, `,"reply":`...), message.Reply...)
@@ -120,6 +131,7 @@ func encodeDescribed(value any) (encoded, fields []byte) {
 
 func (n *Node) receive(event raftframe.Event) {
 	var message Message
+	event.Message = n.folder.alias.Restore(event.Message)
 	if event.DecodeMessage(&message); message.Call == "" && !slices.Contains(n.Nodes, event.From) {
 		n.operate(event)
 		return
@@ -131,6 +143,9 @@ func (n *Node) receive(event raftframe.Event) {
 	}
 	go func() {
 		reply, err := n.service.Serve(event.From, message.Method, message.Args)
+		if message.Call == "" {
+			return
+		}
 		var fields []byte
 		if message.Reply, fields = encodeDescribed(reply); err != nil {
 			message.Error = cmp.Or(err.Error(), "an error without a text")

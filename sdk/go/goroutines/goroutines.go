@@ -4,11 +4,11 @@
 // all its goroutines are blocked. The caller's contract:
 //
 //  1. Build with the overlay of raftframe/goroutines/overlay, and call [Main].
-//  2. The service talks to others only through [Node.Call] and [Node.Go].
-//  3. It keeps what survives a crash in files ([Node.WriteFile]) or in [Node.Disk].
+//  2. The service talks to others only through [Node.Call], [Node.Go] and [Node.Send].
+//  3. It keeps what survives a crash in files ([Node.WriteFile]), in [Node.Disk], or in [Node.Folder].
 //  4. Time passes only in [Node.Pass]. Call it in the events that stand for timers.
-//  5. The service uses no crypto/rand, and changes no global variable. A real socket is refused. A change of a real
-//     file is a warning.
+//  5. The service changes no global variable, and takes nothing from math/rand or crypto/rand before [Main].
+//     A real socket is refused.
 //
 // A goroutine can wait across steps for a response, for the disk, or because it is paused. So other events come in the
 // middle of its work. [Main] announces these events, and two settings:
@@ -25,6 +25,23 @@
 // the setting unsynced_writes. In a crash, pending writes and unsynced changes are "lost" or "kept". With "drawn", the
 // seed decides for each write, and each file keeps any prefix of its changes. A service may panic at a failed write: its
 // node then restarts, and the step has the mark crashed_in_write.
+//
+// # The standard library in a node
+//
+// The seed selects the results of math/rand, crypto/rand and hash/maphash, so a key that a node generates is no secret.
+// [os.MkdirTemp] and [os.CreateTemp] have seeded names, and by default a folder that is like [Node.Folder]. A sync.Pool
+// keeps the items of each life apart. No signal arrives, no finalizer of the service runs, and GOMAXPROCS and the
+// settings of the collector do not change.
+//
+// Reports warn of the line that changes another real file or the environment, starts a process, opens an os.Pipe, reads
+// the process ID, or draws from math/rand after an effective rand.Seed.
+//
+// No goroutine is preempted, and no time passes while one runs. So a loop that spins on a variable, on a context's Err
+// or on the clock never ends. A time has no monotonic reading, and package synctest cannot be used.
+//
+// These come from the real machine without a warning, so no step may depend on them: the times of files, time.Local,
+// the host name, runtime.NumCPU and other statistics of the runtime, addresses (and so the order of a map with pointers
+// as keys), the moment at which a weak pointer becomes nil, and all that cgo or package syscall does.
 package goroutines
 
 import (
@@ -46,7 +63,7 @@ type Service interface {
 	// Handle reacts to an event of the program other than "restart". It may start goroutines, and blocks only in
 	// Node.Pass. If the event is impossible, it does nothing and returns false.
 	Handle(event raftframe.Event) bool
-	// Serve answers a call. It has a goroutine of its own, and may block.
+	// Serve answers a call, or takes a message of Node.Send. It has a goroutine of its own, and may block.
 	Serve(from, method string, args json.RawMessage) (reply any, err error)
 	// Show is called while all goroutines are blocked, so it needs no lock.
 	Show(state *raftframe.State)
@@ -67,7 +84,7 @@ type bubbles interface {
 	RunBubble(f func())
 	SeedBubble(seed uint64)
 	SetHooks(onSwitch func(holdsLock bool) (yields bool), onPanic func(value any))
-	WatchRealIO(hook func(isSocket bool, calls []uintptr))
+	SetLibraryHooks(onRealUse func(kind, path string, calls []uintptr), onOpen func(file any), temporaryFolder func() string)
 	BeginStep(seed uint64)
 	EndStep()
 	Draw(count int) int
@@ -113,7 +130,7 @@ func withOwnSettings(given map[string][]any) map[string][]any {
 }
 
 // Main is [raftframe.Program.Main] for services. It calls start at first and after each crash, which is the event
-// "restart". The seed of a run selects the results of math/rand, and the order of goroutines, select, timers and maps.
+// "restart". The seed of a run selects random numbers, and the order of goroutines, select, timers and maps.
 //
 // The program may have values of its own for the settings of this package. Without Seeds, it gets 65,536.
 func Main(program raftframe.Program, start func(*Node) Service) {
@@ -126,6 +143,8 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 	debug.SetGCPercent(-1)
 	runtime.GC()
 	scheduler.NoteGlobals()
+	chooseRoot()
+	defer os.RemoveAll(folders.root)
 
 	settings := withOwnSettings(program.Settings)
 	program.Settings, program.Events = settings, slices.Concat(program.Events, ownEvents(settings))
@@ -141,13 +160,15 @@ func Main(program raftframe.Program, start func(*Node) Service) {
 
 // machine has all lives of a node. A crash freezes a life: its clock stands still, and it gets no more events.
 type machine struct {
-	first raftframe.Start
-	start func(*Node) Service
-	lives []*Node
+	first  raftframe.Start
+	start  func(*Node) Service
+	lives  []*Node
+	folder realFolder
 }
 
 func (m *machine) Handle(event raftframe.Event, step *raftframe.Step) bool {
 	collectGarbage()
+	shared.Folder = m.folder.alias
 	if event.Name == "start" || event.Name == "restart" {
 		m.boot(event, step)
 		return true
@@ -163,9 +184,10 @@ func (m *machine) Handle(event raftframe.Event, step *raftframe.Step) bool {
 
 // boot begins the next life.
 func (m *machine) boot(event raftframe.Event, step *raftframe.Step) {
-	node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}}
+	node := &Node{Start: m.first, life: len(m.lives), files: map[string]*file{}, folder: &m.folder}
 	if event.Name == "restart" {
 		node.inherit(m.lives[node.life-1])
+		m.folder.closeFiles()
 		step.Disconnect()
 	}
 	m.lives = append(m.lives, node)
@@ -183,6 +205,7 @@ func (m *machine) Show(state *raftframe.State) {
 
 // Close ends all lives. Only now may an earlier one run again, since it could write to the disk.
 func (m *machine) Close() {
+	defer m.folder.remove()
 	m.lives[len(m.lives)-1].settings.SlowDisk = false // the disk may lead an earlier life to this one's Write
 	for _, node := range m.lives {
 		node.settings.SlowDisk = false

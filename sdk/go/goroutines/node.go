@@ -30,6 +30,7 @@ type Node struct {
 	life, steps int
 	service     Service
 	files       map[string]*file
+	folder      *realFolder
 	serials     map[string]int // the number of calls to each peer
 	seen        map[occasion]uint64
 	panic       *shared.Panic // the first one
@@ -204,27 +205,6 @@ func (n *Node) onPanic(value any) {
 	}
 }
 
-// warned has the calls that have got a warning.
-var warned = map[uintptr]bool{}
-
-// onRealIO refuses a socket, even if the service recovers, and warns of a file.
-func (n *Node) onRealIO(isSocket bool, calls []uintptr) {
-	if isSocket {
-		refusal := &shared.Panic{Value: shared.Unmodelled("a real socket; use Node.Call"), Stack: shared.Stack(calls)}
-		n.onPanic(refusal)
-		panic(refusal)
-	}
-	warnOnce(calls, "a node changes a real file, which all runs share and no crash affects; use Node.WriteFile")
-}
-
-// warnOnce warns at the first call from the place calls[0].
-func warnOnce(calls []uintptr, text string) {
-	if !warned[calls[0]] {
-		warned[calls[0]] = true
-		shared.Warnings = append(shared.Warnings, shared.Problem{Error: text, Stack: shared.Stack(calls)})
-	}
-}
-
 // step lets react begin a step, and reports all that the goroutines do until they are blocked.
 func (n *Node) step(event raftframe.Event, step *raftframe.Step, react func() bool) (possible bool) {
 	now := occasion{event.Name, event.From}
@@ -279,7 +259,7 @@ func (n *Node) begin() {
 			if scheduler.SetHooks(nil, n.onPanic); n.settings.Order != "fixed" {
 				scheduler.SetHooks(n.onSwitch, n.onPanic)
 			}
-			scheduler.WatchRealIO(n.onRealIO)
+			scheduler.SetLibraryHooks(n.onRealUse, n.folder.onOpen, n.temporaryFolder)
 			n.news, n.over = make(chan struct{}, 1), make(chan struct{})
 			for f := range n.work {
 				n.recovering(f)

@@ -28,20 +28,48 @@ var callers string
 //go:embed locks.go.txt
 var locks string
 
+//go:embed library.go.txt
+var library string
+
+//go:embed files.go.txt
+var files string
+
 // change replaces a text that its file has once. In the replacement, @ stands for that text.
 type change struct{ file, text, replacement string }
 
 var changes = []change{
 	// A bubble has random numbers of its own: for math/rand, for select, and for timers that are due together.
-	{"runtime/synctest.go", "type synctestBubble struct {", "@\n\tbubbleControl"},
+	{"runtime/synctest.go", "type synctestBubble struct {", "@\n\tbubbleControl\n\tlibraryControl"},
 	{"math/rand/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
 	{"math/rand/v2/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.userRand"},
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "orderRand() % uint32(norder+1)"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = orderRand()"},
+	// Also for crypto/rand, for hash seeds, and for the names of temporary files, which go to the node's own folder.
+	{"crypto/internal/fips140/drbg/rand.go", "import (", "@\n\t\"runtime\""},
+	{"crypto/internal/fips140/drbg/rand.go", "func Read(b []byte) {", "@\n\t" + seededBytes},
+	{"crypto/internal/sysrand/rand.go", "import (", "@\n\t\"runtime\""},
+	{"crypto/internal/sysrand/rand.go", "func Read(b []byte) {", "@\n\t" + seededBytes},
+	{"hash/maphash/maphash_runtime.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.hashRand"},
+	{"runtime/rand.go", "func legacy_fastrand() uint32 {\n\treturn uint32(rand())", "func legacy_fastrand() uint32 {\n\treturn uint32(hashRand())"},
+	{"runtime/rand.go", "return randn(n)", "return uint32(uint64(uint32(hashRand())) * uint64(n) >> 32)"},
+	{"runtime/rand.go", "func legacy_fastrand64() uint64 {\n\treturn rand()", "func legacy_fastrand64() uint64 {\n\treturn hashRand()"},
+	{"os/tempfile.go", "import (", "@\n\t\"runtime\""},
+	{"os/tempfile.go", "func nextRandom() string {", "func nextRandom(try int) string {"},
+	{"os/tempfile.go", "uint32(runtime_rand())", "runtime.NameRandom(try)"},
+	{"os/tempfile.go", "nextRandom() + suffix\n\t\tf, err", "nextRandom(try) + suffix\n\t\tf, err"},
+	{"os/tempfile.go", "nextRandom() + suffix", "nextRandom(try) + suffix"},
+	{"os/tempfile.go", "func CreateTemp(dir, pattern string) (*File, error) {", "@\n\tdir = ownIfDefault(dir)"},
+	{"os/tempfile.go", "func MkdirTemp(dir, pattern string) (string, error) {", "@\n\tdir = ownIfDefault(dir)"},
 	// The order of a map depends only on the seed. A stream would not do: caches make their maps only once a process.
-	{"runtime/rand.go", "func rand() uint64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.seed | 1\n\t}"},
+	{"runtime/rand.go", "func rand() uint64 {", "@\n\tif bubble := getg().bubble; bubble != nil {\n\t\treturn bubble.seed | 1\n\t} else if !hasInitialized {\n\t\treturn 1\n\t}\n\treturn realRand()\n}\n\n//go:nosplit\nfunc realRand() uint64 {"},
+	{"runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = realRand()"},
 	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i + 1)))"},
 	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i + 1))"},
+	// A map that is made outside of a bubble has the same order in each process. Each NaN needs a hash of its own.
+	{"runtime/rand.go", "func maps_rand() uint64 {", "@\n\tif getg().bubble == nil {\n\t\treturn 1\n\t}"},
+	{"runtime/proc.go", "fn := main_main", "hasInitialized = true\n\t@"},
+	{"runtime/alg.go", "func f32hash(p unsafe.Pointer, h uintptr) uintptr {", "@\n\trand := hashRand"},
+	{"runtime/alg.go", "func f64hash(p unsafe.Pointer, h uintptr) uintptr {", "@\n\trand := hashRand"},
 	// If the order is drawn, each range over a map begins at another place.
 	{"internal/runtime/maps/runtime.go", "func rand() uint64", "@\n\n//go:linkname rangeOffset\nfunc rangeOffset() uint64"},
 	{"internal/runtime/maps/table.go", "it.entryOffset = rand()", "it.entryOffset = rangeOffset()"},
@@ -75,7 +103,18 @@ var changes = []change{
 	{"runtime/time.go", "func timeSleep(ns int64) {", "@\n\tleaveEnded(true)"},
 	// A panic ends its node, and not the program.
 	{"runtime/panic.go", "\tpreprintpanics(&p)", "\tleaveBubble(e)\n@"},
-	// Real sockets and changes of real files are reported with the line of the service.
+	// A node has its own pools, runs no finalizers, and gets no signals. It cannot start threads or the collector.
+	{"sync/pool.go", "func (p *Pool) Put(x any) {", "@\n\tif p != nil && x != nil && runtime.IsInNode() {\n\t\truntime.PutInNode(unsafe.Pointer(p), x)\n\t\treturn\n\t}"},
+	{"sync/pool.go", "func (p *Pool) Get() any {", "@\n\tif runtime.IsInNode() {\n\t\tif x := runtime.GetInNode(unsafe.Pointer(p)); p.New == nil || x != nil {\n\t\t\treturn x\n\t\t}\n\t\treturn p.New()\n\t}"},
+	{"runtime/mfinal.go", "func SetFinalizer(obj any, finalizer any) {", "@\n\tif finalizer != nil && skipsFinalizer() {\n\t\treturn\n\t}"},
+	{"runtime/mcleanup.go", "cleanup func(S), arg S) Cleanup {", "@\n\tif skipsFinalizer() {\n\t\treturn Cleanup{}\n\t}"},
+	{"os/signal/signal.go", "import (", "@\n\t\"runtime\""},
+	{"os/signal/signal.go", "func Notify(c chan<- os.Signal, sig ...os.Signal) {", "@\n\tif c != nil && runtime.IsInNode() {\n\t\treturn\n\t}"},
+	{"os/signal/signal.go", "func cancel(sigs []os.Signal, action func(int)) {", "@\n\tif runtime.IsInNode() {\n\t\treturn\n\t}"},
+	{"runtime/debug.go", "func GOMAXPROCS(n int) int {", "@\n\tif IsInNode() {\n\t\treturn 1\n\t}"},
+	{"runtime/mgcpacer.go", "func setGCPercent(in int32) (out int32) {", "@\n\tif IsInNode() {\n\t\treturn -1\n\t}"},
+	{"runtime/mgcpacer.go", "func setMemoryLimit(in int64) (out int64) {", "@\n\tif IsInNode() {\n\t\tin = -1\n\t}"},
+	// The use of anything outside of the node is reported with the line of the service.
 	{"runtime/proc.go", "systemstack(func() {\n\t\tnewg := newproc1(fn, gp, pc, false, waitReasonZero)", "creator := creatorOf(pc)\n\t@\n\t\tnewg.creator = creator"},
 	{"net/dial.go", "import (", "@\n\t\"runtime\""},
 	{"net/dial.go", "DialContext(ctx context.Context, network, address string) (Conn, error) {", "@\n\t" + realSocket},
@@ -83,17 +122,33 @@ var changes = []change{
 	{"net/sock_posix.go", "s, err := sysSocket(family, sotype, proto)", realSocket + "\n\t@"},
 	{"internal/poll/fd_poll_runtime.go", "import (", "@\n\t\"runtime\""},
 	{"internal/poll/fd_poll_runtime.go", "prepare(mode int, isFile bool) error {", "@\n\tif !isFile { " + realSocket + " }"},
-	{"os/file.go", "func OpenFile(name string, flag int, perm FileMode) (*File, error) {", "@\n\tif flag&(O_WRONLY|O_RDWR|O_CREATE) != 0 && name != DevNull { " + realFile + " }"},
-	{"os/file.go", "func Rename(oldpath, newpath string) error {", "@\n\t" + realFile},
-	{"os/file.go", "func Mkdir(name string, perm FileMode) error {", "@\n\t" + realFile},
-	{"os/file_unix.go", "func Remove(name string) error {", "@\n\t" + realFile},
-	{"os/file_unix.go", "func Truncate(name string, size int64) error {", "@\n\t" + realFile},
-	{"os/file_posix.go", "func (f *File) write(b []byte) (n int, err error) {", "@\n\tif !f.stdoutOrErr && f.name != DevNull { " + realFile + " }"},
-	{"os/file_posix.go", "func (f *File) pwrite(b []byte, off int64) (n int, err error) {", "@\n\t" + realFile},
-	{"os/file_posix.go", "func (f *File) Truncate(size int64) error {", "@\n\t" + realFile},
+	{"os/file.go", "func OpenFile(name string, flag int, perm FileMode) (*File, error) {", "@\n\tif flag&(O_WRONLY|O_RDWR|O_CREATE) != 0 && name != DevNull { noteChange(name) }"},
+	{"os/file.go", "func Rename(oldpath, newpath string) error {", "@\n\tnoteChange(oldpath, newpath)"},
+	{"os/file.go", "func Mkdir(name string, perm FileMode) error {", "@\n\tnoteChange(name)"},
+	{"os/file_unix.go", "func Remove(name string) error {", "@\n\tnoteChange(name)"},
+	{"os/file_unix.go", "func Truncate(name string, size int64) error {", "@\n\tnoteChange(name)"},
+	{"os/file_unix.go", "func Link(oldname, newname string) error {", "@\n\tnoteChange(newname)"},
+	{"os/file_unix.go", "func Symlink(oldname, newname string) error {", "@\n\tnoteChange(newname)"},
+	{"os/file_posix.go", "func (f *File) write(b []byte) (n int, err error) {", "@\n\tif !f.stdoutOrErr && f.name != DevNull && f.name != \"|1\" { noteChange(f.name) }"},
+	{"os/file_posix.go", "func (f *File) pwrite(b []byte, off int64) (n int, err error) {", "@\n\tnoteChange(f.name)"},
+	{"os/file_posix.go", "func (f *File) Truncate(size int64) error {", "@\n\tif f != nil { noteChange(f.name) }"},
+	{"os/file_unix.go", "pollable := kind == kindOpenFile", "runtime.NoteOpen(f)\n\tif kind == kindPipe { noteUse(\"pipe\") }\n\t@"},
+	{"os/exec.go", "func StartProcess(name string, argv []string, attr *ProcAttr) (*Process, error) {", "@\n\tnoteUse(\"process\")"},
+	{"os/exec.go", "func Getpid() int {", "@ noteUse(\"pid\");"},
+	{"os/env.go", "func Setenv(key, value string) error {", "@\n\tnoteUse(\"environment\")"},
+	{"os/env.go", "func Unsetenv(key string) error {", "@\n\tnoteUse(\"environment\")"},
+	{"os/env.go", "func Clearenv() {", "@\n\tnoteUse(\"environment\")"},
+	{"os/file.go", "func Chdir(dir string) error {", "@\n\tnoteUse(\"environment\")"},
+	{"math/rand/rand.go", "import (", "@\n\t\"runtime\""},
+	{"math/rand/rand.go", "func (r *lockedSource) Int63() (n int64) {", "@\n\t" + sharedStream},
+	{"math/rand/rand.go", "func (r *lockedSource) Uint64() (n uint64) {", "@\n\t" + sharedStream},
 }
 
-const realSocket, realFile = "runtime.NoteRealIO(true)", "runtime.NoteRealIO(false)"
+const (
+	realSocket   = `runtime.NoteRealUse("socket", "")`
+	sharedStream = `runtime.NoteRealUse("seed", "")`
+	seededBytes  = "if runtime.FillRandom(b) { return }"
+)
 
 func main() {
 	path, err := run(os.Args[1:])
@@ -130,7 +185,10 @@ func write(version, source, folder string) (string, error) {
 		const wayOut = "install one from https://go.dev/dl, or select one as in GOTOOLCHAIN=go1.26.3"
 		return "", fmt.Errorf("goroutines need %s, not %s; %s", strings.Join(knownReleases, " or "), version, wayOut)
 	}
-	texts := map[string]string{"runtime/bubbles.go": bubbles, "runtime/callers.go": callers, "sync/locks.go": locks}
+	texts := map[string]string{
+		"runtime/bubbles.go": bubbles, "runtime/callers.go": callers, "runtime/library.go": library,
+		"sync/locks.go": locks, "os/files.go": files,
+	}
 	for _, change := range changes {
 		if _, isRead := texts[change.file]; !isRead {
 			data, err := os.ReadFile(filepath.Join(source, change.file))
