@@ -72,6 +72,14 @@ func callWithin(ms time.Duration, peer *labrpc.ClientEnd, method string, args, r
 	return peer.Call(method, args, reply) && time.Since(began) < ms*time.Millisecond
 }
 """
+WITH_RETRIES = """
+func (rf *Raft) persevere(ms time.Duration, peer *labrpc.ClientEnd, method string, args, reply any) bool {
+	for term := rf.diskState.Term; term == rf.diskState.Term; time.Sleep(ms * time.Millisecond) {
+		if peer.Call(method, args, reply) { return true }
+	}
+	return false
+}
+"""
 under_test = None
 
 
@@ -148,6 +156,25 @@ def test_only_the_opt_in_clock_fails_an_rpc_timeout_below_one_tick(timeout, feat
     ).instances
 
     assert result.verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("method", "lines"),
+    [
+        ("RequestVote", "isolate s1\ntimeout s1\ntimeout s1\ntimeout s1\nexpect s1.term == 3"),
+        ("AppendEntries", "elect s1\nisolate s3\n" + "heartbeat s1\ndeliver AppendEntries s1 -> s2\nexchange\n" * 3),
+    ],
+    ids=["timeout", "heartbeat"],
+)
+@pytest.mark.parametrize("backoff_ms", [0, 10])
+def test_a_repeated_rpc_is_not_taken_for_a_timer(method, lines, backoff_ms, solution, tmp_path, monkeypatch):
+    call = f'peer.Call("Raft.{method}"', f'rf.persevere({backoff_ms}, peer, "Raft.{method}"'
+    monkeypatch.setattr(sys.modules[__name__], "under_test", solution(call, more=WITH_RETRIES))
+    write(tmp_path, {"a.scenario": f"scenario: retries\nsystem: raft\nsettings: patience=1\n\n{lines}\n"})
+
+    (result,) = run_file(tmp_path / "a.scenario", system=f"{__name__}:under_test").instances
+
+    assert (result.verdict, list(result.failures)) == ("pass", [])
 
 
 @pytest.mark.parametrize(("flags", "features"), [([], set()), (["--strict"], {"strict_recovery", "clock", "any_role"})])

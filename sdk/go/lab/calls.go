@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Call has the fields of a request and of its reply, as the solution counts. A field is nil unless a line names it.
@@ -22,6 +23,18 @@ type Call struct {
 	Grant   bool
 }
 
+// ask is a request for the vote of a peer. Its bytes stand for the term if no field is known to have that.
+type ask struct {
+	peer, request string
+	term          int
+}
+
+// failure is a call without a response.
+type failure struct {
+	request []byte
+	at      time.Time
+}
+
 // call is Call of the course's labrpc. As there, values travel as gob: it leaves out fields with a small letter, and
 // does not overwrite a field of the reply with a zero.
 func (s *server) call(peer, method string, args, reply any) bool {
@@ -30,8 +43,10 @@ func (s *server) call(peer, method string, args, reply any) bool {
 	decoded, emptyReply := s.solution.decode(method, request)
 	call := s.solution.read(method, decoded, emptyReply)
 	s.note(call, true)
+	s.count(peer, call, request)
 	var response []byte
 	if s.Call(peer, method, goroutines.Described{Value: request, Fields: s.requestFields(call)}, &response) != nil {
+		s.failures[peer] = failure{request, time.Now()}
 		return false
 	}
 	if err := labgob.NewDecoder(bytes.NewReader(response)).Decode(reply); err != nil {
@@ -43,10 +58,24 @@ func (s *server) call(peer, method string, args, reply any) bool {
 	return true
 }
 
-func (s *server) note(call Call, isOwn bool) {
-	if isOwn && (call.Type == "RequestVote" || call.Type == "PreVote") {
-		s.campaigns++
+// count tells campaigns from retries, which need no timer of Raft.
+func (s *server) count(peer string, call Call, request []byte) {
+	if failed := s.failures[peer]; bytes.Equal(failed.request, request) && time.Since(failed.at) <= untilOtherPeer {
+		s.retries++
 	}
+	key := ask{peer: peer, request: string(request)}
+	if call.Term != nil {
+		key = ask{peer: peer, term: *call.Term}
+	}
+	if call.Type == "RequestVote" && s.asked[key] {
+		s.repeatedAsks++
+	} else if call.Type == "RequestVote" || call.Type == "PreVote" {
+		s.campaigns++
+		s.asked[key] = call.Type == "RequestVote"
+	}
+}
+
+func (s *server) note(call Call, isOwn bool) {
 	switch {
 	case call.Term == nil:
 	case call.Type == "RequestVote" && isOwn:

@@ -79,8 +79,12 @@ type server struct {
 		Patience      int `json:"patience"`       // the timer events after which a call fails
 		SnapshotEvery int `json:"snapshot_every"` // commands; with 0, only the event compact takes a snapshot
 	}
-	campaigns          int // its requests for votes
-	askedTerm, ledTerm int // the last terms in which it has asked for votes, and has seen a leader's call
+	campaigns          int // its requests for votes, without those that it repeats
+	repeatedAsks       int
+	asked              map[ask]bool
+	failures           map[string]failure // the last one for each peer
+	retries            int                // the calls that repeat one at once after its failure
+	askedTerm, ledTerm int                // the last terms in which it has asked for votes, and has seen a leader's call
 	// Settle waits only once for each election and each commit index.
 	votes                      map[int]map[string]bool // the peers that have granted theirs, by term
 	awaitedTerm, awaitedCommit int
@@ -110,6 +114,7 @@ func Main(solution Solution) {
 
 func start(solution *Solution, node *goroutines.Node) *server {
 	s := &server{Node: node, solution: solution, votes: map[int]map[string]bool{}}
+	s.asked, s.failures = map[ask]bool{}, map[string]failure{}
 	node.DecodeSettings(&s.settings)
 	construct, isNew := reflect.ValueOf(solution.Make), node.Disk == nil
 	if isNew {
@@ -166,9 +171,14 @@ func (s *server) Handle(event raftframe.Event) bool {
 }
 
 // timeout lets time pass until the server stands. A candidate may first wait for all its calls, and win by that.
+//
+// A repeated request is a retry, unless it is for a later term than the server's own: then it is another pre-vote.
 func (s *server) timeout() {
-	before := s.campaigns
-	isOver := func() bool { return s.campaigns > before || s.view().IsLeader }
+	campaigns, repeatedAsks := s.campaigns, s.repeatedAsks
+	isOver := func() bool {
+		view := s.view()
+		return s.campaigns > campaigns || view.IsLeader || s.repeatedAsks > repeatedAsks && s.askedTerm > view.Term
+	}
 	s.FailCalls(s.settings.Patience)
 	if s.Pass(untilElection, isOver); !isOver() && !s.HasPaused() {
 		s.FailCalls(1)
@@ -181,6 +191,7 @@ func (s *server) timeout() {
 func (s *server) heartbeat() {
 	isSilent := func(peer string) bool { return peer != s.Node.Node && !s.HasSent(peer) }
 	hasCalledAll := func() bool { return !slices.ContainsFunc(s.Nodes, isSilent) || !s.view().IsLeader }
+	retries := s.retries
 	s.FailCalls(s.settings.Patience)
 	s.Pass(untilHeartbeat, func() bool { return slices.ContainsFunc(s.Nodes, s.HasSent) || hasCalledAll() })
 	if !s.HasPaused() {
@@ -190,7 +201,7 @@ func (s *server) heartbeat() {
 	for _, peer := range slices.DeleteFunc(slices.Clone(s.Nodes), func(peer string) bool { return !isSilent(peer) }) {
 		hasWaited = !s.HasPaused() && isSilent(peer) && s.FailCallsTo(peer) || hasWaited
 	}
-	if hasWaited {
+	if hasWaited || s.retries > retries && !s.HasPaused() { // a retry has ended the wait for the timer
 		s.Pass(untilRetry, hasCalledAll)
 	}
 }

@@ -100,14 +100,15 @@ type Node struct {
 		Outsiders int  `json:"outsiders"`
 		SlowApply bool `json:"slow_apply"`
 	}
-	campaigns    int             // its requests for votes and pre-votes
-	lastCampaign Request         // the last of them
-	replicated   map[string]bool // see hasReplicated
-	transfers    int             // those that are not over
-	requests     []string        // of clients and operators, which have no answer yet
-	stalledAt    int             // the number of steps after the last timeout in vain
-	view         View            // at the end of the last step
-	termBefore   uint64          // its last term in another role than Candidate
+	campaigns    int               // its requests for votes and pre-votes, without retries
+	askedTerms   map[string]uint64 // the term of the last RequestVote to each peer
+	lastCampaign Request           // the last of them
+	replicated   map[string]bool   // see hasReplicated
+	transfers    int               // those that are not over
+	requests     []string          // of clients and operators, which have no answer yet
+	stalledAt    int               // the number of steps after the last timeout in vain
+	view         View              // at the end of the last step
+	termBefore   uint64            // its last term in another role than Candidate
 	shownVersion int
 	applies      []chan struct{} // the calls of AwaitApply that wait
 }
@@ -151,7 +152,7 @@ func Main[S Server](program Program, start func(*Node) S) {
 	goroutines.Main(
 		raftframe.Program{Nodes: []string{"s1", "s2", "s3"}, Events: events, Settings: settings},
 		func(life *goroutines.Node) goroutines.Service {
-			node := &Node{Node: life, program: &program, replicated: map[string]bool{}}
+			node := &Node{Node: life, program: &program, replicated: map[string]bool{}, askedTerms: map[string]uint64{}}
 			node.DecodeSettings(&node.settings)
 			node.server = start(node)
 			return service{node}

@@ -55,7 +55,7 @@ func (n *Node) Ask(to string, args any, done func(reply any, err error)) {
 		entries := append([]uint64{}, request.Entries...)
 		shown.Index, shown.LogTerm, shown.Commit, shown.Entries = &request.Index, &request.LogTerm, &request.Commit, &entries
 	case "RequestVote", "PreVote":
-		n.campaigns, n.lastCampaign = n.campaigns+1, request
+		n.noteCampaign(to, request)
 		fallthrough
 	case "InstallSnapshot":
 		shown.Index, shown.LogTerm = &request.Index, &request.LogTerm
@@ -69,6 +69,17 @@ func (n *Node) Ask(to string, args any, done func(reply any, err error)) {
 		defer func() { done(reply, err) }() // the end of the run ends this goroutine in wait
 		err = wait(reply)
 	}()
+}
+
+// noteCampaign counts a request for a vote. A second RequestVote in one term is a retry, which needs no timeout.
+func (n *Node) noteCampaign(to string, request Request) {
+	if request.Type == "RequestVote" && request.Term > 0 {
+		if n.askedTerms[to] == request.Term {
+			return
+		}
+		n.askedTerms[to] = request.Term
+	}
+	n.campaigns, n.lastCampaign = n.campaigns+1, request
 }
 
 func (n *Node) serve(from, method string, encoded json.RawMessage) (any, error) {
