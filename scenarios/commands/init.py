@@ -12,21 +12,26 @@ from typing import Any, Final
 
 import click
 from attrs import frozen
+from click.core import ParameterSource
 
 from checker.errors import UsageError
 from checker.pipes.build import missing_tool
-from checker.pipes.libraries import sdk_folder
+from scenarios.commands import go_module
 from scenarios.commands.common import json_option, print_json
-from scenarios.commands.installation import source_files, source_url, wheel, wheel_name
+from scenarios.commands.installation import source_url, wheel, wheel_name
+from scenarios.commands.scaffold import (
+    COPIES,
+    LIBRARY,
+    SUFFIX,
+    TEMPLATES,
+    library_files,
+    place_workflow,
+    repository_root,
+    templates,
+)
 
-TEMPLATES: Final = Path(__file__).resolve().parents[1] / "templates"
-_SUFFIX: Final = ".template"  # so that no tool takes a template for code or for a scenario
-_WORKFLOW: Final = ".github/workflows/raftframe.yml"
 _SETTINGS: Final = "raftframe.toml"
 _REPEATED_SETTING: Final = re.compile(r"(?m)^    (app|system|properties) = .*\n")  # a test needs it without the table
-_COPIES: Final = ".github/raftframe"  # the usual .gitignore of Python would hide a folder `wheels`
-_LIBRARY: Final = "raftframe_sdk"
-_NO_PART_OF_A_LIBRARY: Final = re.compile(r"(lab|internal/tally|tests|examples|src/test)/.*|.*_test\.go")
 
 
 @frozen
@@ -70,32 +75,38 @@ _LANGUAGES: Final = {
     "--language",
     type=click.Choice(["python", *_LANGUAGES]),
     default="python",
-    help="The language of your Raft (default python).",
+    help="The language of your Raft (default python). Without --for, go adds tests to your Go module.",
 )
 @json_option
 def command(subject: str, language: str, as_json: bool) -> None:
     """Write a small project into the current folder: code, scenarios, a test and a CI workflow.
 
     Existing files are never changed. Beside an existing pyproject.toml, the settings go into raftframe.toml.
+
+    In a Go module, `raftframe init --language go` adds the nested module simtest, with the SDK and a first test, and a
+    workflow. Run it again to update them. It keeps your edits, and never changes your go.mod.
     """
+    if language == "go" and click.get_current_context().get_parameter_source("subject") is ParameterSource.DEFAULT:
+        _print_changes(go_module.set_up(Path.cwd()), as_json=as_json)
+        return
     if language in _LANGUAGES:
         _refuse_misfit(subject, language)
     _check_existing_settings(subject)
     files = dict(_files(subject, language))
     written = [name for name, text in files.items() if _write(Path(name), text.encode())]
-    kept, copy = [name for name in files if name not in written], f"{_COPIES}/{wheel_name()}"
-    if _WORKFLOW in written and source_url() is None and _write(Path(copy), wheel()):
+    kept, copy = [name for name in files if name not in written], f"{COPIES}/{wheel_name()}"
+    if any(name.endswith(".yml") for name in written) and source_url() is None and _write(Path(copy), wheel()):
         written.append(copy)
     if language in _LANGUAGES and (way_out := missing_tool(*_LANGUAGES[language].tools)) is not None:
         click.echo(f"warning: the project cannot be built yet: {way_out}", err=True)
     if as_json:
         print_json({"format": 1, "written": written, "kept": kept})
         return
-    library = [name for name in written if name.startswith(f"{_LIBRARY}/")]
+    library = [name for name in written if name.startswith(f"{LIBRARY}/")]
     for name in (name for name in files if name not in library):
         click.echo(f"wrote {name}" if name in written else f"kept  {name}, which exists")
     if library:
-        click.echo(f"wrote {_LIBRARY}/, raftframe's library for {language.title()}")
+        click.echo(f"wrote {LIBRARY}/, raftframe's library for {language.title()}")
     if copy in written:
         click.echo(
             f"wrote {copy}\n\nCommit this copy of raftframe too. The workflow installs it, for lack of a public URL."
@@ -105,38 +116,48 @@ def command(subject: str, language: str, as_json: bool) -> None:
     suite = "raftframe run portable, " if subject == "raft" else ""
     tests = _LANGUAGES[language].test_command if language in _LANGUAGES else "pytest"
     click.echo(f"\nNext: {tests}, raftframe run, {suite}raftframe check")
+    if language == "python" and Path("go.mod").is_file():
+        click.echo("This project is in Python. To test the Go module here, run: raftframe init --language go")
+
+
+def _print_changes(changes: go_module.Changes, *, as_json: bool) -> None:
+    for warning in changes.warnings:
+        click.echo(f"warning: {warning}", err=True)
+    if as_json:
+        print_json({"format": 1, "written": changes.written, "kept": changes.kept})
+        return
+    folder = os.path.relpath(changes.folder)
+    library = os.path.relpath(changes.folder / LIBRARY)
+    for verb, names in ("wrote", changes.written), ("removed", changes.removed):
+        for name in dict.fromkeys(f"{library}/" if name.startswith(f"{library}/") else name for name in names):
+            click.echo(f"{verb} {name}")
+    if changes.first_test is None:
+        click.echo(f"the test module in {folder} is up to date")
+    else:
+        click.echo(f"\nNext: fill in the TODOs of {changes.first_test}, and run: go test -C {folder}")
+        click.echo("Commit all new files. The guide is `raftframe help go`.")
 
 
 def _refuse_misfit(subject: str, language: str) -> None:
     """Raise UsageError if there is no such project, or if its files would break the build of another one."""
+    or_module = "; to add tests to your Go module, leave --for out" * (language == "go")
     if subject != "raft":
-        raise UsageError(f"only a project for a Raft can be in {language.title()}; add --for raft")
+        raise UsageError(f"only a project for a Raft can be in {language.title()}; add --for raft{or_module}")
     manifest = Path(_LANGUAGES[language].manifest)
-    if manifest.is_file() and _LIBRARY.encode() not in manifest.read_bytes():
+    if manifest.is_file() and LIBRARY.encode() not in manifest.read_bytes():
         raise UsageError(
             f"this folder has a {manifest} of its own, and the new program needs another one; "
-            "run this in a new subfolder, and let that program depend on your Raft"
+            f"run this in a new subfolder, and let that program depend on your Raft{or_module}"
         )
-
-
-def _templates(name: str) -> dict[str, str]:
-    """Return the texts in a folder of `TEMPLATES` by the names that they get."""
-    return {
-        file.removesuffix(_SUFFIX).replace("gitignore", ".gitignore"): path.read_text(encoding="utf-8")
-        for file, path in source_files(TEMPLATES / name)
-        if file.endswith(_SUFFIX)
-    }
 
 
 def _files(subject: str, language: str) -> Iterator[tuple[str, str]]:
     """Yield the name and the text of each file of the project."""
-    texts, steps = _templates(subject), ""
+    texts, steps = templates(subject), ""
     if language in _LANGUAGES:
         del texts["my_raft.py"]
-        texts |= _templates(f"raft_{language}")
-        for name, path in source_files(sdk_folder() / language):
-            if not _NO_PART_OF_A_LIBRARY.fullmatch(name):
-                texts[f"{_LIBRARY}/{name}"] = path.read_text(encoding="utf-8")
+        texts |= templates(f"raft_{language}")
+        texts |= library_files(language)
         steps = textwrap.indent(_LANGUAGES[language].workflow_steps, " " * 6)
     table, existing, has_pyproject = _table_of(subject), _existing_table(), os.path.lexists("pyproject.toml")
     is_named = _other_subject(table) is None
@@ -150,13 +171,14 @@ def _files(subject: str, language: str) -> Iterator[tuple[str, str]]:
             yield name, _REPEATED_SETTING.sub("", text) if name.startswith("tests/test_") else text
         else:
             yield name, _with_headers(text, table) if name.endswith(".scenario") else text
-    workflow = (TEMPLATES / f"workflow.yml{_SUFFIX}").read_text(encoding="utf-8")
+    workflow = (TEMPLATES / f"workflow.yml{SUFFIX}").read_text(encoding="utf-8")
     workflow = workflow.replace("      STEPS_OF_THE_TOOLCHAIN\n", steps)
     if subject == "raft" and (has_pyproject or existing):  # `testpaths` lacks the suite
         check = "      - run: raftframe check"
         workflow = workflow.replace(check, f"      - run: raftframe run portable --format github\n{check}")
-    url, copy = source_url(), f"{_COPIES}/{wheel_name()}"
-    yield _WORKFLOW, workflow.replace("SOURCE_OF_RAFTFRAME", f'"raftframe @ {url}"' if url else f"./{copy}")
+    url, copy = source_url(), f"{COPIES}/{wheel_name()}"
+    workflow = workflow.replace("SOURCE_OF_RAFTFRAME", f'"raftframe @ {url}"' if url else f"./{copy}")
+    yield place_workflow(workflow, Path.cwd(), repository_root(Path.cwd()))
 
 
 def _existing_table() -> dict[str, Any]:
@@ -194,7 +216,7 @@ def _check_existing_settings(subject: str) -> None:
 
 def _table_of(subject: str) -> dict[str, Any]:
     """Return the settings of a new project."""
-    return dict(tomllib.loads(_templates(subject)["pyproject.toml"])["tool"]["raftframe"])
+    return dict(tomllib.loads(templates(subject)["pyproject.toml"])["tool"]["raftframe"])
 
 
 def _with_headers(text: str, table: dict[str, str | list[str]]) -> str:

@@ -93,6 +93,23 @@ def installed_by_the_workflow():
     return next(shlex.split(step["run"])[-1] for step in steps if "pip install" in step.get("run", ""))
 
 
+@pytest.mark.parametrize("language", ["python", "go", "rust", "java"])
+def test_the_workflow_of_a_subfolder_is_at_the_root_of_the_repository(language, tmp_path, monkeypatch):
+    Path(".git").mkdir()
+    for folder in "sim/one", "sim/two":
+        (tmp_path / folder).mkdir(parents=True)
+        monkeypatch.chdir(tmp_path / folder)
+        invoke("init", "--for", "raft", "--language", language)
+
+    workflows = sorted(path.relative_to(tmp_path) for path in tmp_path.rglob("*.yml"))
+
+    assert workflows == [Path(f".github/workflows/raftframe-sim-{name}.yml") for name in ("one", "two")]
+    job = yaml.safe_load((tmp_path / workflows[1]).read_text())["jobs"]["test"]
+    install = next(step["run"] for step in job["steps"] if "pip install" in step.get("run", ""))
+    assert (tmp_path / job["defaults"]["run"]["working-directory"] / install.split()[-1]).is_file()
+    assert job["steps"][-1]["with"]["path"] == "sim/two/reports"
+
+
 GIT = {"vcs_info": {"vcs": "git", "commit_id": "0a1b"}}
 
 
