@@ -84,7 +84,7 @@ def _no_recovery(report: Report, problem: SearchProblem, *, has_property: bool) 
     """Yield a gap if the unchecked condition of a `Service` is all that was asked, or if its checks never ended."""
     was_wanted = not has_property or (report.sampling is not None and report.sampling.inconclusive > 0)
     system = problem.space.system
-    has_condition = hook(system, "success_mark") and hook(system, "recovered")
+    has_condition = hook(system, "recovered") is not None
     has_failed = any(found.property == "recovers" for found in report.violations)
     if _may_pass(report, problem) and was_wanted and has_condition and not has_failed:
         yield Gap(GapKind.NO_RECOVERY)
