@@ -41,6 +41,7 @@ _PASSED_ON: Final = (
     "validate_network",
     "name_in_reports",
     "crash_effects",
+    "unexplored_races",
 )
 
 
