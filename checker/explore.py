@@ -55,7 +55,7 @@ from checker.reductions.symmetry import may_derive_images
 from checker.search.alone import after_application
 from checker.search.by_rule import with_every_rule
 from checker.search.certificate import CertificateFile, has_same_answers
-from checker.search.known import entry_of, without_known
+from checker.search.known import KnownFindings, entry_of, without_known
 from checker.search.liveness import check_liveness, strategy_for_liveness
 from checker.search.phases.search import explore_unbounded, report_if_too_slow, without_bounds
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
@@ -68,6 +68,7 @@ from checker.search.stored_steps import StoredSteps, SystemCache
 from checker.search.strategy import Distributed, EveryTransition, ExactStates, Full, Reduced, Strategy, Unbounded
 from checker.traces.baseline import Baseline
 from checker.traces.replay import Properties
+from checker.traces.system_names import names_object
 
 NO_LIMITS = Limits()
 ALL_REDUCTIONS = Reduced()
@@ -119,7 +120,7 @@ def check(
     `SearchProgress` twice a second. *stop* ends the search when it returns True. *clock* replaces the real time.
     """
     _validate_search(limits, strategy)
-    known = _known_findings(known_failures)
+    known = _known_findings(known_failures, system)
     predicates, stop_at_first = Predicates.of(goal, sometimes, prune), stop_at_first and not known
     plain, liveness = _split_properties(properties, fairness, predicates)
     if isinstance(strategy, Unbounded):
@@ -146,10 +147,12 @@ def check(
     return report
 
 
-def _known_findings(path: Path | str | None) -> Mapping[str, str]:
+def _known_findings(path: Path | str | None, system: System) -> Mapping[str, str]:
     if path is not None and not isinstance(path, str | os.PathLike):
         raise UsageError(f'known_failures is {path!r}; write the path of a baseline, such as "known.json"')
-    return {} if path is None else Baseline.read(Path(path)).findings
+    if path is None:
+        return {}
+    return KnownFindings(Baseline.read(Path(path)), lambda name: names_object(name, system, Path(path).parent))
 
 
 def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, test_every_step: bool) -> Report:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from checker.errors import UsageError
 from checker.traces.baseline import Baseline
+from checker.traces.system_names import stored_name
 from scenarios.language.settings import settings_of
 
 
@@ -19,6 +20,12 @@ def project_baseline(folder: Path, *, system: str | None, state_map: str | None,
         return None
     path = settings.source.parent / settings.known_failures
     return path.relative_to(here) if path.is_relative_to(here) else path
+
+
+def name_in(baseline: Baseline, system: str) -> str:
+    """Return the name under which *baseline* stores the failures of the *system* of a verdict."""
+    settings = settings_of(Path.cwd())
+    return stored_name(system, baseline.path.parent, Path.cwd() if settings is None else settings.source.parent)
 
 
 def open_baseline(known: Path | None, record: Path | None, default: Path | None, *, is_off: bool) -> Baseline | None:

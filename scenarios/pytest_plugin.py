@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -85,7 +86,8 @@ class ScenarioItem(pytest.Item):
         from scenarios.runner.files import run_in_pytest, with_output
 
         result = run_in_pytest(self._run_and_judge, self.instance, self._state_map)
-        conclude(result if is_in_suite(result.id) else with_output(result, self.instance, self._run))
+        again = partial(self._run, keep_going=bool(result.other_runs))
+        conclude(result if is_in_suite(result.id) else with_output(result, self.instance, again))
 
     def _run_and_judge(self) -> InstanceResult:
         """Return the result of a run, with the verdict that the project's baseline gives it."""
@@ -97,10 +99,9 @@ class ScenarioItem(pytest.Item):
 
         folder = Path.cwd() if is_in_suite(self.instance.id) else self.path.parent
         try:
-            path = project_baseline(
-                folder, system=self.config.getoption("--scenario-system"), state_map=self._state_map
-            )
-            known = None if path is None else KnownFailures(Baseline.read(path))
+            system = self.config.getoption("--scenario-system")
+            path = project_baseline(folder, system=system, state_map=self._state_map)
+            known = None if path is None else KnownFailures(Baseline.read(path), system=system)
         except UsageError as error:
             raise ScenarioFailure(str(error)) from None
         if known is None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from attrs import Factory, define, frozen
 
-from checker.model.tracebacks import exception_of
+from checker.model.tracebacks import failure_kind
 
 
 @frozen
@@ -37,12 +37,12 @@ class Discoveries:
     by_name: dict[str, Discovery] = Factory(dict)
 
     def record(self, discovery: Discovery) -> None:
-        """Keep *discovery* if it is the first of its property or predicate, or else of its exception."""
+        """Keep *discovery* if it is the first of its property or predicate, or else of its kind of failure."""
         if discovery.name in self.silent:
             return
-        first, exception = self.by_name.setdefault(discovery.name, discovery), exception_of(discovery.reason)
-        if not self.stop_at_first and exception != exception_of(first.reason):
-            self.by_name.setdefault(f"{discovery.name} [{exception}]", discovery)
+        first = self.by_name.setdefault(discovery.name, discovery)
+        if not self.stop_at_first and (kind := failure_kind(discovery.reason)) != failure_kind(first.reason):
+            self.by_name.setdefault(f"{discovery.name} [{kind}]", discovery)
 
     def ends_search(self, discovery: Discovery) -> bool:
         """Return True if *discovery* answers the question, so that the search need not continue."""

@@ -27,7 +27,15 @@ from checker.model.abilities import hook
 from checker.model.description import describe, shorten, show
 from checker.model.real_types import with_real_types, without_real_types
 from checker.model.system import ActorId, Event, State, Step
-from checker.model.tracebacks import OUR_FOLDERS, Detailed, explain, with_details
+from checker.model.tracebacks import (
+    OUR_FOLDERS,
+    Detailed,
+    explain,
+    failed_statement,
+    with_condition,
+    with_details,
+    with_sentence,
+)
 
 MAX_SHOWN = 200  # characters of states in a reason
 MIN_SHOWN = 20  # characters of one of them
@@ -40,13 +48,15 @@ class PropertyMistake(Detailed):
     """The reason of a property that is wrong itself: it has raised, or returned something that is no answer."""
 
 
-def as_reason(said: object) -> Reason:
-    """Return what a property returned, if that is None or a sentence.
+def as_reason(said: object, function: object = None) -> Reason:
+    """Return what the *function* of a property returned, if that is None or a sentence.
 
     Anything else becomes a sentence about the mistake.
     """
-    if said is None or (isinstance(said, str) and said):
-        return said
+    if said is None:
+        return None
+    if isinstance(said, str) and said:
+        return with_sentence(said, without_real_types(function))
     return PropertyMistake(f"returned {show(said)}; return None or a sentence")
 
 
@@ -61,7 +71,7 @@ def failed_assertion(error: BaseException) -> Reason:
     reason: str = with_details(
         f"{text} ({Path(frame.filename).name}:{frame.lineno})", () if is_rewritten else explain(error)
     )
-    return reason
+    return with_condition(reason, failed_statement(error, names_helpers=True))
 
 
 def raised_by_property(error: BaseException, text: str) -> str:
@@ -198,7 +208,8 @@ def properties_for(system: object, given: Iterable[AnyProperty], *, adds_own: bo
 
 
 def _check_function(function: Callable[..., Any], views: Mapping[ActorId, Any], _history: object) -> Any:
-    return reason_of(function(views), views)
+    answer = reason_of(function(views), views)
+    return with_sentence(answer, function) if answer else answer
 
 
 def as_given(checked: Property) -> object:

@@ -15,6 +15,7 @@ from types import CodeType, FrameType, ModuleType
 from typing import Any, Final
 
 from checker.model.description import describe, shorten
+from checker.model.statements import assertion_at, sentence_in
 
 OUR_FOLDERS: Final = tuple(
     f"{Path(__file__).resolve().parents[2] / name}/" for name in ("checker", "raftframe", "scenarios")
@@ -33,11 +34,13 @@ _RAISING_HELPER: Final = re.compile(
 class Detailed(str):
     """A reason of one line. Its `details` are further lines, such as a traceback.
 
-    If it reports an exception, `exception` has the type and the function, for the signature of the failure.
+    Two attributes are parts of the failure's signature. `exception` has the type and the function of an exception.
+    `condition` tells the failures of one property apart: it names an assertion, an operation or an unmet demand.
     """
 
     details: tuple[str, ...] = ()
     exception: str = ""
+    condition: str = ""
 
 
 def with_details(reason: str, details: Iterable[str], kind: type[Detailed] = Detailed) -> Any:  # Any: a *kind*
@@ -62,6 +65,50 @@ def with_exception(reason: str, exception: str) -> Detailed:
 def exception_of(reason: object) -> str:
     """Return the name of the exception that a reason reports, or an empty string."""
     return reason.exception if isinstance(reason, Detailed) else ""
+
+
+def with_condition(reason: str, condition: str) -> str:
+    """Return *reason* with the name of the *condition* that has failed."""
+    if not condition:
+        return reason
+    detailed = type(reason)(reason) if isinstance(reason, Detailed) else Detailed(reason)
+    vars(detailed).update(getattr(reason, "__dict__", {}), condition=condition)
+    return detailed
+
+
+def condition_of(reason: object) -> str:
+    """Return the name of the condition that a reason reports, or an empty string."""
+    return reason.condition if isinstance(reason, Detailed) else ""
+
+
+def failure_kind(reason: object) -> str:
+    """Return the text in which the reasons of two bugs differ, if both violate the same property."""
+    return ", ".join(filter(None, (exception_of(reason), condition_of(reason))))
+
+
+def failed_statement(error: BaseException, *, names_helpers: bool = False) -> str:
+    """Return the user's statement that has raised *error*, or an empty string unless that is an AssertionError.
+
+    With *names_helpers*, the name of its function follows, unless raftframe has called that function itself.
+    """
+    if isinstance(error, BaseExceptionGroup):
+        return failed_statement(error.exceptions[0])
+    root = error if error.__cause__ is None else _chain_of(error)[0]
+    frames = _frames_of(root) if isinstance(root, AssertionError) else []
+    for depth, (frame, line) in reversed([*enumerate(frames)]):
+        code = frame.f_code
+        text = assertion_at(code, line)
+        if text is not None and not (depth and _RAISING_HELPER.search(code.co_name)):
+            return f"{text} in {code.co_name}" if text and depth and names_helpers else text
+    return ""
+
+
+def with_sentence(reason: str, function: object) -> str:
+    """Return the *reason* that a user's *function* has returned. Its condition names the `return`."""
+    code = getattr(function, "__code__", None)
+    if type(reason) is not str or code is None or code.co_filename.startswith(OUR_FOLDERS):
+        return reason
+    return with_condition(reason, sentence_in(code, reason))
 
 
 def identify(error: BaseException) -> str:

@@ -107,7 +107,7 @@ class ReducedSearch(Search):
     _runs: dict[Discovery, list[Action]] = Factory(dict)  # to what was found, kept before claims are checked
     _furthest: tuple[int, int, SearchCounts] = (0, 0, SearchCounts())  # the largest search, if there were several
     _earlier_runs: dict[Discovery, list[Action]] = Factory(dict)  # of searches whose claims did not hold
-    _images: dict[str, list[int]] = Factory(dict)  # in which images of its state a property was found broken
+    _images: dict[Discovery, list[int]] = Factory(dict)  # in which images of its state a property was found broken
 
     def __attrs_post_init__(self) -> None:
         rules = self.tables.space
@@ -330,7 +330,7 @@ class ReducedSearch(Search):
             return self._runs[discovery]
         codes, last = self._links.path(discovery.ordinal), discovery.code
         images = range(1 if self.symmetry is None else len(self.symmetry.group)) if last is not None else None
-        return self.forms.run(self.initial(), codes, last, images or self._images[discovery.name])
+        return self.forms.run(self.initial(), codes, last, images or self._images[discovery])
 
     # --- level by level -----------------------------------------------------------------------------------------------
 
@@ -474,8 +474,8 @@ class ReducedSearch(Search):
         for state, image, result in self._image_checker.check(rows, count):
             discovery = Discovery(result.name, self._first + state, None, result.reason, self.counts.depth)
             self.discoveries.record(discovery)
-            if self.discoveries.by_name.get(discovery.name) == discovery:
-                self._images.setdefault(discovery.name, []).append(image)
+            if discovery in self.discoveries.by_name.values():
+                self._images.setdefault(discovery, []).append(image)
 
     def _check_alarms(self, share: Share) -> None:
         """Record the violations of the steps that the kernel marked."""

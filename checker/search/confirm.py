@@ -10,7 +10,7 @@ from checker.engine.discoveries import Discovery
 from checker.model.properties import Invariant
 from checker.model.state_space import Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT
-from checker.model.tracebacks import exception_of
+from checker.model.tracebacks import failure_kind
 from checker.search.report import Counterexample, Witness
 from checker.traces.minimise import minimise
 from checker.traces.replay import Execution, Properties, ReplayError, all_violations, first_violations, replay_in_space
@@ -50,21 +50,25 @@ class CounterexampleReplay:
         only = evolve(self.properties, silent=frozenset(others - {name}), invariants=self._invariants(name))
 
         def attempt(schedule: Sequence[Action]) -> tuple[Action, ...] | None:
-            if name == NO_HANDLER_ERROR:
-                return self._up_to_exception(schedule, exception_of(failure.reason))
             again = replay_in_space(self.space, only, schedule, tolerant=True)
-            return None if again.violation is None else again.schedule
+            if again.violation is None:
+                return None
+            is_same = failure_kind(again.violation.reason) == failure_kind(failure.reason)
+            return again.schedule if is_same else self._up_to(failure, schedule, only)
 
         run = replay_in_space(self.space, only, minimise(failure.schedule, attempt, stop).events, stop_at_first=False)
         return self._failure(name, all_violations(self.space, self.properties, run).get(name, failure.reason), run)
 
-    def _up_to_exception(self, schedule: Sequence[Action], exception: str) -> tuple[Action, ...] | None:
-        """Return the actions of *schedule* up to the step that raises *exception*. Other ones are other bugs."""
-        run = replay_in_space(self.space, Properties(), schedule, tolerant=True, stop_at_first=False)
-        for length, transition in enumerate(run.transitions, 1):
-            errors = (found.reason for found in transition.violations if found.property == NO_HANDLER_ERROR)
-            if exception in map(exception_of, errors):
-                return run.schedule[:length]
+    def _up_to(
+        self, failure: Counterexample, schedule: Sequence[Action], only: Properties
+    ) -> tuple[Action, ...] | None:
+        """Return the actions of *schedule* up to a violation of the same kind as *failure*. Others are other bugs."""
+        run = replay_in_space(self.space, only, schedule, tolerant=True, stop_at_first=False)
+        for length in range(1, len(run.states)):
+            part = evolve(run, states=run.states[: length + 1], transitions=run.transitions[:length])
+            reason = all_violations(self.space, only, part).get(failure.property)
+            if reason is not None and failure_kind(reason) == failure_kind(failure.reason):
+                return part.schedule
         return None
 
     def _invariants(self, name: str) -> tuple[Invariant, ...]:

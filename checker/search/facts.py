@@ -182,11 +182,15 @@ class SometimesResult:
 
 @frozen
 class KnownFinding:
-    """A violation that a baseline accepts, with the `signature` and the `why` of its entry."""
+    """A violation that a baseline accepts, with the `signature` and the `why` of its entry.
+
+    The entry `is_outdated` if it is of format 2, and so accepts other systems and other conditions too.
+    """
 
     counterexample: Counterexample
     signature: str
     why: str
+    is_outdated: bool = False
 
 
 @frozen(kw_only=True)

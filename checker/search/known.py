@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 
 from attrs import evolve
 
@@ -10,6 +10,31 @@ from checker.model.properties import PropertyMistake
 from checker.search.confirm import FOUND_BY_COMPARING
 from checker.search.facts import GapKind, KnownFinding, Verdict
 from checker.search.report import Counterexample, Report
+from checker.traces.baseline import Baseline
+from checker.traces.signature import Signature
+
+
+class KnownFindings(dict[str, str]):
+    """The reason of each finding in *baseline* for one system, by its signature. *is_meant* recognises its names.
+
+    `outdated` has the entries of format 2. Each accepts every system and every condition, as a plain signature does.
+    """
+
+    def __init__(self, baseline: Baseline, is_meant: Callable[[str], bool]) -> None:
+        systems = baseline.systems
+        meant = {*filter(is_meant, {name for names in systems.values() for name in names})}
+        self.outdated = baseline.findings.keys() - systems.keys()
+        own = {signature for signature, names in systems.items() if meant.intersection(names)} | self.outdated
+        super().__init__((signature, why) for signature, why in baseline.findings.items() if signature in own)
+
+
+def _outdated_in(known: Collection[str]) -> Collection[str]:
+    return known.outdated if isinstance(known, KnownFindings) else known
+
+
+def is_known(signature: Signature, known: Collection[str]) -> bool:
+    """Check whether *known* has *signature*, or the simpler ones that it combines."""
+    return signature.is_among(known) or signature.without_condition().is_among(_outdated_in(known))
 
 
 def may_be_known(found: Counterexample) -> bool:
@@ -22,6 +47,10 @@ def entry_of(found: Counterexample, known: Collection[str]) -> str | None:
     signature = found.signature()
     if not may_be_known(found):
         return None
+    return _entry(found, signature, known) or _entry(found, signature.without_condition(), _outdated_in(known))
+
+
+def _entry(found: Counterexample, signature: Signature, known: Collection[str]) -> str | None:
     if str(signature) in known:
         return str(signature)
     # A run that is not fully shrunk may break further rules by chance.
@@ -32,7 +61,11 @@ def entry_of(found: Counterexample, known: Collection[str]) -> str | None:
 def without_known(report: Report, known: Mapping[str, str], *, has_goal: bool, is_interrupted: bool) -> Report:
     """Return *report* with the verdict on its new violations. *known* has a reason for each accepted signature."""
     entries = [(found, entry_of(found, known)) for found in report.violations]
-    accepted = tuple(KnownFinding(found, entry, known[entry]) for found, entry in entries if entry is not None)
+    accepted = tuple(
+        KnownFinding(found, entry, known[entry], is_outdated=entry in _outdated_in(known))
+        for found, entry in entries
+        if entry is not None
+    )
     if not accepted:
         return report
     new = tuple(found for found, entry in entries if entry is None)

@@ -7,6 +7,7 @@ from contextlib import closing
 
 from attrs import evolve
 
+from checker.model.tracebacks import failure_kind
 from checker.reductions.choice import ReductionChoice
 from checker.reductions.symmetry import NotSymmetric
 from checker.search.methods import ReducedMethod
@@ -97,8 +98,8 @@ def _without_immediate_events(chosen: ReductionChoice, network: str) -> Reductio
 
 
 def _names(report: Report) -> set[str]:
-    """Return the names of the violations, with their exceptions, and of the goal that were found."""
-    found = {f"{failure.property} {failure.signature().exception}" for failure in report.violations}
+    """Return the names of the violations, with their kinds, and of the goal that were found."""
+    found = {f"{failure.property} {failure_kind(failure.reason)}" for failure in report.violations}
     return found if report.reached is None else {*found, report.reached.name}
 
 

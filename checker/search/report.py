@@ -10,6 +10,7 @@ from attrs import frozen
 from checker.search import wording
 from checker.search.counterexample import Counterexample, Witness
 from checker.search.facts import ReportFacts, SometimesResult, Verdict
+from checker.traces.baseline import outdated_hint
 from checker.traces.files import write_file
 from checker.views.text import PRINTED_WIDTH, render_text
 
@@ -29,6 +30,7 @@ class Report(ReportFacts):
         lines = [render_text(shown, width=PRINTED_WIDTH)] if shown is not None else []
         lines += [f"also violated: {other.trace.title}" for other in self.violations[1:]]
         lines += [f"known: {known.signature}  ({known.why})" for known in self.known]
+        lines += [outdated_hint("FILE")] if any(known.is_outdated for known in self.known) else []
         lines += [f"{self.verdict}: {self.summary()}"]
         return "\n".join([*lines, *self.notes()])
 

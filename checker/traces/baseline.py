@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeGuard
 
 from attrs import asdict, define, field, frozen
 
@@ -12,21 +12,26 @@ from checker.errors import UsageError, did_you_mean
 from checker.input_files import read_limited
 from checker.traces.files import write_file
 
-FORMAT: Final = 2
+FORMAT: Final = 3
 MOST_BYTES: Final = 256 << 20
-_KEYS: Final = ("format", "failures", "not_exercised", "findings")
+_KEYS: Final = ("format", "failures", "not_exercised", "findings", "systems")
+_ENTRY_KEYS: Final = frozenset({"signatures", "system", "by_flag"})
 
 
 @frozen(kw_only=True)
 class KnownFailure:
     """The failures of one scenario. `why` is the reason of their cause, or what the team has written in its place.
 
-    An entry of format 1 has no `signatures`, and keeps that shape until its scenario is recorded again.
+    `system` names the system that has failed; `by_flag` says that a flag has put it in place of the scenario's own.
+    An entry of format 2 has no `system`, and its signatures have no conditions. One of format 1 has no `signatures`.
+    Both keep their shape until their scenario is recorded again.
     """
 
     checks: tuple[str, ...]
     signatures: tuple[str, ...] | None
     why: str
+    system: str | None = None
+    by_flag: bool = False
 
 
 @define
@@ -36,12 +41,14 @@ class Baseline:
     failures: by the name of the scenario.
     not_exercised: the reason for each scenario whose premise does not hold. None if no run has recorded this list.
     findings: the reason for each signature that `check` has found.
+    systems: the systems that have each of these findings. A finding of format 2 has none, and no condition.
     """
 
     path: Path
     failures: dict[str, KnownFailure] = field(factory=dict)
     not_exercised: dict[str, str] | None = None
     findings: dict[str, str] = field(factory=dict)
+    systems: dict[str, list[str]] = field(factory=dict)
 
     @classmethod
     def read(cls, path: Path, *, missing_ok: bool = False) -> Baseline:
@@ -51,17 +58,27 @@ class Baseline:
         content = _read_json(path)
         failures = {name: _read_failure(path, name, row) for name, row in content["failures"].items()}
         not_exercised, findings = (_read_reasons(path, content, key) for key in ("not_exercised", "findings"))
-        return cls(path, failures, not_exercised, findings or {})
+        return cls(path, failures, not_exercised, findings or {}, _read_systems(path, content))
 
     def write(self) -> None:
         """Write the file, sorted so that its diffs are small."""
         failures = {
-            name: asdict(failure, filter=lambda _field, value: value is not None)
+            name: asdict(failure, filter=lambda _field, value: value not in (None, False))
             for name, failure in self.failures.items()
         }
+        tables: dict[str, dict[str, Any] | None]
         tables = {"failures": failures, "not_exercised": self.not_exercised, "findings": self.findings or None}
+        tables["systems"] = {one: sorted(names) for one, names in self.systems.items() if one in self.findings} or None
         content = {key: dict(sorted(table.items())) for key, table in tables.items() if table is not None}
         write_file(self.path, json.dumps({"format": FORMAT, **content}, indent=2, ensure_ascii=False) + "\n")
+
+
+def outdated_hint(path: Path | str) -> str:
+    """Return the line for a search in which a finding of format 2 has accepted a violation."""
+    return (
+        "hint: the baseline names no system, operation or assertion for a finding, so it can hide a new bug; "
+        f"use `raftframe check` with --record-failures {path} to record it again"
+    )
 
 
 def _read_json(path: Path) -> dict[str, Any]:
@@ -79,8 +96,8 @@ def _read_json(path: Path) -> dict[str, Any]:
         raise UsageError(f"{path} has no object `failures`; name a file that --record-failures has written")
     if content.get("format") == 1:  # this format allows other keys, and gives them no meaning
         return {"failures": content["failures"]}
-    if content.get("format") != FORMAT:
-        raise UsageError(f"{path} has format {content.get('format')!r}, and this raftframe reads formats 1 and 2")
+    if content.get("format") not in (2, FORMAT):
+        raise UsageError(f"{path} has format {content.get('format')!r}, and this raftframe reads formats 1 to {FORMAT}")
     if unknown := sorted(content.keys() - _KEYS):
         raise UsageError(f"{path} has the unknown key {unknown[0]!r}; {did_you_mean(unknown[0], _KEYS)}")
     return content
@@ -88,12 +105,33 @@ def _read_json(path: Path) -> dict[str, Any]:
 
 def _read_failure(path: Path, name: str, row: object) -> KnownFailure:
     match row:
-        case {"checks": list(checks), "why": str(why), **rest} if rest.keys() <= {"signatures"}:
-            signatures = rest.get("signatures", [])
-            if isinstance(signatures, list) and all(isinstance(text, str) for text in (*checks, *signatures)):
-                return KnownFailure(checks=tuple(checks), signatures=tuple(signatures) if rest else None, why=why)
-    example = '{"checks": ["expect"], "signatures": ["expect s1 is leader"], "why": "some text"}'
+        case {"checks": list(checks), "why": str(why), **rest} if rest.keys() <= _ENTRY_KEYS:
+            signatures, by_flag = rest.get("signatures", None if rest else []), rest.get("by_flag", False)
+            if (
+                _is_list_of_texts(signatures)
+                and _is_list_of_texts([*checks, rest.get("system", "")])
+                and type(by_flag) is bool
+            ):
+                return KnownFailure(
+                    checks=tuple(checks),
+                    signatures=tuple(signatures) if rest else None,
+                    why=why,
+                    system=rest.get("system"),
+                    by_flag=by_flag,
+                )
+    example = '{"checks": ["expect"], "signatures": ["expect s1 is leader"], "why": "some text", "system": "a.py:raft"}'
     raise UsageError(f"{path}: write {name!r} as {example}")
+
+
+def _is_list_of_texts(value: object) -> TypeGuard[list[str]]:
+    return isinstance(value, list) and all(isinstance(text, str) for text in value)
+
+
+def _read_systems(path: Path, content: dict[str, Any]) -> dict[str, list[str]]:
+    table = content.get("systems", {})
+    if isinstance(table, dict) and all(map(_is_list_of_texts, table.values())):
+        return {signature: names for signature, names in table.items() if signature in (content.get("findings") or ())}
+    raise UsageError(f'{path}: write `systems` as {{"SIGNATURE": ["FILE.py:NAME"]}}')
 
 
 def _read_reasons(path: Path, content: dict[str, Any], key: str) -> dict[str, str] | None:

@@ -57,7 +57,7 @@ class PropertyMonitor:
         violations = [
             StepViolation(rule.name, reason)
             for rule in self._rules.values()
-            if (reason := _guarded(lambda rule=rule: rule.check(actor, before, event, step)))
+            if (reason := _guarded(lambda rule=rule: rule.check(actor, before, event, step), rule.check))
         ]
         for monitor in self._monitors.values():
             reason = self._move(monitor, actor, before, event, step)
@@ -79,7 +79,7 @@ class PropertyMonitor:
     def _check_invariants(self, states: Mapping[ActorId, State]) -> tuple[StepViolation, ...]:
         violations = []
         for invariant in self._invariants.values():
-            reason = _guarded(lambda invariant=invariant: self._check(invariant, states))
+            reason = _guarded(lambda invariant=invariant: self._check(invariant, states), invariant.check)
             if reason is not None:
                 violations.append(StepViolation(invariant.name, reason))
         return tuple(violations)
@@ -113,11 +113,14 @@ def _validate_names(properties: Iterable[Property]) -> None:
             raise UsageError(f"two properties or monitors are named {one.name!r}; give each a name of its own")
 
 
-def _guarded(check: object) -> str | None:
-    """Call a property and return its reason. An exception is a violation too."""
+def _guarded(check: object, function: object) -> str | None:
+    """Call *check*, which calls the *function* of a property, and return its reason.
+
+    An exception is a violation too.
+    """
     assert callable(check)
     try:
         answer = check()
     except (Exception, SystemExit) as error:
         return raised_by_property(error, describe_error(error))
-    return as_reason(answer)
+    return as_reason(answer, function)

@@ -12,7 +12,7 @@ from typing import Final
 
 from attrs import evolve, frozen
 
-from checker.model.tracebacks import exception_of
+from checker.model.tracebacks import condition_of, exception_of
 from checker.traces.trace import Trace, Violation
 
 FIGURE_2: Final = "figure 2"
@@ -29,12 +29,14 @@ class Signature:
         run would give all bugs the same signature.
     exception: the type and the function, as in `KeyError in Leader.on_response`.
     waits_for: the demand that a stuck cluster does not meet, such as `leader` or `commit`.
+    condition: the failed assertion, the operation with a wrong result, or what a stuck service waits for.
     """
 
     check: str
     rule: str = ""
     exception: str = ""
     waits_for: str = ""
+    condition: str = ""
 
     @classmethod
     def of(cls, violation: Violation, trace: Trace | None, *, is_shrunk: bool = True) -> Signature:
@@ -48,7 +50,12 @@ class Signature:
             rule=text_of_rules(rules[0] for rules in steps if violation.property not in rules),
             exception=exception_of(violation.reason),
             waits_for="" if trace is None else trace.about.get("demand", ""),
+            condition=condition_of(violation.reason),
         )
+
+    def without_condition(self) -> Signature:
+        """Return the signature as a baseline of format 2 has it."""
+        return evolve(self, condition="")
 
     @property
     def rules(self) -> tuple[str, ...]:
@@ -70,8 +77,8 @@ class Signature:
         return str(self) in others or self.is_mixture_of(others)
 
     def __str__(self) -> str:
-        parts = [self.exception, self.waits_for and f"waits for {self.waits_for}", self.rule and f"after {self.rule}"]
-        details = ", ".join(filter(None, parts))
+        waits, after = self.waits_for and f"waits for {self.waits_for}", self.rule and f"after {self.rule}"
+        details = ", ".join(filter(None, (self.exception, self.condition, waits, after)))
         return f"{self.check} [{details}]" if details else self.check
 
 

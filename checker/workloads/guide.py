@@ -64,8 +64,12 @@ class ServiceGuide(Guide):
         return RecoveryEnding(loses_messages=random.random() < 0.5, seed=random.randrange(1_000))
 
     def plainer_endings(self, ending: RecoveryEnding) -> Sequence[RecoveryEnding]:
-        """Return *ending* with the first seed."""
-        return [ending._replace(seed=0)]
+        """Return *ending* with the first seed, and if possible with all demands."""
+        return [*dict.fromkeys((RecoveryEnding(ending.loses_messages), ending._replace(seed=0)))]
+
+    def without_demands(self, ending: Any, conditions: Collection[str]) -> RecoveryEnding:
+        """Return *ending* without the probes and conditions that have failed with these *conditions*."""
+        return RecoveryEnding(ending.loses_messages, ending.seed, frozenset(conditions))
 
     def describe_ending(self, ending: RecoveryEnding, stuck: Stuck) -> Mapping[str, str]:
         """Return the scenario line that repeats the check."""

@@ -13,6 +13,7 @@ from checker.linearizability.judge import judge
 from checker.linearizability.models import SequentialModel, as_plain, model_of_class
 from checker.model.description import show
 from checker.model.properties import as_tuple
+from checker.model.tracebacks import with_condition
 from checker.objects.ground.values import thaw
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation, value_of, value_text
 
@@ -167,6 +168,17 @@ class KeyValue(_Sequential):
     def _overwrites(self, operation: Operation) -> bool:
         return operation[0] in ("put", "delete")
 
+    def problem_with(self, calls: Sequence[Any], last: Operation) -> str | None:
+        """Return a sentence unless the calls are linearizable. An invented value is not a stale one."""
+        problem = super().problem_with(calls, last)
+        if problem is None or last[0] != "get":
+            return problem
+        part = [call for call in calls if self.key_of(call.operation) == self.key_of(last)]
+        written = [None, *(call.operation[-1] for call in part if call.operation[0] in ("put", "cas"))]
+        is_invented = any(call.operation[0] == "get" and call.answer not in written for call in part)
+        has_append = any(call.operation[0] == "append" for call in part)
+        return with_condition(problem, "never written") if is_invented and not has_append else problem
+
     def apply(self, state: Any, operation: Operation) -> tuple[Any, Any]:
         """Run *operation* on the value of its key."""
         match operation:
@@ -262,9 +274,9 @@ class Transfers(Workload):
         total = sum(self.balances.values())
         for balances in (call.answer.values() for call in calls if call.answer is not None):
             if sum(balances) != total:
-                return f"the balances must add up to {total}"
+                return with_condition(f"the balances must add up to {total}", "wrong sum")
             if min(balances, default=0) < 0:
-                return "no balance may be negative"
+                return with_condition("no balance may be negative", "negative balance")
         return None
 
 

@@ -1,20 +1,24 @@
 """Compares the results of scenarios with a baseline, so that `raftframe run` and pytest fail only on something new.
 
-A failed scenario is a known bug if its entry has the signature of each of its failures. A scenario that is not
-exercised fails, unless the baseline lists it. A mistake in a scenario, such as a typo, is never known.
+A failed scenario is a known bug if its entry for that system has the signature of each of its failures, at each point
+of its sweeps and with each setting. A scenario that is not exercised fails, unless the baseline lists it. A mistake in
+a scenario, such as a typo, is never known.
 """
 
 from __future__ import annotations
 
 import os
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 
 from attrs import evolve
 
 from checker.traces.baseline import Baseline, KnownFailure
+from checker.traces.system_names import is_same_system
 from scenarios.adapted.portable import is_in_suite, short_name
+from scenarios.baseline import name_in
 from scenarios.commands.common import counted
 from scenarios.language.diagnostics import Diagnostic, Severity
 from scenarios.language.loaded import Instance
@@ -26,10 +30,16 @@ from scenarios.runner.results import EXPECTATIONS, Failure, FileResult, Instance
 
 
 class KnownFailures:
-    """Judges results by *baseline*. With *records*, each result first replaces the entry of its scenario."""
+    """Judges results by *baseline*. With *records*, each result first replaces the entry of its scenario.
 
-    def __init__(self, baseline: Baseline, *, records: bool = False) -> None:
+    *system* is the value of the flag that replaces the system of the scenarios.
+    """
+
+    def __init__(self, baseline: Baseline, *, records: bool = False, system: str | None = None) -> None:
         self._baseline, self._records = baseline, records
+        settings = settings_of(Path.cwd()) if system else None
+        is_default = settings is not None and settings.names(settings.system or "", system or "", Path.cwd())
+        self._by_flag = system is not None and not is_default
         self._notes: list[str] = []
         self._is_outdated = False
         if records and baseline.not_exercised is None:
@@ -42,8 +52,48 @@ class KnownFailures:
         """
         if instance.header.known_bug is not None:  # it names the one check that may fail
             return False
-        known = self._baseline.failures.get(_name_in_project(instance.id))
-        return self._records or (known is not None and known.signatures is not None)
+        entries = self._entries_of(_name_in_project(instance.id)).values()
+        return self._records or any(known.signatures is not None for known in entries)
+
+    def _entries_of(self, name: str) -> dict[str, KnownFailure]:
+        """Return the entries of the scenario *name*. Those of further systems have the keys `NAME on SYSTEM`."""
+        failures = self._baseline.failures
+        return {key: one for key, one in failures.items() if key in (name, f"{name} on {one.system}")}
+
+    def _key_of(self, result: InstanceResult) -> str:
+        """Return the key that the entry for *result* has, or would get."""
+        name = _name_in_project(result.id)
+        entries, folder = self._entries_of(name), self._baseline.path.parent
+        system = name_in(self._baseline, result.system)
+        same = (
+            key
+            for key, one in entries.items()
+            if one.system is None or is_same_system(one.system, result.system, folder)
+        )
+        # The scenario's own system may move to another file.
+        variable, is_own = system.rpartition(":")[2], not self._by_flag and ":" in system
+        moved = (
+            key
+            for key, one in entries.items()
+            if is_own and not one.by_flag and f"{one.system}".endswith(f":{variable}")
+        )
+        return next(chain(same, moved), f"{name} on {system}" if name in entries else name)
+
+    def with_new_failure_first(self, result: InstanceResult) -> InstanceResult:
+        """Return the run of *result* that the report should show: the first one that the baseline does not accept."""
+        known = self._baseline.failures.get(self._key_of(result)) if result.other_runs else None
+        if known is not None and known.system is None and not self._records:
+            return evolve(result, other_runs=())  # its recording has ended with the first failure
+        runs = [evolve(result, other_runs=()), *result.other_runs]
+        has_news = known is not None and not self._records
+        new = (run for run in runs if run.is_bug and has_news and known is not None and _new_failures(run, known))
+        others = sorted((run for run in runs if not run.is_bug), key=lambda run: run.verdict is not Verdict.FAIL)
+        first = next(chain(new, others if known is not None or self._records else (), runs))
+        return (
+            evolve(first, seconds=result.seconds, other_runs=tuple(run for run in runs if run is not first))
+            if result.other_runs
+            else result
+        )
 
     def judge(self, result: FileResult) -> FileResult:
         """Return *result* with the verdicts that the baseline gives its instances."""
@@ -55,13 +105,15 @@ class KnownFailures:
         typed = short_name(result.id)  # format 1 has the path that the command line had
         if name not in failures and typed in failures and failures[typed].signatures is None:
             failures[name] = failures.pop(typed)
+        key = self._key_of(result)
         if self._records:
-            self._record(name, result)
-        if _is_bug(result):
-            return self._judge_failure(result, failures.get(name))
+            self._record(name, key, result)
+        result = self.with_new_failure_first(result)
+        if result.is_bug:
+            return self._judge_failure(result, key)
         if _is_unexercised(result):
             return self._judge_unexercised(name, result)
-        if result.verdict is Verdict.PASS and (name in failures or name in (self._baseline.not_exercised or ())):
+        if result.verdict is Verdict.PASS and (key in failures or name in (self._baseline.not_exercised or ())):
             self._notes.append(f"mended: {name} passes now; {self._record_hint} to remove its entry")
         return result
 
@@ -75,20 +127,26 @@ class KnownFailures:
             counts += f" and {len(baseline.not_exercised)} not exercised" if baseline.not_exercised else ""
             yield f"{path} has {counts}; run with --known-failures {path} to accept them"
         elif self._is_outdated:
-            lacks = "lacks signatures or the scenarios that are not exercised, so it can hide a new bug"
+            lacks = "is of an earlier release and tells fewer failures apart, so it can hide a new bug"
             yield f"hint: {path} {lacks}; {self._record_hint} to record it again"
 
     @property
     def _record_hint(self) -> str:
         return f"use `raftframe run` with --record-failures {self._baseline.path}"
 
-    def _judge_failure(self, result: InstanceResult, known: KnownFailure | None) -> InstanceResult:
+    def _judge_failure(self, result: InstanceResult, key: str) -> InstanceResult:
+        known = self._baseline.failures.get(key)
         if known is None:
-            return result
-        self._is_outdated |= known.signatures is None
+            others = [str(one.system) for one in self._entries_of(_name_in_project(result.id)).values()]
+            return (
+                evolve(result, reason=f"{self._baseline.path} has it only for {', '.join(others)}")
+                if others
+                else result
+            )
+        self._is_outdated |= known.system is None
         if new := _new_failures(result, known):
             return evolve(result, reason=f"not in {self._baseline.path}: {'; '.join(new)}")
-        for search in result.explorations:
+        for search in (one for run in (result, *result.other_runs) for one in run.explorations):
             if search.is_undecided:
                 reason = f"its failures are known, but `{search.name}` (line {search.line}) has no verdict"
                 return evolve(result, verdict=Verdict.UNKNOWN, reason=reason)
@@ -107,24 +165,21 @@ class KnownFailures:
         failure = Failure("vacuous", span.line, 0, diagnostic)
         return evolve(result, verdict=Verdict.FAIL, failures=(failure,), unmet_premise=None)
 
-    def _record(self, name: str, result: InstanceResult) -> None:
+    def _record(self, name: str, key: str, result: InstanceResult) -> None:
         failures, not_exercised = self._baseline.failures, self._baseline.not_exercised
         assert not_exercised is not None, "a recording begins this list"
-        if result.verdict is not Verdict.PASS and not _is_bug(result) and not _is_unexercised(result):
+        bugs = [run for run in (result, *result.other_runs) if run.is_bug]
+        if result.verdict is not Verdict.PASS and not bugs and not _is_unexercised(result):
             return
-        before, reason = failures.pop(name, None), not_exercised.pop(name, None)
-        if _is_bug(result):
-            failures[name] = _entry_for(result, before)
+        before, reason = failures.pop(key, None), not_exercised.pop(name, None)
+        if bugs:
+            system = name_in(self._baseline, result.system)
+            failures[key] = evolve(_entry_for(bugs, before), system=system, by_flag=self._by_flag)
         elif result.unmet_premise is not None:
             not_exercised[name] = reason or result.unmet_premise.reason
-        is_kept = before is None or (name in failures and failures[name].why == before.why)
+        is_kept = before is None or (key in failures and failures[key].why == before.why)
         if before is not None and not is_kept and result.verdict is not Verdict.PASS:
             self._notes.append(f"changed: {name} was recorded with another cause: {before.why}")
-
-
-def _is_bug(result: InstanceResult) -> bool:
-    has_mistake = any(failure.is_mistake for failure in result.failures)
-    return result.verdict is Verdict.FAIL and bool(result.failures) and not has_mistake
 
 
 def _is_unexercised(result: InstanceResult) -> bool:
@@ -142,11 +197,12 @@ def _name_in_project(instance_id: str) -> str:
     return name if binding is None else f"{name}[{binding}]"
 
 
-def _signatures_of(result: InstanceResult) -> list[str]:
+def _signatures_of(result: InstanceResult, *, has_conditions: bool = True) -> list[str]:
     """Return a signature for each failure. Equal lines count separately, since they check different moments."""
     signatures: list[str] = []
     for failure in result.failures:
-        signature = str(result.signature_of(failure))
+        whole = result.signature_of(failure)
+        signature = str(whole if has_conditions else whole.without_condition())
         if failure.check in EXPECTATIONS or signature not in signatures:
             signatures.append(signature)
     return signatures
@@ -155,14 +211,18 @@ def _signatures_of(result: InstanceResult) -> list[str]:
 def _new_failures(result: InstanceResult, known: KnownFailure) -> list[str]:
     if known.signatures is None:
         return sorted({failure.check for failure in result.failures} - {*known.checks})
-    return list(Counter(_signatures_of(result)) - Counter(known.signatures))
+    return list(Counter(_signatures_of(result, has_conditions=known.system is not None)) - Counter(known.signatures))
 
 
-def _entry_for(result: InstanceResult, before: KnownFailure | None) -> KnownFailure:
-    """Return the entry for a failed *result*. It keeps the `why` of *before* unless its cause is new."""
+def _entry_for(runs: Sequence[InstanceResult], before: KnownFailure | None) -> KnownFailure:
+    """Return the entry that accepts the failed *runs*. It keeps the `why` of *before* unless its cause is new."""
+    result = runs[0]
     cause = result.cause or result.failures[0]
     why = cause.violation.reason
     if before is not None and not _new_failures(evolve(result, failures=(cause,)), before):
         why = before.why
-    checks = tuple(dict.fromkeys(failure.check for failure in result.failures))
-    return KnownFailure(checks=checks, signatures=tuple(_signatures_of(result)), why=why)
+    checks = tuple(dict.fromkeys(failure.check for run in runs for failure in run.failures))
+    signatures = _signatures_of(result)
+    for run in runs[1:]:
+        signatures += (Counter(_signatures_of(run)) - Counter(signatures)).elements()
+    return KnownFailure(checks=checks, signatures=tuple(signatures), why=why)

@@ -13,6 +13,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language.header import NETWORKS
 from scenarios.language.loaded import Header
@@ -75,8 +76,7 @@ class Settings:
         `src/shop/app.py:Shop` and `shop.app:Shop` do. `old/app.py:Shop` and `new/app.py:Shop` do not.
         """
         root = self.source.parent
-        short, long = sorted((_place_of(shared, root), _place_of(reference, folder, Path.cwd(), root)), key=len)
-        return long[-len(short) :] == short
+        return is_same_place(place_of(shared, root), place_of(reference, folder, Path.cwd(), root))
 
 
 def settings_of(folder: Path) -> Settings | None:
@@ -192,11 +192,3 @@ def project_system() -> str | None:
     """Return the system of the project in the current folder, as a command line names it. Raise UsageError."""
     settings = settings_of(Path.cwd())
     return settings.seen_from(Path.cwd(), settings.system) if settings and settings.system else None
-
-
-def _place_of(reference: str, *folders: Path) -> tuple[str, ...]:
-    """Return the parts of the path of *reference*, and then its name. The path is whole if one of *folders* has it."""
-    place, _, name = reference.rpartition(":")
-    file = Path(place if place.endswith(".py") else f"{place.replace('.', '/')}.py")
-    found = next(((folder / file).resolve() for folder in folders if (folder / file).is_file()), file)
-    return (*(part for part in found.parts if part != ".."), name)

@@ -10,6 +10,7 @@ from checker.errors import UsageError
 from checker.raft.unbounded.recheck import Recheck, RecoveryCheck, recovery_question
 from checker.search.phases.guide import Inconclusive
 from checker.search.phases.variants import Question
+from checker.search.report import Counterexample
 from scenarios.raft import tree as raft
 from scenarios.raft.plan import RaftPlan
 from scenarios.runner.errors import ActionError
@@ -30,6 +31,15 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
     plan = plan_of(run, (), ())
     if statement.commands:
         cast(RaftPlan, plan).send_only(statement.commands)
+    while (found := _failure_of(run, statement, plan, check)) is not None:
+        fail_with(run, statement, plan, found)
+        condition = found.signature().condition
+        if not run.keep_going or not condition or condition in check.skipped:
+            break
+        check = evolve(check, skipped=(*check.skipped, condition))  # a baseline may accept this failure
+
+
+def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: RecoveryCheck) -> Counterexample | None:
     try:
         recheck = Recheck(
             check, _question(plan), [(sent.source, sent.target, sent.message) for sent in plan.messages()]
@@ -41,14 +51,13 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
         run.undecided = (
             f"`recovers` (line {statement.span.line}) has no result: the cluster never settles; try another seed"
         )
-        return
+        return None
     run.measured |= recheck.measured
     for warning in recheck.warnings.values():
         run.warn(warning, statement)
-    if found is None:
+    if found is None and not check.skipped:
         run.record_pass()
-    else:
-        fail_with(run, statement, plan, found)
+    return found
 
 
 def _question(plan: Plan) -> Question:

@@ -7,7 +7,7 @@ passes their handlers.
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Hashable, Iterable, Mapping
 from contextlib import closing
 from functools import partial
 from typing import Final
@@ -63,7 +63,7 @@ def execute_instance(
 
     *handlers* execute the statements that work for every system. *to_line* ends the run after that line. With
     `settings: each`, the result is that of the first settings with which it does not pass, or else of the first
-    that exercise it, beginning with the defaults.
+    that exercise it, beginning with the defaults. With `overrides.keep_going`, a bug ends neither this nor a sweep.
     """
     reason = instance.skip_reason
     if reason is not None:
@@ -77,13 +77,18 @@ def execute_instance(
     ):
         result, run = _execute_sweeps(instance, sources, handlers, overrides, to_line)
         is_clean = result.verdict is Verdict.PASS or result.unmet_premise is not None
+        is_clean |= overrides.keep_going and result.is_bug
         if run is None or not is_clean or not instance.header.tries_each_setting:
             return result, run
         for variant in with_other_settings(instance, run.setup.system):
             other, other_run = _execute_sweeps(variant, sources, handlers, overrides, to_line)
-            if other.verdict not in (Verdict.PASS, Verdict.SKIP):
-                return other, other_run
-            if result.unmet_premise is not None and other.verdict is Verdict.PASS:
+            if result.is_bug:
+                result = _with_other_runs(result, (other, *other.other_runs))
+            elif other.verdict not in (Verdict.PASS, Verdict.SKIP):
+                result, run = other, other_run
+                if not (overrides.keep_going and other.is_bug):
+                    break
+            elif result.unmet_premise is not None and other.verdict is Verdict.PASS:
                 result, run = other, other_run
         return result, run
 
@@ -128,13 +133,27 @@ def _execute_sweeps(
     while points is not None:
         result, run = _execute(instance, sources, handlers, overrides, to_line, points)
         runs.append((result, run))
-        if run is None or (run.failures and result.verdict is not Verdict.KNOWN_BUG):
-            runs = runs[-1:]
+        goes_on = result.verdict is Verdict.KNOWN_BUG or (overrides.keep_going and result.is_bug)
+        if run is None or (run.failures and not goes_on):
+            runs = runs if any(each.is_bug for each, _ in runs) and overrides.keep_going else runs[-1:]
             break
         has_missed = any(sweep.point is None and not fault.has_fired for sweep, fault in run.sweep_faults)
         points = points.following(has_missed=has_missed)
     result, run = min(runs, key=lambda pair: _SWEEP_VERDICTS.index(pair[0].verdict))
+    if overrides.keep_going and (bugs := [pair for pair in runs if pair[0].is_bug]):
+        result, run = _with_other_runs(bugs[0][0], [each for each, _ in runs]), bugs[0][1]
     return evolve(result, seconds=sum(each.seconds for each, _ in runs)), run
+
+
+def _with_other_runs(result: InstanceResult, others: Iterable[InstanceResult]) -> InstanceResult:
+    """Return the failed *result* with the first of *others* for each further way to fail, or to have no verdict."""
+    distinct: dict[Hashable, InstanceResult] = {}
+    for one in (result, *result.other_runs, *others):
+        if not one.ok:
+            is_undecided = any(search.is_undecided for search in one.explorations)
+            key = one.verdict, one.is_bug, is_undecided, *map(one.signature_of, one.failures)
+            distinct.setdefault(key, evolve(one, other_runs=()))
+    return evolve(result, other_runs=tuple(distinct.values())[1:])
 
 
 def _execute(

@@ -24,6 +24,7 @@ from checker.model.properties import Invariant, Predicate, Property, whole_state
 from checker.model.state_space import EventFilter, GlobalState, make_state
 from checker.model.system import ActorId, Bounds, State, expect_events
 from checker.model.temporal import Eventually, EventuallyAlways, LeadsTo, TemporalProperty
+from checker.model.tracebacks import condition_of
 from checker.search import wording
 from checker.search.facts import Missed, Why
 from checker.traces.files import write_file
@@ -532,7 +533,9 @@ def plan_of(run: AnyRun, options: Sequence[tree.SearchOption], goals: Sequence[t
         raise ActionError(
             "`eventually` is about whole runs, and `reach` and `prune` cut them: write an `explore` for it"
         )
-    muted = {*cluster.ignored, *(found.property for found in cluster.violations if run.keep_going)}
+    # A property with conditions stays, since it can still fail in other ways.
+    earlier = (found for found in cluster.violations if run.keep_going and not condition_of(found.reason))
+    muted = {*cluster.ignored, *(found.property for found in earlier)}
     plan.properties += [
         each for each in (*run.setup.searched_properties, *run.setup.own_properties) if each.name not in muted
     ]

@@ -172,7 +172,13 @@ def with_output(
     if result.ok or result.trace is None or result.explorations or instance.mode != "sim" or not has_code:
         return result
     with DEBUGGING.session(is_interactive=False, replayed_steps=replayed_steps), without_breakpoints():
-        again = run().trace
+        repeated = run()
+        runs = (repeated, *repeated.other_runs)
+        again = (
+            next((one for one in runs if one.failure_texts() == result.failure_texts()), repeated).trace
+            if result.other_runs
+            else repeated.trace
+        )
     trace = result.trace if again is None else result.trace.with_output_of(again)
     return evolve(result, make_trace=lambda: trace)
 

@@ -162,7 +162,10 @@ class UnmetPremise:
 
 @frozen(kw_only=True)
 class InstanceResult:
-    """The result of one instance. `replayable_events` can be replayed on a new cluster."""
+    """The result of one instance. `replayable_events` can be replayed on a new cluster.
+
+    With a baseline, sweeps and `settings: each` go on after a failure. `other_runs` then has those that end otherwise.
+    """
 
     id: str
     verdict: Verdict
@@ -185,6 +188,7 @@ class InstanceResult:
     shown: tuple[str, ...] = ()
     transcript: tuple[str, ...] = field(default=(), repr=False)  # the executed lines, with the meaning of their words
     find_origins: Callable[[], tuple[str, ...]] = field(default=tuple, repr=False, eq=False)
+    other_runs: tuple[InstanceResult, ...] = field(default=(), repr=False)
 
     @property
     def system_info(self) -> SystemInfo:
@@ -200,6 +204,12 @@ class InstanceResult:
         """Return the signature of one of the `failures`."""
         violation = Violation(_text_of_check(failure), failure.diagnostic.label, failure.step)
         return failure.signature or Signature.of(violation, self.trace, is_shrunk=False)
+
+    @property
+    def is_bug(self) -> bool:
+        """Check whether the system has failed, and not the scenario. Only then may a baseline accept the result."""
+        has_mistake = any(failure.is_mistake for failure in self.failures)
+        return self.verdict is Verdict.FAIL and bool(self.failures) and not has_mistake
 
     @cached_property
     def origins(self) -> tuple[str, ...]:
@@ -236,6 +246,7 @@ class InstanceResult:
         Without *keeps_trace*, it has no trace, steps, events or origins, which take long to compute and to send.
         """
         plain = evolve(self, failures=tuple(evolve(failure, explored=None) for failure in self.failures))
+        plain = evolve(plain, other_runs=tuple(one.detached(keeps_trace=keeps_trace) for one in self.other_runs))
         if not keeps_trace or self.trace is None:
             return evolve(plain, make_trace=None, find_origins=tuple, log_steps=(), replayable_events=())
         for step in () if self.failures else (*self.trace.steps, *self.log_steps):

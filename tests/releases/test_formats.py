@@ -68,6 +68,10 @@ def shape_of_trace(_folder):
     return sorted(set(re.findall(r'"(\w+)":', json_format.__doc__)))
 
 
+def shape_of_baseline(_folder):
+    return [*baseline._KEYS, *attrs.fields_dict(baseline.KnownFailure)]
+
+
 def shape_of_frames(_folder):
     return [frames._HEADER.format, *(f"{kind.value} {kind.name}" for kind in frames.FrameKind)]
 
@@ -86,6 +90,7 @@ SHAPES = {
     "log": shape_of_log,
     "checkpoint": shape_of_checkpoint,
     "trace": shape_of_trace,
+    "known failures": shape_of_baseline,
     "frames between servers": shape_of_frames,
     "protocol between servers": shape_of_protocol,
     "client protocol": shape_of_clients,

@@ -682,9 +682,8 @@ class Tables(ChannelTables):
             if observation >= 0 and self.monitor_move(state, observation) <= BROKEN:
                 monitor = self.space.monitors[index]
                 value = self.monitor_states[state][1]
-                yield StepViolation(
-                    monitor.name, str(advance_monitor(monitor, value, self.observations[index][observation]).broken)
-                )
+                move = advance_monitor(monitor, value, self.observations[index][observation])
+                yield StepViolation(monitor.name, move.broken or "it held when it was checked again")
 
 
 _MADE_OF_THE_SPACE = frozenset(

@@ -44,6 +44,7 @@ class RecoveryCheck:
     gone: a server that never comes back.
     reads_at_followers: followers must answer reads. Otherwise they must only after one has.
     is_strict: a warning counts as a failure.
+    skipped: the conditions of failures that are reported already. No line has these.
     """
 
     gone: str | None = None
@@ -51,6 +52,7 @@ class RecoveryCheck:
     reads_at_followers: bool = False
     is_strict: bool = False
     seed: int = 0
+    skipped: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, trace: Trace) -> RecoveryCheck:
@@ -85,8 +87,9 @@ class RecoveryCheck:
         if self.reads_at_followers:  # the guide of a `Service` has no such attribute
             guide.followers_answer_reads = True
         gone = None if self.gone is None else run.rules.places.get(self.gone)
+        ending = guide.without_demands(FaultEnding(self.loses_messages, gone, self.seed), self.skipped)
         try:
-            stuck = guide.recovery_problem(run, FaultEnding(self.loses_messages, gone, self.seed))
+            stuck = guide.recovery_problem(run, ending)
         except RunEnds:
             raise Inconclusive from None
         if stuck is None:

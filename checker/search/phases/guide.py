@@ -106,6 +106,10 @@ class Guide(Hints):
     def draw_ending(self, random: Random, *, is_last: bool) -> Any:
         """Return a way to end the faults, for `recovery_problem`. Unless it *is_last*, it demands less."""
 
+    def without_demands(self, ending: Any, conditions: Collection[str]) -> Any:
+        """Return *ending* without the demands whose failures have these *conditions*. They would hide later ones."""
+        return ending
+
     def timed(self, ending: Any, number: int) -> Any:
         """Return *ending* as the check with this *number* among those that measure times, or None without a clock."""
 

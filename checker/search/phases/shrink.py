@@ -17,7 +17,7 @@ from checker.model.properties import StepRule
 from checker.model.state_space import Action
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation
 from checker.model.system import Event, Local, State, Step
-from checker.model.tracebacks import exception_of
+from checker.model.tracebacks import condition_of, exception_of, failure_kind
 from checker.runs.checks import Sightings
 from checker.runs.moves import LOCAL, Move
 from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
@@ -39,7 +39,7 @@ class Symptom(NamedTuple):
     """The facts that tell failing runs apart before they are shrunk."""
 
     name: str
-    exception: str
+    kind: str
     demand: str
     broken_rules: frozenset[str]
     may_only_warn: bool
@@ -62,20 +62,22 @@ class Suspect:
     mode: Mode = Mode.FAST  # in which it was found
     strategy: str = ""  # that chose the moves
     broken_rules: list[str] = Factory(list)  # in order; the run appends to it
+    other_kinds: tuple[str, ...] = ()  # of the same property's violations, after which the run has gone on
     is_audit: bool = False  # it repeats a run that was counted already
 
     @property
     def signature(self) -> Signature:
         """The provisional signature. Shrinking may show that some rules have nothing to do with the failure."""
-        demand = "" if self.stuck is None else self.stuck.demand
-        return Signature(self.name, text_of_rules(self.broken_rules), exception_of(self.reason), demand)
+        condition = condition_of(self.reason)
+        demand = "" if self.stuck is None or condition else self.stuck.demand
+        return Signature(self.name, text_of_rules(self.broken_rules), exception_of(self.reason), demand, condition)
 
     @property
     def symptom(self) -> Symptom:
         """The key of its bucket."""
         signature, rules = self.signature, frozenset(() if self.is_warning else self.broken_rules)
         may_only_warn = self.is_warning or _is_other_size(self.variant, self.name)
-        return Symptom(self.name, signature.exception, signature.waits_for, rules, may_only_warn)
+        return Symptom(self.name, failure_kind(self.reason), signature.waits_for, rules, may_only_warn)
 
     @property
     def length(self) -> int:
@@ -374,6 +376,7 @@ class Shrinker:
         muted = (others | {one.name for one in question.predicates.watched}) - {self.suspect.name}
         run = self._variant.new_run(mode, SLOT, Random(0), muted, self._counts, Sightings())
         run.checks.is_patient = True
+        run.checks.excused = {(self.suspect.name, kind) for kind in self.suspect.other_kinds}
         return run
 
     def _replay(
@@ -403,7 +406,8 @@ class Shrinker:
                 self._apply(run, move, mode)
             return run, None if suspect.name != RECOVERS or changes is not None else self._recovery(run)
         except Found as found:
-            return run, FailedRun(run, found.reason, len(run.moves)) if found.name == suspect.name else None
+            is_same = found.name == suspect.name and failure_kind(found.reason) == failure_kind(suspect.reason)
+            return run, FailedRun(run, found.reason, len(run.moves)) if is_same else None
         except (RunEnds, Inconclusive):
             return run, None
 
@@ -412,7 +416,7 @@ class Shrinker:
         try:
             run.apply(move)
         except Found as found:
-            is_other = found.name == NO_HANDLER_ERROR and exception_of(found.reason) != exception_of(
+            is_other = found.name == NO_HANDLER_ERROR and failure_kind(found.reason) != failure_kind(
                 self.suspect.reason
             )
             if not is_other or (self._variant.is_live and mode is not self.suspect.mode):

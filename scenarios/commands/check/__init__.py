@@ -59,8 +59,9 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     """Search, write the files and print the report. Return the verdict."""
     begin_s = time.perf_counter()
     from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
+    from checker.traces.baseline import outdated_hint
     from scenarios.commands.check.files import validate_files, write_files
-    from scenarios.commands.check.known_findings import baseline_of, compare, record_findings
+    from scenarios.commands.check.known_findings import baseline_of, compare, findings_for, record_findings
     from scenarios.commands.check.printing import announce, print_files, print_report, report_as_json
     from scenarios.commands.check.searching import instead_of_liveness, search
     from scenarios.commands.check.subject import subject_of
@@ -70,8 +71,6 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     baseline = baseline_of(options)
     if baseline is not None and (baseline.findings or options.record_failures):
         options = evolve(options, keep_going=True)
-    known = {} if baseline is None else baseline.findings
-    on_finding = partial(announce, known) if form.is_text else None
     context.with_resource(without_breakpoints())
     printed = sys.stderr if options.app is None else context.with_resource(_discarded_output())
     if options.reference is not None:
@@ -82,6 +81,7 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
         subject = context.with_resource(subject_of(options))
         if (sampled := instead_of_liveness(options, subject)) is not None:
             options, subject = sampled, context.with_resource(subject_of(sampled))
+        known = findings_for(baseline, subject.name)
         with redirect_stdout(printed):
             options, report = search(
                 options,
@@ -89,7 +89,7 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
                 on_progress,
                 stop,
                 known=known,
-                on_finding=on_finding,
+                on_finding=partial(announce, known) if form.is_text else None,
                 loading_s=time.perf_counter() - begin_s,
             )
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
@@ -108,6 +108,8 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
         print_json(report_as_json(result, files))
     elif form.is_text:
         print_files(files)
+    if baseline is not None and any(one.is_outdated for one in result.report.known):
+        click.echo(outdated_hint(baseline.path), err=not form.is_text)
     if form.annotate is not None:
         from scenarios.commands.annotations import annotations_of_check
 

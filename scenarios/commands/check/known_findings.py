@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 
 from attrs import frozen
 
 from checker.model.properties import without_states
-from checker.search.known import may_be_known, without_known
+from checker.search.known import KnownFindings, entry_of, may_be_known, without_known
 from checker.search.report import Report
 from checker.search.wording import shortfall, why_void
 from checker.traces.baseline import Baseline
-from scenarios.baseline import open_baseline, project_baseline
+from checker.traces.system_names import is_same_system
+from scenarios.baseline import name_in, open_baseline, project_baseline
 from scenarios.commands.check.flags import CheckOptions
 from scenarios.commands.common import counted
 
@@ -34,10 +36,28 @@ def baseline_of(options: CheckOptions) -> Baseline | None:
     return open_baseline(options.known_failures, options.record_failures, default, is_off=options.no_known_failures)
 
 
+def findings_for(baseline: Baseline | None, system: str) -> Mapping[str, str]:
+    """Return the findings of *baseline* that apply to the *system* of a verdict."""
+    if baseline is None:
+        return {}
+    return KnownFindings(baseline, lambda name: is_same_system(name, system, baseline.path.parent))
+
+
 def record_findings(baseline: Baseline, report: Report) -> str:
-    """Add the findings of *report* to the file, and return a line about it. Another search may need its other ones."""
+    """Add the findings of *report* to the file, and return a line about it. Another search may need its other ones.
+
+    They replace the entries of format 2 that have accepted them, and keep their reasons.
+    """
+    findings, systems = baseline.findings, baseline.systems
+    outdated = {signature: why for signature, why in findings.items() if signature not in systems}
     for violation in filter(may_be_known, report.violations):
-        baseline.findings.setdefault(str(violation.signature()), without_states(violation.reason))
+        signature, replaced = str(violation.signature()), entry_of(violation, outdated)
+        if replaced == str(violation.signature().without_condition()) and replaced not in systems:
+            findings.pop(replaced, None)
+        findings.setdefault(signature, outdated.get(replaced or "") or without_states(violation.reason))
+        names = systems.setdefault(signature, [])
+        if not any(is_same_system(name, report.system, baseline.path.parent) for name in names):
+            names.append(name_in(baseline, report.system))
     baseline.write()
     return f"{baseline.path} has {counted(len(baseline.findings), 'finding')}"
 
@@ -46,7 +66,7 @@ def compare(
     baseline: Baseline | None, report: Report, options: CheckOptions, *, is_interrupted: bool
 ) -> BaselineResult:
     """Return the result of the search *report*, given *baseline*."""
-    known = {} if baseline is None else baseline.findings
+    known = findings_for(baseline, report.system)
     rest = without_known(report, known, has_goal=options.goal is not None, is_interrupted=is_interrupted)
     if rest.violations or not rest.known:
         return BaselineResult(rest.verdict, rest)

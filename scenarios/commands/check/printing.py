@@ -13,6 +13,7 @@ from attrs import asdict, fields
 
 from checker.model.description import shorten
 from checker.model.system import SupportsAdvice, System
+from checker.search.known import is_known
 from checker.traces.lines import one_line
 from checker.traces.trace import FAILING_RUNS
 from scenarios.commands.check.flags import CheckOptions, Source
@@ -116,7 +117,7 @@ def _counterexample_as_json(failure: Counterexample, files: Mapping[str, str]) -
 
 def announce(known: Collection[str], signature: Signature, reason: str) -> None:
     """Print a violation that a random simulation has just found, unless it is *known*."""
-    if not signature.is_among(known):
+    if not is_known(signature, known):
         # Unlike `err=True`, this follows the progress line's redirection.
         click.echo(shorten(one_line(f"found {signature}: {reason}"), 240), file=sys.stderr)
 

@@ -44,7 +44,7 @@ from checker.model.system import (
     State,
     Step,
 )
-from checker.model.tracebacks import exception_of
+from checker.model.tracebacks import failure_kind
 from checker.runs.moves import DELIVER, LOCAL, Move
 from checker.runs.prefix import RecordedMove
 from checker.traces.departures import result_of
@@ -669,8 +669,8 @@ class Cluster:
             if violation.property in self.ignored:
                 self.ignored_found.add(violation.property)
                 continue
-            reported = {(known.property, exception_of(known.reason)) for known in self.violations}
-            if (violation.property, exception_of(violation.reason)) not in reported:
+            reported = {(known.property, failure_kind(known.reason)) for known in self.violations}
+            if (violation.property, failure_kind(violation.reason)) not in reported:
                 self.violations.append(
                     ObservedViolation(violation.property, violation.reason, self.step_count, self.recorder.line)
                 )

@@ -51,6 +51,9 @@ def test_another_file_or_a_further_check_is_a_new_failure(failures):
 
 def test_a_mended_failure_is_named_and_then_struck():
     run(FAILING, RECORD)
+    for flag in (KNOWN, RECORD):  # another system has never had this bug
+        assert "mended" not in run(FAILING, flag, system="examples.small_raft:raft").output
+    Path("known.json").write_text(Path("known.json").read_text().replace(":careless", ":raft"))
 
     told, _ = (run(FAILING, flag, system="examples.small_raft:raft") for flag in (KNOWN, RECORD))
 
@@ -72,7 +75,9 @@ def test_recording_keeps_a_team_s_reasons_and_the_files_that_did_not_run():
     [
         "",
         "[]",
-        '{"format": 3, "failures": {}}',
+        '{"format": 4, "failures": {}}',
+        '{"format": 3, "failures": {}, "systems": {"a": "a.py:raft"}}',
+        '{"format": 3, "failures": {"a": {"checks": [], "why": "", "system": "a.py:raft"}}}',
         '{"format": 1, "failures": {"a": 1}}',
         '{"format": 2, "failures": {"a": {"checks": [], "signatures": "expect", "why": ""}}}',
         '{"format": 2, "failures": {}, "not_exercised": ["a"]}',
@@ -216,6 +221,7 @@ def test_an_old_baseline_is_accepted_with_a_hint_and_keeps_its_reasons_when_reco
         "checks": ["no_handler_error"],
         "signatures": ["no_handler_error [KeyError in Account.close]"],
         "why": "ticket 7",
+        "system": "account0.py:system",
     }
 
 
