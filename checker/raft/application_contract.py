@@ -5,7 +5,8 @@ Each trial applies the same commands to several objects of the application, as t
 1. Two replicas give the same answers, and reach the same state. The second one has other clocks, and skips the reads
    before the snapshot.
 2. The commands after a snapshot do not change it, neither at its own server nor at one that has restored it.
-3. A server that has applied other commands, and then restores the snapshot, answers like one that has replayed the log.
+3. A server that has applied other commands, and then restores the snapshot, gives the same answers as one that has
+   replayed the log, and has the same state.
 
 The order of a set, `hash` and global variables differ only between processes. Replicas in new processes, each with its
 own hash seed, therefore repeat the first trials.
@@ -38,6 +39,7 @@ from raftframe.checked_app import CheckedApp
 from raftframe.values import copy_of, fields_shown, key_of, text_of
 
 CONTRACT: Final = "application_contract"
+RESTORED_STATE: Final = "restored state"
 TRIALS: Final = 300
 LONGEST: Final = 16  # commands before a snapshot, and after it
 MOST_SHOWN: Final = 300  # characters of a value
@@ -132,7 +134,8 @@ class _Outcome(NamedTuple):
 class ContractCheck:
     """The trials of *app*, a class or an object, with *operations*, which it has by their texts."""
 
-    def __init__(self, app: Any, operations: Mapping[str, Hashable]) -> None:
+    def __init__(self, app: Any, operations: Mapping[str, Hashable], *, takes_snapshots: bool = True) -> None:
+        self._takes_snapshots = takes_snapshots
         self._app, self._operations = app.app if isinstance(app, CheckedApp) else app, operations
         made = app() if isinstance(app, type) else self._app
         reader = made if isinstance(made, SupportsReadOnlyOperations) else None
@@ -145,13 +148,15 @@ class ContractCheck:
         clocks = SkewedClocks()
         if clocks.problem:
             warnings.warn(f"the application's use of clocks was not checked: {clocks.problem}", stacklevel=3)
-        attempt = partial(self._breach, clocks.ahead)
+        attempt, unseen = partial(self._breach, clocks.ahead), None
         for number, trial in enumerate(islice(self._trials(trials, random), trials)):
             if stop():
                 break
-            if breach := attempt(trial._replace(skew_s=CLOCK_SKEW_S * (1 + number % MOST_SKEWS))):
+            breach = attempt(trial._replace(skew_s=CLOCK_SKEW_S * (1 + number % MOST_SKEWS)))
+            if breach is not None and breach.rule != RESTORED_STATE:
                 return _shrunk(breach, attempt)
-        return None
+            unseen = unseen or breach  # a later trial may show a wrong answer, which says more
+        return unseen and _shrunk(unseen, attempt)
 
     def compare_processes(self, random: Random) -> ContractBreach | None:
         """Return a shrunk difference between replicas in new processes, or None. Warn if they cannot run.
@@ -215,18 +220,25 @@ class ContractCheck:
     def _breach(
         self, clocks_ahead: Callable[[int], AbstractContextManager[None]], trial: ContractTrial
     ) -> ContractBreach | None:
-        before, after, earlier = trial.before, trial.after, trial.before[: trial.applied]
+        before, after = trial.before, trial.after
         first = _AppInstance(self._app)
         expected = self._answers(first, before)
-        snapshot = first.snapshot()
+        snapshot = first.snapshot() if self._takes_snapshots else ()
         taken = copy.deepcopy(snapshot)
         expected += self._answers(first, after)
-        log = (*before, *after)
+        replayed = _Outcome(dict(enumerate(expected)), first.state)
         with clocks_ahead(trial.skew_s):
             second = self._replay(trial)
-        if breach := _disagreement(trial, _Outcome(dict(enumerate(expected)), first.state), second):
+        if (breach := _disagreement(trial, replayed, second)) or not self._takes_snapshots:
             return breach
-        used = _AppInstance(self._app)
+        return self._breach_of_snapshot(trial, replayed, snapshot, taken)
+
+    def _breach_of_snapshot(
+        self, trial: ContractTrial, replayed: _Outcome, snapshot: tuple[object, ...], taken: object
+    ) -> ContractBreach | None:
+        """Restore *snapshot*, of which *taken* is a copy from the start, and apply the later commands."""
+        before, after, earlier = trial.before, trial.after, trial.before[: trial.applied]
+        used, log = _AppInstance(self._app), (*before, *after)
         self._answers(used, earlier)
         if not _differ(taken, snapshot):
             used.restore(snapshot)
@@ -234,13 +246,19 @@ class ContractCheck:
         if _differ(taken, snapshot):
             values = "was {}, and is {} after {}".format(*_shown(taken, snapshot), _listed(after))
             return ContractBreach("snapshot", f"the snapshot after {_listed(before)} {values}", trial)
+
+        def difference(one: object, other: object, end: int) -> str:
+            where = f" into a server that has applied {_listed(earlier)}" if earlier else ""
+            then = f"; then {_listed(log[len(before) : end])}" if end > len(before) else ""
+            values = "{} after a replay, and {} after a restore".format(*_shown(one, other))
+            return f"{values} (snapshot after {_listed(before)}{where}{then})"
+
         for place, answer in enumerate(answers, len(before)):
-            if _differ(expected[place], answer):
-                values = "{} after a replay, and {} after a restore".format(*_shown(expected[place], answer))
-                where = f" into a server that has applied {_listed(earlier)}" * bool(earlier)
-                story = f"snapshot after {_listed(before)}{where}"
-                story += f"; then {_listed(log[len(before) : place])}" * (place > len(before))
-                return ContractBreach("restore", f"`{log[place]}` answers {values} ({story})", trial)
+            if _differ(expected := replayed.answers[place], answer):
+                return ContractBreach("restore", f"`{log[place]}` answers {difference(expected, answer, place)}", trial)
+        if _differ(replayed.state, used.state):
+            reason = f"the state is {difference(replayed.state, used.state, len(log))}"
+            return ContractBreach(RESTORED_STATE, reason, trial)
         return None
 
 

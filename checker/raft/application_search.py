@@ -2,6 +2,7 @@
 
 1. The cluster elects a leader and comes to rest. The state of its application is the start.
 2. `application_contract.py` compares replicas, snapshots and replays. The cluster only shows the commands of a breach.
+   If no server of the search can take a snapshot, a wrong snapshot is only a warning.
 3. The commands are applied in every order, breadth first over distinct states. If these do not end, random sequences
    get the second half of the time.
 4. An exception is a finding. So is a state that violates one of the user's invariants, when all servers have it.
@@ -32,7 +33,7 @@ from checker.raft.application_contract import CONTRACT, TRIALS, ContractBreach, 
 from checker.raft.system import APPLY, RECEIPT, STORE, RaftServer, RaftSystem
 from checker.search.alone import Findings
 from checker.search.confirm import CounterexampleReplay
-from checker.search.facts import ApplicationCoverage
+from checker.search.facts import ApplicationCoverage, Gap, GapKind
 from checker.search.problem import SearchProblem
 from checker.search.report import Counterexample
 from checker.traces.minimise import minimise
@@ -74,7 +75,7 @@ def search_application(problem: SearchProblem, seed: int, progress: Callable[[in
     search.breadth_first()
     search.at_random(Random(seed))
     search.compare_processes(Random(seed))
-    return tuple(search.found.values()), search.coverage
+    return tuple(search.found.values()), search.coverage, tuple(search.gaps)
 
 
 def _is_own(invariant: Invariant) -> bool:
@@ -104,7 +105,9 @@ class _CommandSearch:
         self._open = {NO_HANDLER_ERROR, *self._invariants}  # the properties that are still looked for
         self._longest = min(LONGEST, cluster.space.remaining(cluster.state, "commands"))
         self.operations = dict(self._valid_operations())
+        self._kinds = {cluster.system.requests[kind].text: kind for kind in self.operations}
         self.found: dict[str, Counterexample] = {}
+        self.gaps: list[Gap] = []
         self._applied = self._steps = self._states = self._depth = self._sequences = 0
         self._is_complete = False
 
@@ -132,25 +135,34 @@ class _CommandSearch:
 
     def check_contract(self, random: Random) -> None:
         """Look for a breach of the contract that a `CheckedApp` does not see. It raises for the others, in any run."""
-        self._find_breach(lambda check: check.find_breach(TRIALS, random, partial(self._is_over, CONTRACT_SHARE)))
+
+        def find(check: ContractCheck) -> ContractBreach | None:
+            return check.find_breach(TRIALS, random, partial(self._is_over, CONTRACT_SHARE))
+
+        has_snapshots = self._cluster.may_take_snapshots()
+        self._report(self._breach(find, has_snapshots))
+        if not has_snapshots and CONTRACT not in self.found and (breach := self._breach(find, True)):
+            self.gaps.append(Gap(GapKind.WRONG_SNAPSHOT, detail=breach.reason))
 
     def compare_processes(self, random: Random) -> None:
         """Compare replicas in new processes. This comes last, because their start would use up the time of the rest."""
         is_decided = CONTRACT in self.found or (self.found and self._problem.stop_at_first)
         if not is_decided and self._problem.watch.check_time() is None:
-            self._find_breach(lambda check: check.compare_processes(random))
+            self._report(self._breach(lambda check: check.compare_processes(random), False))
 
-    def _find_breach(self, find: Callable[[ContractCheck], ContractBreach | None]) -> None:
-        requests = self._cluster.system.requests
-        kinds = {requests[kind].text: kind for kind in self.operations}
-        check = ContractCheck(self._app, {text: self.operations[kind] for text, kind in kinds.items()})
+    def _breach(
+        self, find: Callable[[ContractCheck], ContractBreach | None], takes_snapshots: bool
+    ) -> ContractBreach | None:
+        operations = {text: self.operations[kind] for text, kind in self._kinds.items()}
         try:
-            breach = find(check)
+            return find(ContractCheck(self._app, operations, takes_snapshots=takes_snapshots))
         except (Exception, SystemExit):  # the other searches find an exception, with a run that a scenario repeats
-            return
+            return None
+
+    def _report(self, breach: ContractBreach | None) -> None:
         if breach is None:
             return
-        commands = tuple(kinds[text] for text in (*breach.trial.before, *breach.trial.after))
+        commands = tuple(self._kinds[text] for text in (*breach.trial.before, *breach.trial.after))
         if self._first_failure(commands, {NO_HANDLER_ERROR}, bool) is None:
             self.found[CONTRACT] = self._cluster.showing(commands, CONTRACT, breach.reason)
 
@@ -287,6 +299,13 @@ class _CalmCluster:
                 self._spread_commit()
                 return not self._has_failed
         return False
+
+    def may_take_snapshots(self) -> bool:
+        """Check whether a server takes snapshots by itself, or the bounds let an operator order one."""
+        space, system = self.space, self.system
+        orders = (kind.name for kind in system.local_kinds if kind.budget == "snapshots")
+        is_allowed = any(space.allow.allows(kind, actor) for kind in orders for actor in system.actors)
+        return bool(system.states.options.snapshot_every) or (is_allowed and space.bounds.of("snapshots") > 0)
 
     def application_state(self) -> object:
         """Return the state of the leader's application."""

@@ -14,7 +14,7 @@ from attrs import evolve
 from checker.model.abilities import Ability
 from checker.model.state_space import LocalEvent
 from checker.search.counterexample import distinct
-from checker.search.facts import ApplicationCoverage
+from checker.search.facts import ApplicationCoverage, Gap
 from checker.search.phases.report import SampledReport, Sampling
 from checker.search.phases.search import DEFAULT_TIME_S
 from checker.search.problem import SearchProblem
@@ -25,7 +25,7 @@ SHARE: Final = 0.05  # of the time; the sequences that a bug needs are mostly sh
 PATIENCE: Final = 3  # the share is of processor time, but on a busy machine it ends after so many times as much
 COMMANDS_PER_RUN: Final = 20  # if a number of runs ends the search, and no clock may: about a tenth of a run's work
 
-Findings = tuple[tuple[Counterexample, ...], ApplicationCoverage]
+Findings = tuple[tuple[Counterexample, ...], ApplicationCoverage, tuple[Gap, ...]]
 
 
 @runtime_checkable
@@ -48,7 +48,7 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
         findings = resolve_name(system.APPLICATION_SEARCH)(problem, strategy.seed, _progress_of(problem, strategy))
     if findings is None:
         return search()
-    violations, coverage = findings
+    violations, coverage, gaps = findings
     if violations and problem.stop_at_first:
         kinds = {action.kind for one in violations for action in one.schedule if isinstance(action, LocalEvent)}
         report = _report_without_runs(strategy, problem.watch.clock.wall() - begin_s, coverage)
@@ -60,7 +60,7 @@ def after_application(problem: SearchProblem, strategy: Unbounded, search: Calla
         report = search()
     if violations:
         report = evolve(report, verdict="fail", violations=distinct((*violations, *report.violations)), shortest=False)
-    return evolve(report, application=coverage)
+    return evolve(report, application=coverage, gaps=(*report.gaps, *gaps))
 
 
 def _progress_of(problem: SearchProblem, strategy: Unbounded) -> Callable[[int], float]:

@@ -34,6 +34,7 @@ class GapKind(Enum):
     HOLDS_INITIALLY = auto()  # subject: the property; detail: the name of its condition
     NO_SUCCESS = auto()  # of an operation of a workload
     NO_RECOVERY = auto()
+    WRONG_SNAPSHOT = auto()  # detail: the breach of the application's contract
 
 
 VACUOUS = frozenset(

@@ -65,6 +65,10 @@ _GAPS: Final = {
     GapKind.LONGER_LOGS: "no run was checked beyond a log of {count} entries",
     GapKind.NO_SUCCESS: "no operation has succeeded, so no history could be wrong",
     GapKind.NO_RECOVERY: "no recovery check has ended, so the condition was never checked",
+    GapKind.WRONG_SNAPSHOT: (
+        "this search takes no snapshots, but real servers do, and those would be wrong: {detail}; "
+        "with the option snapshots=on, this is a failure"
+    ),
 }
 _VOID_PASSES: Final = {
     GapKind.NO_RECOVERY: "run a random simulation with unbounded timers, and look for messages that never cease",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import random
 import time
@@ -126,13 +127,48 @@ def test_a_check_that_could_not_fail_is_refused(app: type, commands: list[str], 
         check_application(app, commands)
 
 
-def test_check_finds_a_breach_without_the_option_snapshots(call: Call) -> None:
-    code, out, _ = call(
-        "check", "--app", f"{__name__}:OmitsAField", "--command", "put a 1", "--command", "get a", "--runs", "5"
-    )
+LOSSY = ("check", "--app", f"{__name__}:OmitsAField", "--command", "put a 1", "--command", "get a", "--runs", "5")
+WRONG_ANSWER = "`get a` answers ('1', 1) after a replay, and ('1', 0) after a restore"
 
-    assert code == 1
-    assert "application_contract: `get a` answers ('1', 1) after a replay, and ('1', 0) after a restore" in out
+
+@pytest.mark.parametrize("option", ["snapshots=on", "snapshot_every=50"])
+def test_check_fails_a_wrong_snapshot(call: Call, option: str) -> None:
+    code, out, _ = call(*LOSSY, "--option", option)
+
+    assert (code, f"application_contract: {WRONG_ANSWER}" in out) == (1, True)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("flags", [(), ("--option", "snapshots=on", "--without", "snapshots")])
+def test_check_only_warns_of_a_snapshot_that_cannot_happen(call: Call, flags: tuple[str, ...]) -> None:
+    code, out, _ = call(*LOSSY, *flags, "--json")
+
+    assert (code, sum(WRONG_ANSWER in warning for warning in json.loads(out)["warnings"])) == (0, 1)
+
+
+class HasNoSnapshots(ReadsTheClock):
+    def parts_of(self, state):
+        raise NotImplementedError
+
+
+def test_check_compares_replicas_of_an_application_without_snapshots(call: Call) -> None:
+    code, out, _ = call("check", "--app", f"{__name__}:HasNoSnapshots", "--command", "put a 1", "--runs", "1")
+
+    assert (code, "at one replica" in out) == (1, True)
+
+
+class CountsOnSelf(Store):
+    count = 0
+
+    def apply(self, state, command):
+        self.count += 1
+        return Applied(state | {"version": self.count}, "ok")
+
+
+@pytest.mark.parametrize("app", [OmitsAField, CountsOnSelf])
+def test_a_restored_state_is_compared_although_no_answer_shows_it(app: type) -> None:
+    with pytest.raises(AssertionError, match=r"the state is .*'version': \d.* after a replay, and .* after a restore"):
+        check_application(app, ["put a 1"], trials=10)
 
 
 @pytest.mark.extended
@@ -175,6 +211,12 @@ class Stamps(Store):
         if command == "delete a":
             state["stamp"] = "x" * 400, (IN_ONE_PROCESS | BETWEEN_PROCESSES)[self.source]()
         return super().apply(state, command)
+
+    def parts_of(self, state):
+        return (state,)
+
+    def joined(self, parts):
+        return parts[0]
 
 
 class NamesItself(Store):
