@@ -31,4 +31,4 @@ def with_project_defaults(context: click.Context, command: click.Command, words:
 def _path(settings: Settings, path: str) -> str:
     """Return a *path* of the table for a command. The portable suite is in no folder of the project."""
     is_suite = Path(path).parts[:1] == ("portable",) and not (settings.source.parent / "portable").exists()
-    return path if is_suite else settings.seen_from(Path.cwd(), path)
+    return path if is_suite else settings.path_from(Path.cwd(), path)

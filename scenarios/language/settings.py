@@ -56,11 +56,13 @@ class Settings:
     deadlines: tuple[str, ...] = ()
 
     def seen_from(self, folder: Path, reference: str) -> str:
-        """Return the path, or `FILE.py:NAME`, of the table as it is written in *folder*."""
-        place, colon, name = reference.rpartition(":") if ":" in reference else (reference, "", "")
-        if colon and not place.endswith(".py"):
-            return reference
-        return f"{Path(os.path.relpath(self.source.parent / place, folder.resolve())).as_posix()}{colon}{name}"
+        """Return *reference* of the table as it is written in *folder*. Only `FILE.py:NAME` depends on that."""
+        file, _, name = reference.rpartition(":")
+        return f"{self.path_from(folder, file)}:{name}" if file.endswith(".py") else reference
+
+    def path_from(self, folder: Path, path: str) -> str:
+        """Return *path* of the table as it is written in *folder*."""
+        return Path(os.path.relpath(self.source.parent / path, folder.resolve())).as_posix()
 
     def is_about(self, header: Header, folder: Path) -> bool:
         """Check whether the *header* of a scenario in *folder* names no other application or system than the table."""

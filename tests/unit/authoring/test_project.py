@@ -47,6 +47,15 @@ def write_table(text):
     Path("pyproject.toml").write_text(f"[tool.raftframe]\n{text}\n")
 
 
+@pytest.mark.parametrize("folder", [".", "tests"])
+def test_the_configured_app_bank_is_a_name_in_every_folder(folder):
+    write_table('app = "bank"')
+    Path(folder).mkdir(exist_ok=True)
+    Path(folder, "credit.scenario").write_text("scenario: a credit\n\nelect s1\nclient c1 credit 10 to s1 => ok 10\n")
+
+    assert invoke("run", folder)[0] == 0
+
+
 @pytest.mark.parametrize("subject", SUBJECTS)
 def test_the_scenarios_of_a_new_project_pass_and_are_tidy(subject):
     invoke("init", "--for", subject)
