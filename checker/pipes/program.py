@@ -63,7 +63,7 @@ class Program:
         self.owner, self.timeout_s = os.getpid(), timeout_s
         with ExitStack() as stack:
             log = stack.enter_context(tempfile.TemporaryFile("ab+"))
-            folder = os.path.join(tempfile.gettempdir(), f"raftframe-{os.urandom(8).hex()}")
+            folder = str(Path(tempfile.gettempdir(), f"raftframe-{os.urandom(8).hex()}"))
             stack.callback(shutil.rmtree, folder, ignore_errors=True)
             process = subprocess.Popen(
                 command,
