@@ -7,7 +7,7 @@ import sys
 from collections.abc import Collection, Iterable, Mapping
 from typing import Final, NamedTuple, Protocol, runtime_checkable
 
-from checker.model.abilities import Ability
+from checker.model.abilities import Ability, hook
 from checker.model.network import DISCONNECTS, DROPS, DUPLICATES, rules_of
 from checker.model.system import System
 from checker.model.write_faults import FAIL_WRITE
@@ -147,10 +147,21 @@ def unexplored_races_of(system: System) -> str:
     return system.unexplored_races() if isinstance(system, SupportsUnexploredRaces) else ""
 
 
+def _keeps_data_of_failed_syncs(system: System) -> bool:
+    """Check whether writes can fail in *system*, and it is or wraps an `ObjectSystem` without the opt-in."""
+    inner: object = system
+    while inner is not None and hook(inner, "failed_sync_loses_data") is None:
+        inner = hook(inner, "system")
+    is_off = inner is not None and hook(inner, "failed_sync_loses_data") is False and hook(inner, "counts_writes")
+    return bool(is_off) and any(kind.name == FAIL_WRITE for kind in system.local_kinds)
+
+
 def describe_fault_model(system: System, network: str, excluded: Collection[str] = ()) -> str:
     """Return for example `a crash loses unsynced writes; network fifo (drop, duplicate)`."""
     effects, parts = crash_effects_of(system), [describe_crashes(system, excluded), describe_network(network, excluded)]
     has_files = effects.get("power_failure") == LOSES_UNSYNCED  # adapters and SDKs name their own opt-in
     if has_files and effects.keys() - excluded and all(kind.name != FAIL_WRITE for kind in system.local_kinds):
         parts.append("no write fails or is interrupted (disk_faults=True)")
+    if FAIL_WRITE not in excluded and _keeps_data_of_failed_syncs(system):
+        parts.append("a failed sync loses no data (failed_sync_loses_data=True)")
     return "; ".join(filter(None, [*parts, unexplored_races_of(system)]))

@@ -3,8 +3,9 @@
 A system shows writes in one of two ways:
 
 * A write is pending until the event `finish_write` completes it, or `fail write` fails it. The SDKs do this.
-* Writes happen within steps, as in an `ObjectSystem`. The events `crash after write N` and `fail write N` then arm a
-  fault, which fires at the node's Nth write from now. `repair disk` and a restart disarm it.
+* Writes happen within steps, as in an `ObjectSystem`. The events `crash after write N`, `power_failure after write N`
+  and `fail write N` then arm a fault, which fires at the node's Nth write from now. `repair disk` and a restart disarm
+  it.
 """
 
 from __future__ import annotations
@@ -26,14 +27,15 @@ WRITE_FAILED: Final = "write_failed"
 FAULT_MARKS: Final = frozenset({CRASHED_IN_WRITE, WRITE_FAILED})
 
 CRASH: Final = "crash"
+POWER_FAILURE: Final = "power_failure"
 FAIL: Final = "fail"
-_ARMING: Final = re.compile(r"(crash) after write (\d+)|(fail) write(?: (\d+))?")
+_ARMING: Final = re.compile(r"(crash|power_failure) after write (\d+)|(fail) write(?: (\d+))?")
 
 
 def arming_kind(fault: str, write: int) -> EventKind:
-    """Return the event that arms *fault*, which is CRASH or FAIL, for the one-based *write* from now."""
-    if fault == CRASH:
-        return EventKind(f"crash after write {write}", "tears", is_expected=False)
+    """Return the event that arms CRASH, POWER_FAILURE or FAIL for the one-based *write* from now."""
+    if fault != FAIL:
+        return EventKind(f"{fault} after write {write}", "tears", is_expected=False)
     return EventKind(FAIL_WRITE if write == 1 else f"{FAIL_WRITE} {write}", "failed_writes", is_expected=False)
 
 
@@ -45,6 +47,8 @@ def armed_by(kind: str) -> tuple[str, int] | None:
 
 SEARCHED_FAULTS: Final = {
     CRASH: tuple(arming_kind(CRASH, write) for write in range(1, 13)),
+    POWER_FAILURE: tuple(arming_kind(POWER_FAILURE, write) for write in range(1, 13)),
     FAIL: tuple(arming_kind(FAIL, write) for write in range(1, 9)),
 }
 """The events that searches use. They reach past two atomic file replacements in one step. A sweep has no limit."""
+POWER_FAILURE_KINDS: Final = frozenset(SEARCHED_FAULTS[POWER_FAILURE])

@@ -560,7 +560,7 @@ class LineReader:
         return {"count": None}
 
     def _sweep(self, _span: Span, fault: Token, server: Selector, point: Count | None) -> Parts:
-        word = self._choose("fault", fault, ("crash", "fail"))
+        word = self._choose("fault", fault, ("crash", "power_failure", "fail"))
         return {"fault": word, "server": self._one_server(server), "point": point}
 
     def _for(self, _span: Span, name: Token, *items: Value) -> Parts:

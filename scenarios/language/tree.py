@@ -392,7 +392,7 @@ class When(Statement):
 class Sweep(Statement):
     """Run the scenario once for each write of *server* in *body*, or only for the write *point*.
 
-    *fault* is `crash`, which comes after the write and ends the block, or `fail`.
+    *fault* is `crash` or `power_failure`, which come after the write and end the block, or `fail`.
     """
 
     fault: str

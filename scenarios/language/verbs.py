@@ -153,10 +153,10 @@ GROUPS: Mapping[str, tuple[Verb, ...]] = {
             rule="actors",
         ),
         Verb(
-            "sweep crash|fail n [at k]",
+            "sweep crash|power_failure|fail n [at k]",
             tree.Sweep,
             "sweep crash ann\n  want ann",
-            "run the scenario once for each write of n in the block: n crashes after it, or it fails",
+            "run the scenario once for each write of n in the block: n crashes or loses power after it, or it fails",
             modes=SIM,
             block="statements",
         ),

@@ -129,10 +129,11 @@ def _execute_sweeps(
 ) -> tuple[InstanceResult, AnyRun | None]:
     """Run *instance* at each point of its sweeps. Return the first run that fails, or else the most telling one."""
     points: SweepPoints | None = SweepPoints()
-    runs = []
+    runs, warnings = [], []
     while points is not None:
         result, run = _execute(instance, sources, handlers, overrides, to_line, points)
         runs.append((result, run))
+        warnings += [] if run is None else run.system_warnings
         goes_on = result.verdict is Verdict.KNOWN_BUG or (overrides.keep_going and result.is_bug)
         if run is None or (run.failures and not goes_on):
             runs = runs if any(each.is_bug for each, _ in runs) and overrides.keep_going else runs[-1:]
@@ -142,7 +143,8 @@ def _execute_sweeps(
     result, run = min(runs, key=lambda pair: _SWEEP_VERDICTS.index(pair[0].verdict))
     if overrides.keep_going and (bugs := [pair for pair in runs if pair[0].is_bug]):
         result, run = _with_other_runs(bugs[0][0], [each for each, _ in runs]), bugs[0][1]
-    return evolve(result, seconds=sum(each.seconds for each, _ in runs)), run
+    warnings = [*result.warnings, *(warning for warning in warnings if warning not in result.warnings)]
+    return evolve(result, seconds=sum(each.seconds for each, _ in runs), warnings=tuple(warnings)), run
 
 
 def _with_other_runs(result: InstanceResult, others: Iterable[InstanceResult]) -> InstanceResult:
@@ -201,8 +203,10 @@ def end_run(run: AnyRun, folders: Folders) -> InstanceResult:
     run.attempt(run.finish)
     system = hook(run.setup.system, "system", run.setup.system)  # the user's, if an adapter wraps it
     if run.current and isinstance(system, SupportsWarnings):
+        known = len(run.warnings)
         for warning in system.take_warnings():
             run.warn(warning, run.current)
+        run.system_warnings = run.warnings[known:]
     outdated = list(walk_all(saved_lines(run.instance))) if run.divergence else []  # their words are no typos
     for typo in typos_in(run.instance, run.cluster, run.misfits, folders) if run.to_line is None else ():
         if typo.statement not in outdated:

@@ -10,13 +10,17 @@ class SweepPoints:
     """The write that each `sweep` of a run aims at, in the order of execution.
 
     The number of writes is not known in advance. A sweep tries 1, 2 and so on, until its block has no such write.
+    A power failure takes a further point, for what the disk loses. The number of those is known.
     """
 
     points: list[int] = field(factory=list)
     taken: int = 0  # by the sweeps of this run
+    _counts: dict[int, int] = field(factory=dict, init=False)  # by the place of a point
 
-    def take(self) -> int:
-        """Return the point of the next sweep."""
+    def take(self, count: int | None = None) -> int:
+        """Return the next point. It is at most *count*."""
+        if count is not None:
+            self._counts[self.taken] = count
         if self.taken == len(self.points):
             self.points.append(1)
         self.taken += 1
@@ -25,4 +29,6 @@ class SweepPoints:
     def following(self, *, has_missed: bool) -> SweepPoints | None:
         """Return the points of the next run, or None after the last one. *has_missed* is about the latest sweep."""
         hit = self.points[: self.taken - has_missed]
+        while hit and hit[-1] == self._counts.get(len(hit) - 1):
+            hit.pop()
         return SweepPoints([*hit[:-1], hit[-1] + 1]) if hit else None

@@ -64,6 +64,7 @@ from checker.model.copies import copy_of
 from checker.model.description import type_of_message
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.sample import Sample
+from checker.model.searched_events import is_searched_at, searched_event
 from checker.model.state_space import (
     DISCONNECTS,
     DROPS,
@@ -212,13 +213,13 @@ class Tables(ChannelTables):
             if kind.numbered and kind.budget is not None:
                 begun = self.space.start.used_of(kind.budget) if self.space.start is not None else 0
                 numbers = range(begun, begun + self.space.bounds.of(kind.budget))
-            events += [Local(kind.name, number) for number in numbers]
+            events += [searched_event(self.kinds, kind.name, number) for number in numbers]
         self.local_columns = len(events)
         self.columns: list[list[Event]] = [list(events) for _ in self.actors]
         self._event_names: dict[tuple[int, int], str] = {}  # by actor and column
         self._step = Sparse(64, 64)
         self._pending_steps: dict[tuple[int, int], int] = {}  # not in `_step` yet: many are written together
-        pairs = [[self.space.allow.allows(kind.name, actor) for actor in self.actors] for kind in self.kinds]
+        pairs = [[is_searched_at(self.space, kind, actor) for actor in self.actors] for kind in self.kinds]
         self._allowed = np.array(pairs, np.uint8).reshape(len(self.kinds), len(self.actors))
 
     # --- transitions --------------------------------------------------------------------------------------------------

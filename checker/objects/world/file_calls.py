@@ -21,7 +21,7 @@ from checker.objects.world.file_status import FOLDER_MODE, Status, is_same_file,
 from checker.objects.world.guard import refuse
 from checker.objects.world.randomness import unique_bytes
 from checker.objects.world.switches import system_call
-from checker.objects.world.write_faults import crash_point, failure_point
+from checker.objects.world.write_faults import crash_point, failure_point, sync_point
 
 ACCESS: Final = os.O_RDONLY | os.O_WRONLY | os.O_RDWR
 STANDARD_STREAMS: Final = (0, 1, 2)
@@ -397,7 +397,7 @@ def lockf(fd: int, command: int, _length: int, /) -> None:
 def fsync(fd: Any) -> None:
     """Make a file, or the names in a folder, survive a power failure."""
     target = opened(fd if isinstance(fd, int) else fd.fileno())
-    failure_point()
+    sync_point(target.file)
     if target.file is None:
         disk.sync_folder(target.path)
     else:

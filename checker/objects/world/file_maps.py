@@ -13,7 +13,7 @@ from typing import Any, Final
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world import disk
 from checker.objects.world.file_calls import ACCESS
-from checker.objects.world.write_faults import crash_point, failure_point
+from checker.objects.world.write_faults import crash_point, sync_point
 
 REAL_MAP: Final = mmap.mmap
 _SHARED, _PRIVATE = getattr(mmap, "MAP_SHARED", 1), getattr(mmap, "MAP_PRIVATE", 2)
@@ -59,6 +59,10 @@ class MemoryMap(bytearray):
         memory = RUNNING.node.memory
         others = [one for one in memory.maps if one() is not None and one() is not self]
         disk.set_or_forget(memory, "maps", (*others, *added))
+
+    def shows(self, file: disk.File | None) -> bool:
+        """Check whether this is a map of *file*."""
+        return self._file is file
 
     def store_changes(self) -> None:
         """Write into the file what has changed in the map."""
@@ -199,11 +203,11 @@ class MemoryMap(bytearray):
                 disk.fail(errno.EINVAL)
             file, old, start = self._file, self._file.synced, self._offset + offset
             end = start + size + -size % mmap.PAGESIZE
-            failure_point()
+            sync_point(file)
             disk.sync_file(file)
-            crash_point()
             old = old[: len(file.data)].ljust(len(file.data), b"\0")
             file.synced = old[:start] + file.data[start:end] + old[end:]
+            crash_point()
 
     def close(self, *_error: object) -> None:
         """Close the map. Raise BufferError while a `memoryview` has it."""

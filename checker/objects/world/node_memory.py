@@ -13,7 +13,7 @@ from checker.objects.memory.variables import Changes, IgnoredChanges
 
 _OF_THE_PROCESS: Final = (
     *("open", "databases", "folder", "random", "context", "unsent", "is_new", "maps", "umask"),
-    *("armed_fault", "has_failed_write"),
+    *("armed_fault", "has_failed_write", "has_failed_sync", "refuses_connect"),
 )
 
 
@@ -45,6 +45,8 @@ class NodeMemory:
     inodes = 0  # that files have got
     armed_fault: tuple[str, int] | None = None  # a crash or a failure, and the number of writes until it fires
     has_failed_write = False
+    has_failed_sync = False  # whose data the disk has kept
+    refuses_connect = False  # the next blocking `connect` without a timeout
 
     def __init__(self) -> None:
         self.files: dict[str, Any] = {}  # by absolute path; None is a folder

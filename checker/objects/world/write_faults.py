@@ -1,7 +1,7 @@
 """Fires an armed fault at a write of the running node. `checker/model/write_faults.py` has the events that arm one.
 
 A crash point follows each creation, truncation, write, rename, removal and sync of a file, and each SQLite commit.
-Writes, renames and syncs can fail.
+A crash there is that of the process, or a power failure. Writes, renames and syncs can fail.
 
 A crash raises no exception, because `finally` blocks would then write what a real crash loses. It saves the disk and
 the output so far instead. The step runs to its end, and the driver restarts the node from that `CrashImage`.
@@ -13,19 +13,28 @@ import copy
 import errno
 from typing import Final
 
-from checker.model.write_faults import CRASH, FAIL, WRITE_FAILED
+from checker.model.write_faults import FAIL, POWER_FAILURE, WRITE_FAILED
 from checker.objects.ground.redirects import RUNNING
 from checker.objects.world import disk
 from checker.objects.world.node import Node
 
 INJECTED: Final = " (injected by raftframe)"  # in the text of the error
+SYNC_GAP: Final = (
+    "a sync succeeded after a failed sync and stored everything, but Linux may have dropped the data: "
+    "ObjectSystem(..., failed_sync_loses_data=True) tries that"
+)
+MAP_SYNC_GAP: Final = (
+    "a sync of a memory-mapped file succeeded after a failed sync and stored everything, but Linux may have dropped "
+    "the data: that is not modelled"
+)
 
 
 class CrashImage:
     """The disk of *node*, and the output of its step, at this moment."""
 
-    def __init__(self, node: Node) -> None:
+    def __init__(self, node: Node, *, loses_power: bool = False) -> None:
         disk.settle_maps()
+        self.loses_power = loses_power
         tables = {name: vars(node.memory)[name] for name in ("files", "synced") if node.memory.has(name)}
         copies = {file: copy.copy(file) for table in tables.values() for file in table.values()}
         self._tables = {name: {path: copies[file] for path, file in table.items()} for name, table in tables.items()}
@@ -40,14 +49,16 @@ class CrashImage:
 def crash_point() -> None:
     """Count a write that has happened."""
     node = RUNNING.node
-    if node.memory.armed_fault is not None and _is_due(node, CRASH):
-        node.crash_image = CrashImage(node)
+    armed = node.memory.armed_fault
+    if armed is not None and armed[0] != FAIL and _is_due(node):
+        node.crash_image = CrashImage(node, loses_power=armed[0] == POWER_FAILURE)
 
 
 def write_fails() -> bool:
     """Count a write that is about to happen, and check whether it must fail."""
     node = RUNNING.node
-    if node.memory.armed_fault is None or not _is_due(node, FAIL):
+    armed = node.memory.armed_fault
+    if armed is None or armed[0] != FAIL or not _is_due(node):
         return False
     node.mark(WRITE_FAILED)
     node.memory.has_failed_write = True
@@ -60,6 +71,24 @@ def failure_point() -> None:
         disk.fail(errno.EIO, hint=INJECTED)
 
 
+def sync_point(file: disk.File | None) -> None:
+    """Raise OSError if the sync of *file*, or with None that of a folder, must fail.
+
+    A write into a map that changes no byte cannot be seen. A mapped file therefore loses no data, or code that writes
+    it again would be blamed.
+    """
+    node = RUNNING.node
+    is_mapped = any(one is not None and one.shows(file) for one in (reference() for reference in node.memory.maps))
+    if write_fails():
+        if file is not None and node.failed_sync_loses_data and not is_mapped:
+            file.drop_dirty_pages()
+        elif file is not None:
+            node.memory.has_failed_sync = True
+        disk.fail(errno.EIO, hint=INJECTED)
+    if node.memory.has_failed_sync and file is not None and node.crash_image is None:
+        node.gaps.add(MAP_SYNC_GAP if is_mapped or node.failed_sync_loses_data else SYNC_GAP)
+
+
 def is_fail_stop(node: Node, error: BaseException | None) -> bool:
     """Check whether *error*, which ends a step, is the node's way to stop after a failed write."""
     if WRITE_FAILED in node.marks:
@@ -69,9 +98,9 @@ def is_fail_stop(node: Node, error: BaseException | None) -> bool:
     return error is not None and node.memory.has_failed_write
 
 
-def _is_due(node: Node, fault: str) -> bool:
-    armed, writes = node.memory.armed_fault or ("", 0)
-    if armed != fault or not node.choices.is_open:  # a property that reads the node consumes no fault
+def _is_due(node: Node) -> bool:
+    fault, writes = node.memory.armed_fault or ("", 0)
+    if not node.choices.is_open:  # a property that reads the node consumes no fault
         return False
     disk.set_or_forget(node.memory, "armed_fault", (fault, writes - 1) if writes > 1 else None)
     return writes == 1

@@ -102,14 +102,21 @@ def adapted_kinds(system: System, events: Mapping[str, str], meanings: Mapping[s
             yield EventKind("timer", is_expected=False)
         is_expected = kind in events if kind == "expire" else kind not in EXPIRIES and event.distance < 2
         yield EventKind(kind, row.budget, bool(row.number and not row.words), is_expected=is_expected)
-    taken = {*events.values(), *meanings, *_RESERVED, *replaced_events(system)}
+    taken = {*events.values(), *meanings, *_RESERVED, *replaced_events(system), *_outages_left_out(system, events)}
     yield from (kind for kind in system.local_kinds if kind.name not in taken)
+
+
+def _outages_left_out(system: System, events: Mapping[str, str]) -> Iterator[str]:
+    """Yield the power failures at a write, if the adapted Raft has no power failures."""
+    if events.get("restart") != POWER_FAILURE:
+        yield from (kind.name for kind in system.local_kinds if kind in write_faults.POWER_FAILURE_KINDS)
 
 
 def events_left_out(system: System, events: Mapping[str, str], kinds: Iterable[EventKind]) -> Iterator[Feature]:
     """Yield each event of *system* that no kind of the adapter takes, with the way to get it."""
     own = [kind.name for kind in kinds if kind in system.local_kinds and kind.name not in _RESERVED]
     taken = {*events.values(), find_timer(system, events), *own, *replaced_events(system), ELAPSE}
+    taken.update(_outages_left_out(system, events))
     for name in (kind.name for kind in system.local_kinds if kind.name not in taken):
         feature = EVENTS[name].feature if name in EVENTS and name not in events else None
         if feature is not None:

@@ -7,7 +7,16 @@ from typing import Final
 
 from checker.model.abilities import hook
 from checker.model.system import EventKind, System
-from checker.model.write_faults import CRASH, FAIL, FAIL_WRITE, FINISH_WRITE, REPAIR_DISK, SEARCHED_FAULTS
+from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
+from checker.model.write_faults import (
+    CRASH,
+    FAIL,
+    FAIL_WRITE,
+    FINISH_WRITE,
+    POWER_FAILURE,
+    REPAIR_DISK,
+    SEARCHED_FAULTS,
+)
 from checker.raft.adapter.views import AdapterError
 
 APPLY: Final = "apply"  # the background event in which a state machine applies committed entries
@@ -61,6 +70,8 @@ def fault_kinds(
             yield EventKind(f"{MISDIRECTED} transfer to {name}", MISDIRECTED, is_expected=False)
     own = {kind.name for kind in system.local_kinds}
     faults = [fault for fault, name in ((CRASH, "crash_points"), (FAIL, "disk_faults")) if name in declared]
+    loses_power = events.get("restart") == POWER_FAILURE and crash_effects_of(system)[POWER_FAILURE] == LOSES_UNSYNCED
+    faults += [POWER_FAILURE] * (CRASH in faults and loses_power)
     if faults and counts_writes(system, events):
         kinds = (*(kind for fault in faults for kind in SEARCHED_FAULTS[fault]), REPAIR_DISK)
         yield from (kind for kind in kinds if kind.name not in own)

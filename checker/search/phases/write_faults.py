@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from checker.model.write_faults import CRASH, FAIL, FAIL_WRITE, REPAIR_DISK, SEARCHED_FAULTS
+from checker.model.searched_events import is_searched
+from checker.model.write_faults import CRASH, FAIL, FAIL_WRITE, POWER_FAILURE, REPAIR_DISK, SEARCHED_FAULTS
 from checker.runs.run import SampledRun
 from checker.search.phases.hints import Hints
 
@@ -23,7 +24,10 @@ class WriteFaults:
         """Let *fault* come at one of the next writes of *actor*. With *restarts*, a restart follows a crash at once."""
         run = self._run
         if REPAIR_DISK.name in run.rules.kinds:  # the system counts its writes itself
-            run.happen(actor, run.random.choice(SEARCHED_FAULTS[fault]).name)
+            kinds, outage = SEARCHED_FAULTS[fault], SEARCHED_FAULTS[POWER_FAILURE][0]
+            if fault == CRASH and outage.name in run.rules.kinds and is_searched(run.rules.space, outage):
+                kinds += SEARCHED_FAULTS[POWER_FAILURE]
+            run.happen(actor, run.random.choice(kinds).name)
         else:
             self._aimed[actor] = fault, run.random.choice(DISTANCES), restarts
 

@@ -524,6 +524,8 @@ class Cluster:
         outcomes = self.outcomes_for(name, event, choice)
         if not outcomes:
             raise NothingToActOn(f"{describe_event(event)} is impossible at {name} now")
+        if self.write_fault is not None and self.write_fault.server == name:
+            choice = self.write_fault.choice_among(outcomes, choice)
         if choice is None:
             return outcomes[self.clock.choose(len(outcomes))]
         for outcome in outcomes:

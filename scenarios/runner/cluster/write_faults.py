@@ -2,10 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
-from checker.model.write_faults import CRASH, FAIL_WRITE, FAULT_MARKS, arming_kind
+from checker.model.step_runner import Outcomes
+from checker.model.write_faults import (
+    CRASH,
+    CRASHED_IN_WRITE,
+    FAIL,
+    FAIL_WRITE,
+    FAULT_MARKS,
+    POWER_FAILURE,
+    arming_kind,
+)
 from scenarios.runner.cluster.controlled import Cluster, StepCause
 from scenarios.runner.errors import ActionError
 
@@ -13,23 +22,36 @@ MOST_WRITES: Final = 1_000  # in a row, of a server that never stops writing
 
 
 class CrashPointReached(Exception):
-    """Ends the block of a `sweep crash`."""
+    """Ends the block of a `sweep crash` or `sweep power_failure`."""
 
 
 class WriteFault:
-    """A crash of *server* after its write number *point* from now, or the failure of that write."""
+    """A crash or power failure of *server* after its write number *point* from now, or the failure of that write."""
 
     def __init__(self, cluster: Cluster, server: str, fault: str, point: int) -> None:
         self.cluster, self.server, self.fault, self.point = cluster, server, fault, point
         self.has_fired = False
+        self.pick_loss: Callable[[int], int] = lambda count: count  # one of so many, counted from 1
+        self._loss: str | None = None
 
     def __str__(self) -> str:
         if self.fault == CRASH:
             return f"{self.server} crashes after write {self.point}"
+        if self.fault == POWER_FAILURE:
+            return f"{self.server} loses power after write {self.point}" + f" ({self._loss})" * bool(self._loss)
         return f"write {self.point} of {self.server} fails"
 
     def begin(self) -> None:
         """Prepare the fault, before the block."""
+
+    def choice_among(self, outcomes: Outcomes, choice: str | None) -> str | None:
+        """Return *choice*. If the power fails in this step, add what the disk loses in this run."""
+        if self.fault == POWER_FAILURE and self._loss is None:
+            steps = (outcome.step for outcome in outcomes if CRASHED_IN_WRITE in outcome.step.marks)
+            losses = [step.choice for step in steps if step.choice.startswith(choice or "")]
+            if losses:
+                self._loss = choice = losses[self.pick_loss(len(losses)) - 1]
+        return choice
 
     def after_step(self, kind: str | None, marks: Sequence[str]) -> None:
         """Observe a step of the server. *kind* is that of a local event."""
@@ -41,7 +63,7 @@ class WriteFault:
         """Record that the fault has come. Raise CrashPointReached for a crash."""
         self.has_fired = True
         self.cluster.note(f"sweep: {self}")
-        if self.fault == CRASH:
+        if self.fault != FAIL:
             raise CrashPointReached
 
 

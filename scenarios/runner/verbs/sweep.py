@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from checker.model.abilities import hook
+from checker.model.system_info import LOSES_UNSYNCED, crash_effects_of
+from checker.model.write_faults import POWER_FAILURE
 from scenarios.language import tree
-from scenarios.runner.cluster.write_faults import CrashPointReached, WriteFault
+from scenarios.runner.cluster.write_faults import ArmedFault, CrashPointReached, WriteFault
 from scenarios.runner.dialect import Handlers
 from scenarios.runner.errors import ActionError
 from scenarios.runner.results import UnmetPremise
@@ -16,7 +19,14 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
     servers = acting(run, statement, (statement.server,), not_running(run))
     if len(servers) != 1:
         raise ActionError(f"a sweep is about one server, and this line selects {', '.join(servers)}")
+    if statement.fault == POWER_FAILURE and not _can_lose_power_in_a_step(run):
+        raise ActionError(
+            "only an ObjectSystem without a `restart` or `power_failure` of its own can lose power at a write; "
+            "write `sweep crash`"
+        )
     fault = run.setup.write_fault_class(run.cluster, servers[0], statement.fault, _point(run, statement))
+    if run.sweep_points is not None:
+        fault.pick_loss = run.sweep_points.take
     line = run.chain[0].span.line if run.chain else statement.span.line
     run.sweep_faults.append((statement, fault))
     _run_block(run, statement, fault)
@@ -25,6 +35,13 @@ def sweep(run: AnyRun, statement: tree.Sweep) -> None:
     write = "write" + f" {fault.point}" * (fault.point > 1) + " that can fail" * (statement.fault == "fail")
     run.unmet_premise = run.unmet_premise or UnmetPremise(line, f"the block shows no {write} at {fault.server}")
     raise StopRun
+
+
+def _can_lose_power_in_a_step(run: AnyRun) -> bool:
+    system = run.setup.system
+    while (inner := hook(system, "system")) is not None:
+        system = inner
+    return run.setup.write_fault_class is ArmedFault and crash_effects_of(system).get(POWER_FAILURE) == LOSES_UNSYNCED
 
 
 def _point(run: AnyRun, statement: tree.Sweep) -> int:

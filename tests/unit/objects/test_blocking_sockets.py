@@ -14,8 +14,10 @@ import time
 import pytest
 import requests
 
-from checker import Bounds, Local, ObjectSystem, check
+from checker import Bounds, Local, ObjectSystem, Unbounded, check
 from checker.errors import UsageError
+from checker.model.second_process import SWITCH
+from checker.workloads import Service
 
 SERVER = "server", 7000
 
@@ -258,3 +260,59 @@ def test_a_connect_without_a_timeout_can_fail_but_has_no_deadline():
 
     assert system.step("client", connecting, Local("deadline")) is None
     assert system.step("client", connecting, Local("fail_call")).state.seen == ["ConnectionRefusedError"]
+
+
+class Acceptor:
+    def __init__(self):
+        self.accepted, self.listener = 0, socket.create_server(("", SERVER[1]))
+        threading.Thread(target=self.serve).start()
+
+    def serve(self):
+        while True:
+            self.listener.accept()[0].close()
+            self.accepted += 1
+
+
+def connect():
+    socket.create_connection(SERVER).close()
+
+
+def connect_for_http():
+    http.client.HTTPConnection(*SERVER).connect()
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("strategy", [{}, {"strategy": Unbounded(runs=40)}], ids=["exhaustive", "random"])
+@pytest.mark.parametrize("act", [connect, connect_for_http])
+def test_a_search_refuses_a_connect_and_the_server_never_accepts_it(act, strategy):
+    def is_never_refused(nodes):
+        return "ConnectionRefusedError" not in nodes["client"].seen
+
+    def is_refused_or_accepted(nodes):
+        return is_never_refused(nodes) or not nodes["server"].accepted
+
+    def make(name, _node):
+        return Client(act) if name == "client" else Acceptor()
+
+    system = ObjectSystem(["client", "server"], make, events={"call": Client.call})
+    others = dict.fromkeys(("restarts", "power_failures", "disconnects", "time_jumps"), 0)
+    given = {"network": "tcp", "bounds": Bounds({"call": 1, "failed_calls": 1, **others}), **strategy}
+
+    assert check(system, properties=[is_refused_or_accepted], **given).verdict == "pass"
+    assert check(system, properties=[is_never_refused], **given).verdict == "fail"
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("timeout", [None, 5])
+def test_a_fresh_process_can_fail_a_connect_too(timeout, monkeypatch):
+    monkeypatch.delenv(SWITCH, raising=False)
+    system = system_of(lambda: ask(timeout), interleave="none")
+    connecting = system.step("client", system.initial("client"), Local("call")).state
+
+    assert len(system.step("client", connecting, Local("fail_call")).state.seen) == 1
+
+
+def test_recovery_refuses_no_connect():
+    service = Service(system_of(ask), None)
+
+    assert "refuse connect" in {kind.name for kind in service.local_kinds} - service.timers.keys()

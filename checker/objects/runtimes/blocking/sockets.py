@@ -247,6 +247,10 @@ class BlockingSocket(VirtualSocket):
             self._connect_again(buffer)
             return
         self._sockets.peer_at(address)
+        memory = self._sockets.node.memory
+        if memory.refuses_connect and self.timeout is None:
+            del memory.refuses_connect
+            raise os_error(errno.ECONNREFUSED)
         buffer.release()
         connection = self._sockets.connect(partial(TcpConnection, self._sockets), *address)
         self._become(connection)
@@ -259,7 +263,7 @@ class BlockingSocket(VirtualSocket):
         if self.timeout is not None or connection.has_answer():
             self._wait(connection.has_answer, "connect")
         elif not self._wait_for_call(SocketWait(f"connect to {connection.peer}", None, connection.has_answer)):
-            connection.release()  # a real `connect` always ends, so `fail_call` can refuse it
+            connection.release()  # a real `connect` always ends, even if the peer is down or cut off
             connection.error = errno.ECONNREFUSED
         self._expect_open()
         if connection.error == errno.ECONNREFUSED:

@@ -363,11 +363,15 @@ class Calls:
         if self._early:
             self._early = {key: frame for key, frame in self._early.items() if key[:3] != call.key}
 
-    def pending_events(self) -> Mapping[str, Callable[[], None]]:
-        """Return `deadline` if an open call has one, and `fail_call` if the node has made a call that is open."""
+    def pending_events(self, *, spares_connects: bool = False) -> Mapping[str, Callable[[], None]]:
+        """Return `deadline` if an open call has one, and `fail_call` if the node has made a call that is open.
+
+        With *spares_connects*, no `connect` is refused: see `checker/model/searched_events.py`.
+        """
         if not self._open and not self.waits:
             return {}
-        calls: list[CallEnd | SocketWait] = [*self._open.values(), *(one for one in self.waits if not one.is_over())]
+        waits = (one for one in self.waits if not one.is_over() and not (spares_connects and one.deadline is None))
+        calls: list[CallEnd | SocketWait] = [*self._open.values(), *waits]
         options = {
             DEADLINE: [call for call in calls if call.deadline is not None],
             FAIL_CALL: [call for call in calls if call.is_client],

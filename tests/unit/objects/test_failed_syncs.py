@@ -1,0 +1,181 @@
+"""After a failed sync, the next one succeeds although the data may be gone."""
+
+import mmap
+import os
+import sqlite3
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+
+from checker import Bounds, ObjectSystem, check
+from checker.objects.world.write_faults import MAP_SYNC_GAP, SYNC_GAP
+from checker.workloads import Service
+from scenarios.runner import run_file
+
+OFF = "a failed sync loses no data (failed_sync_loses_data=True)"
+RECORD = b"x" * 5000  # in two pages
+
+
+def syncs_again(file):
+    os.fsync(file)
+
+
+def syncs_another_descriptor(_file):
+    os.fsync(os.open("log", os.O_RDONLY))
+
+
+def syncs_everything(_file):
+    os.sync()
+
+
+def writes_the_end_again(file):
+    os.pwrite(file, RECORD[4096:], 4096)
+    os.fsync(file)
+
+
+def writes_again(file):
+    os.pwrite(file, RECORD, 0)
+    os.fsync(file)
+
+
+def truncates_and_writes_again(file):
+    os.ftruncate(file, 0)
+    writes_again(file)
+
+
+def stops(_file):
+    raise SystemExit(1)
+
+
+class Log:
+    """Tells the client when its record is durable. Its start syncs and confirms a record that it finds."""
+
+    def __init__(self, node, on_error):
+        self.node, self.on_error = node, on_error
+        self.file = os.open("log", os.O_RDWR | os.O_CREAT)
+        os.fsync(self.file)
+        self.has_record = os.pread(self.file, 9999, 0) == RECORD
+
+    def save(self):
+        if not self.has_record:
+            os.pwrite(self.file, RECORD, 0)
+            try:
+                self.sync()
+            except OSError:
+                self.on_error(self.file)
+            self.has_record = True
+        self.node.send("client", "saved")
+
+    def sync(self):
+        os.fsync(self.file)
+
+
+class MappedLog(Log):
+    def sync(self):
+        with mmap.mmap(self.file, 0) as pages:
+            try:
+                pages.flush()
+            except OSError:
+                pages[:] = RECORD
+                pages.flush()
+
+
+class Database:
+    def __init__(self, node, journal):
+        self.node, self.journal = node, journal
+        self.has_record = bool(self.execute("create table if not exists log (x)", "select * from log"))
+
+    def execute(self, *statements):
+        with closing(sqlite3.connect("db", isolation_level=None)) as database:
+            database.execute(f"pragma journal_mode={self.journal}")
+            database.execute("pragma synchronous=EXTRA")
+            return [database.execute(statement).fetchall() for statement in statements][-1]
+
+    def save(self):
+        for _ in range(2):
+            with suppress(sqlite3.OperationalError):
+                self.execute("insert into log values (1)")
+                self.has_record = True
+                self.node.send("client", "saved")
+                return
+
+
+class Client(list):
+    def save(self):
+        return False
+
+
+def system_of(store, argument, **opt_in):
+    return ObjectSystem(
+        ["store", "client"],
+        lambda name, node: store(node, argument) if name == "store" else Client(),
+        lambda client, _sender, message: client.append(message),
+        events={"save": lambda one: one.save()},
+        disk_faults=True,
+        **opt_in,
+    )
+
+
+retrying = system_of(Log, syncs_again)
+
+
+def keeps_what_was_confirmed(nodes):
+    return not nodes["client"] or nodes["store"].has_record
+
+
+def search(system, crash="power_failures", saves=1):
+    bounds = Bounds({"save": saves, "failed_writes": 1, crash: 1})
+    return check(system, properties=[keeps_what_was_confirmed], bounds=bounds)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("crash", ["power_failures", "restarts"])
+@pytest.mark.parametrize("on_error", [syncs_again, syncs_another_descriptor, syncs_everything, writes_the_end_again])
+def test_a_second_sync_does_not_store_the_data(on_error, crash):
+    report = search(system_of(Log, on_error, failed_sync_loses_data=True), crash)
+
+    assert [found.property for found in report.violations] == ["keeps_what_was_confirmed"]
+    assert OFF not in report.fault_model
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    ("store", "argument"),
+    [
+        *((Log, on_error) for on_error in (writes_again, truncates_and_writes_again, stops)),
+        *((Database, journal) for journal in ("delete", "wal")),
+    ],
+)
+def test_code_that_stops_or_writes_again_passes(store, argument):
+    report = search(system_of(store, argument, failed_sync_loses_data=True), saves=2 if argument is stops else 1)
+
+    assert report.verdict == "pass" and report.marks["write_failed"]
+    assert "failed sync" not in (report.not_explored or "")
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("on_error", "warns"), [(syncs_again, True), (stops, False)])
+def test_without_the_opt_in_a_sync_after_a_failed_one_gets_a_warning(on_error, warns):
+    report = search(Service(system_of(Log, on_error), None))
+
+    assert report.verdict == "pass" and OFF in report.fault_model
+    assert (SYNC_GAP in (report.not_explored or "")) == warns
+
+
+@pytest.mark.extended
+def test_a_mapped_file_loses_nothing_and_gets_a_warning():
+    report = search(system_of(MappedLog, stops, failed_sync_loses_data=True))
+
+    assert report.verdict == "pass" and MAP_SYNC_GAP in report.not_explored
+
+
+@pytest.mark.extended
+def test_a_sweep_warns_too(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    lines = "sweep fail store\n  save store\nexpect store.file > 0"
+    Path("a.scenario").write_text(f"scenario: a test\nsystem: {__name__}:retrying\n{lines}\n")
+
+    (result,) = run_file("a.scenario").instances
+
+    assert [warning.message for warning in result.warnings] == [SYNC_GAP]
