@@ -80,7 +80,7 @@ def _sentences_at(source: str, first_line: int, name: str) -> dict[str, re.Patte
         for one in ast.walk(_parse(source))
         if isinstance(one, ast.FunctionDef)
         and one.name == name
-        and first_line in (part.lineno for part in (one, *one.decorator_list))
+        and first_line in (one.lineno, *(decorator.lineno for decorator in one.decorator_list))
     )
     returned = (one.value for function in functions for one in ast.walk(function) if isinstance(one, ast.Return))
     return {

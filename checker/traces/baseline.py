@@ -116,7 +116,7 @@ def _read_failure(path: Path, name: str, row: object) -> KnownFailure:
                     checks=tuple(checks),
                     signatures=tuple(signatures) if rest else None,
                     why=why,
-                    system=rest.get("system"),
+                    system=str(rest["system"]) if "system" in rest else None,
                     by_flag=by_flag,
                 )
     example = '{"checks": ["expect"], "signatures": ["expect s1 is leader"], "why": "some text", "system": "a.py:raft"}'

@@ -11,9 +11,10 @@ from attrs import field, frozen
 
 from checker.model.properties import Property, StepRule
 from checker.model.state_space import EventFilter, StateSpace
+from checker.model.step_runner import StepViolation
 from checker.model.system import Event, State, Step, System
 from checker.runs.checks import Watch
-from checker.runs.run import SampledRun
+from checker.runs.run import Found, SampledRun
 from checker.search.phases import NO_BOUND
 from checker.search.phases.hints import Hints
 from checker.search.phases.phase import Style
@@ -39,6 +40,14 @@ class Stuck:
     about: Mapping[str, str] = field(factory=dict)
     is_excused: bool = False
     is_endless: bool = True
+
+
+class FoundAtDemand(Found):
+    """A violation while a recovery check makes a demand. `without_demands` knows that by its `condition`."""
+
+    def __init__(self, found: Found, condition: str) -> None:
+        super().__init__(found.run, StepViolation(found.name, found.reason))
+        self.condition = condition
 
 
 class Guide(Hints):
