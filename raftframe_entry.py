@@ -35,9 +35,13 @@ def main() -> None:
     """Run the command `raftframe`. Its packages come first in this process, whatever PYTHONPATH contains."""
     if find_hiding_package([]) is not None:
         sys.path.insert(0, str(HOME))
-    from scenarios.cli import main as run
+    try:
+        from scenarios.cli import main as run
 
-    run()
+        run(owns_process=True)
+    except KeyboardInterrupt:  # before the command handles it
+        sys.stderr.write("interrupted\n")
+        sys.exit(130)
 
 
 def find_hiding_package(folders: Iterable[Path]) -> Path | None:

@@ -37,8 +37,12 @@ class StaleCheckpointError(UsageError):
     """A checkpoint has answers of other code, so a search cannot continue from it. The message gives the reason."""
 
 
-class ProgramInterrupt(KeyboardInterrupt):
-    """The user wants to stop, and a program does not end its step."""
+class ForcedStop(KeyboardInterrupt):
+    """The user wants to stop, and a search has not done so in time. It may report what it has, but takes no step."""
+
+
+class ProgramInterrupt(ForcedStop):
+    """The user wants to stop, and the checked code does not end its step. Only that step is lost."""
 
 
 class EmptyPassWarning(UserWarning):

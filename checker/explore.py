@@ -30,7 +30,7 @@ from checker.engine.store.stores import ExactStore, HashStore
 from checker.engine.walks import ActionClasses, RandomWalks, RandomWalkSearch, WalkStore
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.engine.workers import Workers
-from checker.errors import StaleCheckpointError, UsageError, expect
+from checker.errors import ForcedStop, StaleCheckpointError, UsageError, expect
 from checker.model.exclusive import exclusive
 from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property, properties_for
 from checker.model.sample import Sample
@@ -61,7 +61,7 @@ from checker.search.phases.search import explore_unbounded, report_if_too_slow, 
 from checker.search.problem import LivenessProblem, Predicates, SearchProblem
 from checker.search.reduced import explore_reduced
 from checker.search.report import Counterexample, Report, SometimesResult, Witness
-from checker.search.run_search import run_search, shortened
+from checker.search.run_search import report_after, run_search, shortened
 from checker.search.scope import warn_in_tests, with_scope
 from checker.search.step_comparison import compared
 from checker.search.stored_steps import StoredSteps, SystemCache
@@ -163,11 +163,11 @@ def _solve(problem: SearchProblem, strategy: Strategy, *, reuse_steps: bool, tes
         if isinstance(strategy, Unbounded):
             sample = partial(explore_unbounded, problem, strategy, _explore_reduced, tests_every_step=test_every_step)
             return after_application(problem, strategy, sample)
-        if reuse_steps and _may_reuse_steps(problem, strategy):
-            report = _explore_with_cache(problem, strategy, reductions)
-        else:
-            report = _explore_and_compare(problem, strategy, reductions)
-        return with_every_rule(report, problem, _explore_reduced)
+        explore = _explore_with_cache if reuse_steps and _may_reuse_steps(problem, strategy) else _explore_and_compare
+        try:
+            return with_every_rule(explore(problem, strategy, reductions), problem, _explore_reduced)
+        except ForcedStop as stop:
+            return report_after(stop, problem)
 
 
 def _explore_reduced(problem: SearchProblem) -> Report:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import _thread
 import os
 import stat
 import sys
@@ -132,6 +133,17 @@ def lock_file(file: IO[bytes]) -> None:
         import fcntl
 
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def end_with_parent(parent: int) -> None:
+    """Start a thread that ends this process when *parent* is gone, even if that was killed while this one hangs."""
+
+    def watch() -> None:
+        while os.getppid() == parent:
+            time.sleep(0.1)
+        os._exit(1)
+
+    _thread.start_new_thread(watch, ())
 
 
 def writable_by_others(folder: Path) -> Path | None:

@@ -22,9 +22,10 @@ class ProgramOwner(Protocol):
 
 
 class Stopping:
-    """`is_wanted` is true after Ctrl-C. A search ends between two steps, so nobody waits long for a program then."""
+    """`is_wanted` is true after Ctrl-C, and nobody waits long for a program then. `is_saving` delays a forced stop."""
 
     is_wanted = False
+    is_saving = False
 
 
 _SCENARIOS: Final[list[tuple[str, WeakSet[ProgramOwner]]]] = []  # those that run now, each with what it has started

@@ -22,6 +22,7 @@ from checker.model.sample import Sample
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import Outcomes
 from checker.model.temporal import Strength, TemporalProperty, conditions_of
+from checker.search.report import Report
 from checker.search.stored_steps import StoredSteps
 from checker.traces.replay import Properties
 
@@ -81,6 +82,7 @@ class SearchProblem:
     stored: StoredSteps | None = None  # the steps of earlier runs
     property_checkers: list[PropertyChecker] = field(factory=list)  # with `stored`: all, for the certificate
     liveness: LivenessProblem | None = None
+    reports: list[Report] = field(factory=list)  # the best of the searches that have ended, for a forced stop
 
     def new_discoveries(self) -> Discoveries:
         """Return the discoveries of a search that has not begun."""

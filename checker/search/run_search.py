@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from attrs import evolve
 
 from checker.engine.garbage import relaxed_gc
@@ -9,6 +11,7 @@ from checker.engine.interface import Search
 from checker.engine.native.compiled import cold_seconds
 from checker.engine.search_clock import SearchClock
 from checker.engine.store.visited import collision_probability
+from checker.errors import ForcedStop
 from checker.search.confirm import CounterexampleReplay
 from checker.search.evidence import Evidence
 from checker.search.problem import SearchProblem
@@ -45,7 +48,7 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
     violations = search.discoveries.violations
     goal = search.discoveries.by_name.get(predicates.goal.name) if predicates.goal is not None else None
     matches = search.property_checker.match_counts
-    return Report(
+    report = Report(
         verdict=_verdict(bool(violations), predicates.goal is not None, goal is not None, search.complete),
         complete=search.complete,
         limits_hit=tuple(counts.limits_hit),
@@ -72,6 +75,18 @@ def report_of(search: Search, problem: SearchProblem) -> Report:
         shortest=search.shortest or not (violations or goal),
         **Evidence.of(search).as_fields(tables.space),
     )
+    problem.reports[:] = [max((*problem.reports, report), key=lambda one: (len(one.violations), one.states))]
+    return report
+
+
+def report_after(stop: ForcedStop, problem: SearchProblem) -> Report:
+    """Return the best report so far, which never passes. Raise *stop* if there is none, or if it is for the caller."""
+    if not problem.reports or problem.watch.check_time() != "interrupted":
+        raise stop
+    (report,) = problem.reports
+    verdict: Verdict = "fail" if report.violations else "unknown"
+    ending: dict[str, Any] = {"complete": False, "limits_hit": ("interrupted",), "reached": None}
+    return evolve(report, verdict=verdict, seconds=problem.watch.elapsed_s, **ending)
 
 
 def _depth(search: Search, name: str) -> int | None:
@@ -102,4 +117,4 @@ def _verdict(broken: bool, wanted: bool, reached: bool, complete: bool) -> Verdi
     return "pass" if complete else "unknown"
 
 
-__all__ = ["Stopwatch", "report_of", "run_search", "shortened"]
+__all__ = ["Stopwatch", "report_after", "report_of", "run_search", "shortened"]

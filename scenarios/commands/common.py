@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
-import signal
 import sys
-import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout
 from functools import wraps
@@ -15,14 +12,11 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from checker.errors import UsageError
-from checker.programs import Stopping
-from scenarios.commands.signals import outside_of_nodes
 from scenarios.deprecated.command_line import with_old_keys
 
 if TYPE_CHECKING:
     from checker.engine.watchdog import SearchProgress
 
-ENDING = b"\nstopping: the results so far follow; press Ctrl-C again to quit without them\n"
 NO_ESTIMATE = 10**12  # states: early estimates can have a hundred digits, and are not shown
 EXIT_CODES = {"pass": 0, "known-bug": 0, "skip": 0, "fail": 1, "unknown": 3}
 
@@ -184,31 +178,3 @@ def progress_line(progress: SearchProgress) -> str:
         f"{progress.states:,} states{whole}, {pace}, depth {progress.depth}, frontier {progress.left:,},"
         f" {progress.seconds:.0f} s"
     )
-
-
-@contextmanager
-def ended_by_ctrl_c() -> Iterator[Callable[[], bool]]:
-    """Yield a function that returns whether Ctrl-C was pressed. A search then ends and reports its results so far.
-
-    The search notices this only between two steps, and the user's code may delay it. Therefore a message appears at
-    once. A second Ctrl-C raises KeyboardInterrupt.
-    """
-    pressed: list[int] = []
-
-    def press(_signal: int, _frame: object) -> None:
-        if pressed:
-            raise KeyboardInterrupt
-        pressed.append(1)
-        Stopping.is_wanted = True
-        with outside_of_nodes():
-            os.write(2, ENDING)  # not click.echo: the signal may have interrupted one
-
-    if threading.current_thread() is not threading.main_thread():  # Python handles signals only there
-        yield lambda: False
-        return
-    before = signal.signal(signal.SIGINT, press)
-    try:
-        yield lambda: bool(pressed)
-    finally:
-        signal.signal(signal.SIGINT, before)
-        Stopping.is_wanted = False

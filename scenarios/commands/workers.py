@@ -7,7 +7,6 @@ worker dies, it fails all jobs and does not say which one was running.
 
 from __future__ import annotations
 
-import _thread
 import io
 import itertools
 import math
@@ -23,7 +22,6 @@ from collections import deque
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import closing, redirect_stderr, redirect_stdout, suppress
 from multiprocessing.connection import Connection, Pipe, wait
-from types import FrameType
 from typing import Any, Final, Generic, NoReturn, TypeVar
 
 import click
@@ -31,9 +29,8 @@ from attrs import Factory, define
 
 from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
-from checker.machine import require_unix, usable_cores
+from checker.machine import end_with_parent, require_unix, usable_cores
 from scenarios.commands import signals
-from scenarios.commands.common import ended_by_ctrl_c
 from scenarios.runner.importing import OURS
 
 Job = TypeVar("Job")
@@ -41,6 +38,7 @@ Result = TypeVar("Result")
 
 MIN_JOBS_PER_WORKER: Final = 16  # each worker starts the user's program and fills its caches anew
 POLL_S: Final = 0.1  # between two checks for Ctrl-C and for dead processes
+KILLING_SHARE, READING_SHARE = 0.55, 0.75  # of the time after Ctrl-C: for a job to stop, and for its results
 _STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM)
 
 
@@ -76,7 +74,7 @@ def run_in_workers(
     yielded, and KeyboardInterrupt follows.
     """
     has_warned = False
-    with ended_by_ctrl_c() as is_interrupted, closing(_Pool(run, jobs, count, on_death)) as pool:
+    with signals.ended_by_ctrl_c(READING_SHARE) as is_interrupted, closing(_Pool(run, jobs, count, on_death)) as pool:
         for number in range(len(jobs)):
             outcome = pool.outcome_of(number, is_interrupted)
             if outcome is None:
@@ -193,6 +191,7 @@ class _Pool(Generic[Job, Result]):
             worker.connection.close()
             code = os.waitstatus_to_exitcode(status)
             cause = f"exited with code {code}" if code >= 0 else f"died of signal {-code} ({signal.strsignal(-code)})"
+            cause = "did not stop in time after the interrupt" if time.monotonic() > self._kills_at_s else cause
             self._outcomes[worker.job] = _JobOutcome([self._on_death(self._jobs[worker.job], cause)])
 
     def _finish(self, worker: _Fork, outcome: _JobOutcome[Result]) -> None:
@@ -209,7 +208,7 @@ class _Pool(Generic[Job, Result]):
     def _stop(self) -> None:
         """Pass Ctrl-C on. A terminal signals the workers too, but `kill` does not."""
         if not self.is_stopping:
-            self.is_stopping, self._kills_at_s = True, time.monotonic() + signals.GRACE_S
+            self.is_stopping, self._kills_at_s = True, time.monotonic() + KILLING_SHARE * signals.countdown_s()
             self._waiting.clear()
             for worker in self._workers:
                 os.kill(worker.pid, signal.SIGINT)
@@ -223,18 +222,6 @@ class _Pool(Generic[Job, Result]):
 
 
 # --- in a worker ------------------------------------------------------------------------------------------------------
-
-
-class _StopRequest:
-    """Raises KeyboardInterrupt once, and only within a job: a signal must not cut an answer in half."""
-
-    is_made = False
-    is_in_job = False
-
-    def on_signal(self, number: int, frame: FrameType | None) -> None:
-        was_made, self.is_made = self.is_made, True
-        if self.is_in_job and not was_made:
-            signals.interrupt(number, frame)
 
 
 class _CapturedStream(io.RawIOBase):
@@ -263,20 +250,12 @@ class _ResultPickler(pickle.Pickler):
         return NotImplemented
 
 
-def _exit_with(parent: int) -> NoReturn:
-    """End this process when *parent* is gone, even if that was killed while a job hangs."""
-    while os.getppid() == parent:
-        time.sleep(POLL_S)
-    os._exit(1)
-
-
 def _serve(parent: int, connection: Connection, run: Callable[[int], Iterable[Result]]) -> NoReturn:
     """Answer jobs until the parent ends. Never return, because the callers and exit handlers belong to the parent."""
     try:
-        stop, printed = _StopRequest(), list[tuple[str, bytes]]()
-        for number in _STOP_SIGNALS:
-            signal.signal(number, stop.on_signal)
-        _thread.start_new_thread(_exit_with, (parent,))  # it keeps the signals blocked, so they reach the job
+        printed = list[tuple[str, bytes]]()
+        signals.listen_in_worker()
+        end_with_parent(parent)  # its thread keeps the signals blocked, so they reach the job
         signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
         stdout, stderr = (
             io.TextIOWrapper(_CapturedStream(name, printed), "utf-8", "backslashreplace", write_through=True)
@@ -285,7 +264,7 @@ def _serve(parent: int, connection: Connection, run: Callable[[int], Iterable[Re
         for done in itertools.count(1):
             job = connection.recv()
             with redirect_stdout(stdout), redirect_stderr(stderr):
-                outcome = _run_job(run, job, stop)
+                outcome = _run_job(run, job)
             _flush()  # a logging handler may have kept the real stream
             outcome.printed = printed
             if done.bit_count() == 1:  # it is slow, and a module mostly registers its handler at its first use
@@ -299,16 +278,11 @@ def _serve(parent: int, connection: Connection, run: Callable[[int], Iterable[Re
         os._exit(1)
 
 
-def _run_job(run: Callable[[int], Iterable[Result]], job: int, stop: _StopRequest) -> _JobOutcome[Result]:
+def _run_job(run: Callable[[int], Iterable[Result]], job: int) -> _JobOutcome[Result]:
     outcome: _JobOutcome[Result] = _JobOutcome()
     try:
-        try:
-            stop.is_in_job = True
-            if stop.is_made:
-                raise KeyboardInterrupt
+        with signals.interrupted_at(0.0):  # only here: a signal must not cut an answer in half
             outcome.results.extend(run(job))  # this keeps the results that come before an exception
-        finally:
-            stop.is_in_job = False
     except KeyboardInterrupt:
         outcome.is_interrupted = True
     # An exception may hold anything, so the parent gets its text in the class that selects the exit code.

@@ -5,8 +5,10 @@ from __future__ import annotations
 import importlib
 import inspect
 import os
+import signal
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -29,13 +31,25 @@ def load_name(reference: str, expected: str) -> Any:  # a user's object of any k
     module_path, colon, name = reference.rpartition(":")
     if not colon or not module_path or not name:
         raise UsageError(f"{reference!r} does not name {expected}: write FILE.py:NAME or package.module:NAME")
-    module = (
-        _load_file(Path(module_path).resolve()) if module_path.endswith(".py") else _load_module(module_path, expected)
-    )
+    with _keeping_signal_handlers():
+        is_file = module_path.endswith(".py")
+        module = _load_file(Path(module_path).resolve()) if is_file else _load_module(module_path, expected)
     if not hasattr(module, name):
         names = [key for key in vars(module) if not key.startswith("_")]
         raise UsageError(f"{module_path} has no {name!r}; {did_you_mean(name, names)}")
     return getattr(module, name)
+
+
+@contextmanager
+def _keeping_signal_handlers() -> Iterator[None]:
+    """Undo the handlers that a server's module installs. With `sys.exit(0)` in one, Ctrl-C would look like a pass."""
+    handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            if handler is not None and signal.getsignal(number) is not handler:
+                signal.signal(number, handler)
 
 
 def folders_of_files(references: Iterable[str]) -> Folders:

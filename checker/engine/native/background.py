@@ -2,7 +2,7 @@
 
 A thread would not do: numba is mostly Python, and would hold the interpreter's lock. A command never waits for the
 process. If the command ends first, the process finishes its orders, puts the code into the cache, and exits. Otherwise
-a search that is shorter than compiling would run as Python every time.
+a search that is shorter than compiling would run as Python every time. After Ctrl-C, it ends with the command.
 """
 
 from __future__ import annotations
@@ -15,8 +15,12 @@ import sys
 from collections import deque
 from contextlib import suppress
 from multiprocessing.connection import Connection
+from typing import Final
 
 from checker.engine.native.abi import Kinds, NativeFunction
+from checker.programs import Stopping
+
+COMPILING_S: Final = 600.0  # for one function; the caller then compiles it itself
 
 
 class BackgroundCompiler:
@@ -52,6 +56,9 @@ class BackgroundCompiler:
         """Return the machine code of *symbol*, or None if it is not ready or will not come."""
         try:
             while self.pending and ((wait and symbol in self.pending) or self._results.poll()):
+                if not self._results.poll(COMPILING_S):
+                    self.end()
+                    raise EOFError
                 code = self._results.recv_bytes()
                 self._done[self.pending.popleft()] = code
         except (OSError, EOFError):
@@ -59,7 +66,7 @@ class BackgroundCompiler:
         return self._done.pop(symbol, None) or None
 
     def _leave(self) -> None:
-        if not self.pending:
+        if not self.pending or Stopping.is_wanted:
             self.end()
 
     def end(self) -> None:

@@ -34,6 +34,7 @@ from checker.engine.store.stores import HashStore, Links
 from checker.errors import StaleCheckpointError, UsageError
 from checker.machine import lock_file
 from checker.model.step_runner import describe_error
+from checker.programs import Stopping
 from checker.traces.files import write_file
 
 FORMAT: Final = 8
@@ -118,6 +119,7 @@ class CheckpointWriter:
         """
         number = 1 if self._latest is None else self._latest["number"] + 1
         files = self._files(number)
+        Stopping.is_saving = True
         try:
             store.links.flush()
             files["learnt"].write_bytes(pickle.dumps(learnt, pickle.HIGHEST_PROTOCOL))
@@ -129,6 +131,8 @@ class CheckpointWriter:
             raise UsageError(f"{self._place.folder}: the checkpoint cannot be written: {error.strerror}") from error
         except (pickle.PicklingError, TypeError, AttributeError) as error:
             raise UsageError(f"a state or message cannot be pickled, so no checkpoint can be: {error}") from error
+        finally:
+            Stopping.is_saving = False
         if self._latest is not None:
             for path in self._files(self._latest["number"]).values():
                 path.unlink(missing_ok=True)

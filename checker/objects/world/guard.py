@@ -166,7 +166,7 @@ class StepGuard:
 
     def note(self, interruption: BaseException) -> None:
         """Keep the first interruption of a step, and make the user's code raise it again."""
-        if self._thread != real_thread():
+        if self._thread != real_thread() or self.caller is None:
             return
         if self.interruption is None:
             self.interruption, self._tracer = interruption, sys.gettrace()

@@ -12,7 +12,7 @@ from typing import Any, Final
 from attrs import asdict, evolve
 
 from checker.engine.watchdog import Limits, Watchdog
-from checker.errors import UsageError, expect
+from checker.errors import ForcedStop, ProgramInterrupt, UsageError, expect
 from checker.machine import peak_resident_bytes, usable_cores
 from checker.model.live import TimeIsUp
 from checker.model.properties import StepRule
@@ -112,6 +112,8 @@ class _UnboundedSearch:
         self._confirmations = Confirmations(self._question, self._clock.wall)
         self._confirmed_so_far: tuple[Counterexample, ...] = ()
         self._writing_s = 0.0  # of the time limit, left to the caller
+        self._is_forced = False  # to stop, so no run can be replayed
+        self._replayed: set[object] = set()  # the keys of the findings that have their counterexample
         self._collected = 0  # findings
         self._announced: set[str] = set()
         self._guide = self._sampler.guide
@@ -129,21 +131,34 @@ class _UnboundedSearch:
 
     def run(self) -> SampledReport:
         with closing(self._workers), closing(self._sampler):
-            if self._strategy.workers is not None or self._strategy.ray:
-                before_s = self._clock.wall()
-                self._start_workers()
-                self._begin_s += self._clock.wall() - before_s  # Ray takes seconds to start
-            self._problem.watch.start()
-            self._sampler.budget.end_s = self._end_s
-            self._set_alarm()
+            try:
+                return self._search()
+            except ForcedStop:
+                if not self._is_interrupted():
+                    raise
+                self._is_forced = True
+                return self._report(self._tally())
+
+    def _search(self) -> SampledReport:
+        if self._strategy.workers is not None or self._strategy.ray:
+            before_s = self._clock.wall()
+            self._start_workers()
+            self._begin_s += self._clock.wall() - before_s  # Ray takes seconds to start
+        self._problem.watch.start()
+        self._sampler.budget.end_s = self._end_s
+        self._set_alarm()
+        try:
             with suppress(TimeIsUp), self._alarm:
                 while not self._is_over():
                     self._take_turn()
-            self._finish()
-            self._workers.raise_failure()
-            if not self._comparison and not self._is_decided() and self._limit_hit() is None:
-                self._compare()
-            return self._report(self._tally())
+        except ProgramInterrupt:  # the failures that are waiting can still be replayed
+            if not self._is_interrupted():
+                raise
+        self._finish()
+        self._workers.raise_failure()
+        if not self._comparison and not self._is_decided() and self._limit_hit() is None:
+            self._compare()
+        return self._report(self._tally())
 
     def _finish(self) -> None:
         """Collect the failures that still wait to be shrunk, here and in the workers."""
@@ -247,7 +262,7 @@ class _UnboundedSearch:
             self._decisive += [report] if report.violations or report.reached else []
             self._complete += [found for found in report.violations if not self._is_consequence(found)]
         elif self._samples_here():
-            self._sampler.sample(lambda: self._clock.wall() > now_s + TURN_S)
+            self._sampler.sample(lambda: self._clock.wall() > now_s + TURN_S or self._is_interrupted())
         else:
             time.sleep(TURN_S / 2)
         self._collect()
@@ -333,7 +348,7 @@ class _UnboundedSearch:
             findings = [] if self._complete else sorted(findings, key=lambda found: len(found.actions))[:1]
         violations = distinct((*self._complete, *self._confirmed(findings)))
         reached = next((report.reached for report in self._decisive if report.reached), None)
-        reached = reached or (None if wanted is None else witness_of(self._question, wanted))
+        reached = reached or (None if wanted is None or self._is_forced else witness_of(self._question, wanted))
         searched = [report for report in (rounds.report, *self._decisive) if report is not None]
         marks = sum((Counter(report.marks) for report in searched), tally.marks)
         first = min(findings, key=lambda found: len(found.actions), default=wanted) if not self._decisive else None
@@ -381,7 +396,10 @@ class _UnboundedSearch:
 
     def _confirmed(self, findings: Sequence[Finding]) -> tuple[Counterexample, ...]:
         """Return a counterexample for each signature of *findings*, the shortest first."""
-        confirmed = self._confirmations.of(findings, is_late=self._limit_hit() is not None)
+        if self._is_forced:
+            findings = [one for one in findings if (one.symptom, one.seed, one.number) in self._replayed]
+        confirmed = [*self._confirmations.of(findings, is_late=self._limit_hit() is not None)]
+        self._replayed.update((one.symptom, one.seed, one.number) for one in findings)
         return distinct(sorted(confirmed, key=lambda found: len(found.schedule)))
 
     def _verdict(self, sampling: Sampling, *, is_broken: bool, is_reached: bool) -> Verdict:

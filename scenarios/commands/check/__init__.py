@@ -7,19 +7,27 @@ import os
 import shlex
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, redirect_stdout
 from functools import partial
 from pathlib import Path
-from typing import Any, TextIO
+from typing import TYPE_CHECKING, Any, TextIO
 
 import click
 from attrs import evolve
 
-from checker.errors import UsageError
+from checker.errors import ForcedStop, UsageError
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
-from scenarios.commands.common import EXIT_CODES, GroupedCommand, ended_by_ctrl_c, print_json, search_progress
+from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
 from scenarios.commands.formats import OutputFormat, format_option
+from scenarios.commands.signals import ended_by_ctrl_c, interrupted_at, is_interrupted_here
+
+if TYPE_CHECKING:
+    from scenarios.commands.check.files import WrittenFiles
+    from scenarios.commands.check.known_findings import BaselineResult
+    from scenarios.commands.check.progress import PartialResults
+
+SEARCH_SHARES = 0.45, 0.7  # of the time after Ctrl-C: to end the running step, and to replay the failures that wait
 
 
 @click.command(
@@ -49,20 +57,22 @@ def command(form: OutputFormat, **values: Any) -> None:
     raftframe check --bound timeouts=2 --bound commands=2 --app counter.py:Counter
     raftframe check --bound timeouts=2 --system adapter.py:raft
     """
+    stop = click.get_current_context().with_resource(ended_by_ctrl_c())
     options = CheckOptions(**values).in_project().validated()
     if options.coverage and options.reduce is None:
         options = evolve(options, reduce="none")
-    raise click.exceptions.Exit(EXIT_CODES[_check(options, form)])
+    raise click.exceptions.Exit(EXIT_CODES[_check(options, form, stop)])
 
 
-def _check(options: CheckOptions, form: OutputFormat) -> str:
+def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) -> str:
     """Search, write the files and print the report. Return the verdict."""
     begin_s = time.perf_counter()
     from checker.model.debugging import without_breakpoints  # these are slow to import, and help is not
     from checker.traces.baseline import outdated_hint
     from scenarios.commands.check.files import validate_files, write_files
     from scenarios.commands.check.known_findings import baseline_of, compare, findings_for, record_findings
-    from scenarios.commands.check.printing import announce, print_files, print_report, report_as_json
+    from scenarios.commands.check.printing import print_report
+    from scenarios.commands.check.progress import PartialResults
     from scenarios.commands.check.searching import instead_of_liveness, search
     from scenarios.commands.check.subject import subject_of
 
@@ -72,54 +82,86 @@ def _check(options: CheckOptions, form: OutputFormat) -> str:
     if baseline is not None and (baseline.findings or options.record_failures):
         options = evolve(options, keep_going=True)
     context.with_resource(without_breakpoints())
-    printed = sys.stderr if options.app is None else context.with_resource(_discarded_output())
-    if options.reference is not None:
-        from checker.objects.world.output import OUTPUT
-
-        context.with_resource(OUTPUT.discarded())
-    with search_progress(form.is_text) as on_progress, ended_by_ctrl_c() as stop, redirect_stdout(sys.stderr):
-        subject = context.with_resource(subject_of(options))
-        if (sampled := instead_of_liveness(options, subject)) is not None:
-            options, subject = sampled, context.with_resource(subject_of(sampled))
-        known = findings_for(baseline, subject.name)
-        with redirect_stdout(printed):
-            options, report = search(
-                options,
-                subject,
-                on_progress,
-                stop,
-                known=known,
-                on_finding=partial(announce, known) if form.is_text else None,
-                loading_s=time.perf_counter() - begin_s,
-            )
+    printed = _mute_checked_code(options, context)
+    so_far = PartialResults(options, is_text=form.is_text)
+    last_words = partial(_print_without_report, so_far, options, form, context, sys.stdout)
+    forced = partial(interrupted_at, last_words=lambda: EXIT_CODES[last_words()])
+    try:
+        with search_progress(form.is_text) as so_far.show_progress, redirect_stdout(sys.stderr):
+            with forced(0.0):
+                subject = context.with_resource(subject_of(options))
+                if (sampled := instead_of_liveness(options, subject)) is not None:
+                    options, subject = sampled, context.with_resource(subject_of(sampled))
+            so_far.known = findings_for(baseline, subject.name)
+            told: dict[str, Any] = {"known": so_far.known, "on_finding": so_far.on_finding}
+            with forced(*SEARCH_SHARES), redirect_stdout(printed):
+                loading_s = time.perf_counter() - begin_s
+                options, report = search(options, subject, so_far.on_progress, stop, loading_s=loading_s, **told)
+                is_forced = is_interrupted_here()
+    except ForcedStop:
+        return last_words()
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
-        return _check(sampled, form)
+        return _check(sampled, form, stop)
     report = evolve(report, system=subject.name)
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)
     result = compare(baseline, report, options, is_interrupted=stop())
+    if baseline is not None and any(one.is_outdated for one in result.report.known):
+        click.echo(outdated_hint(baseline.path), err=not form.is_text)
+    result = so_far.with_lost_findings(result) if is_forced else result
     try:
         with redirect_stdout(printed):
             files = write_files(options, subject, result)
     finally:  # a file that cannot be written must not cost the counterexample
         if form.is_text:
             print_report(result, options, subject.system)
+    return _print_rest(result, files, options, form, subject.references)
+
+
+def _mute_checked_code(options: CheckOptions, context: click.Context) -> TextIO:
+    """Discard what applications and steps print until the command ends. Return the stream for a search's output."""
+    printed = sys.stderr if options.app is None else context.with_resource(_discarded_output())
+    if options.reference is not None:
+        from checker.objects.world.output import OUTPUT
+
+        context.with_resource(OUTPUT.discarded())
+    return printed
+
+
+def _print_without_report(
+    so_far: PartialResults, options: CheckOptions, form: OutputFormat, context: click.Context, stdout: TextIO
+) -> str:
+    """Print the result of a search that was stopped by force, and return the verdict. Any thread may call this."""
+    from scenarios.commands.check.files import WrittenFiles
+
+    result = so_far.without_report()
+    with context.scope(cleanup=False), redirect_stdout(stdout):
+        if form.is_text:
+            warnings = (f"  warning: {line}" for line in (result.report.not_explored or "").splitlines())
+            click.echo("\n".join([f"{result.verdict}: {result.summary}", *warnings]))
+        return _print_rest(result, WrittenFiles({}, ()), options, form, {})
+
+
+def _print_rest(
+    result: BaselineResult,
+    files: WrittenFiles,
+    options: CheckOptions,
+    form: OutputFormat,
+    references: Mapping[str, str],
+) -> str:
+    """Print what follows the report for people: the files, the JSON or the annotations. Return the verdict."""
+    from scenarios.commands.check.printing import print_files, report_as_json
+
+    report = result.report
     if form.is_json:
         print_json(report_as_json(result, files))
     elif form.is_text:
         print_files(files)
-    if baseline is not None and any(one.is_outdated for one in result.report.known):
-        click.echo(outdated_hint(baseline.path), err=not form.is_text)
     if form.annotate is not None:
         from scenarios.commands.annotations import annotations_of_check
 
         headline = f"raftframe check: {result.verdict}, {result.summary or report.summary(' '.join(options.bounds))}"
-        form.annotate(
-            result.verdict,
-            headline,
-            annotations_of_check(result.report, options, subject.references),
-            [report.system_info],
-        )
+        form.annotate(result.verdict, headline, annotations_of_check(report, options, references), [report.system_info])
     return result.verdict
 
 

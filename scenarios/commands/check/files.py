@@ -26,11 +26,13 @@ from checker.views.index_page import IndexEntry, file_names, render_index
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
 from scenarios.commands.check.known_findings import BaselineResult
 from scenarios.commands.check.subject import Subject
+from scenarios.commands.signals import interrupted_at
 from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name
 
 FOUND_BY: Final = "found by"  # in what a trace says about itself: the command that found it
+OUTPUT_SHARE, REPLAYING_SHARE, WRITING_SHARE = 0.5, 0.75, 0.85  # of the time after Ctrl-C, by which each must be done
 _FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
 
 
@@ -83,8 +85,12 @@ def write_files(options: CheckOptions, subject: Subject, result: BaselineResult)
         write_file(index, render_index(_index_entries(result, written, index.parent), about))
         named["index"] = str(index)
     if options.graph_file is not None and report.graph is not None:  # last, since it may be too large
-        report.graph.write(options.graph_file, mark=next(iter(findings), None))
-        named["graph"] = str(options.graph_file)
+        try:
+            with interrupted_at(WRITING_SHARE):
+                report.graph.write(options.graph_file, mark=next(iter(findings), None))
+            named["graph"] = str(options.graph_file)
+        except KeyboardInterrupt:
+            click.echo("  no graph was written: interrupted", err=True)
     return WrittenFiles(named, written)
 
 
@@ -122,7 +128,11 @@ def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexam
         if path is None:
             continue
         try:
-            text = render(path)
+            with interrupted_at(REPLAYING_SHARE if kind in ("test", "scenario") else WRITING_SHARE):
+                text = render(path)
+        except KeyboardInterrupt:
+            click.echo(f"  no {kind} was written: interrupted", err=True)
+            continue
         except ValueError as error:
             click.echo(f"  no {kind} was written: {error}; use --html or --trace", err=True)
             continue
@@ -133,7 +143,11 @@ def _write_failure(options: CheckOptions, subject: Subject, failure: Counterexam
 
 def _with_output(trace: Trace, failure: Counterexample) -> Trace:
     """Return *trace* with what each step of *failure* prints and logs, unless its steps cannot be taken again."""
-    with suppress(CheckerError), DEBUGGING.session(is_interactive=False):
+    with (
+        suppress(CheckerError, KeyboardInterrupt),
+        interrupted_at(OUTPUT_SHARE),
+        DEBUGGING.session(is_interactive=False),
+    ):
         again = replay_in_space(failure.space, Properties(), failure.schedule, stop_at_first=False).trace("")
         return trace.with_output_of(again)
     return trace

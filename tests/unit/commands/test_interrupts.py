@@ -12,8 +12,7 @@ from contextlib import suppress
 import pytest
 
 from checker import ObjectSystem
-from scenarios.commands.common import ended_by_ctrl_c
-from scenarios.commands.signals import sigterm_as_ctrl_c
+from scenarios.commands.signals import ended_by_ctrl_c, sigterm_as_ctrl_c
 from tests.unit.validation.test_etcd import trace
 
 PASSING = "scenario: one\nservers:   3\n\nelect s1\nexpect s1 is leader\n"

@@ -144,7 +144,8 @@ def test_a_dead_worker_loses_only_its_file(call):
     assert "exited with code 0" in exited["reason"]
 
 
-def test_ctrl_c_keeps_the_results_so_far(call):
+def test_ctrl_c_keeps_the_results_so_far(call, monkeypatch):
+    monkeypatch.setattr("scenarios.commands.signals.CTRL_C_S", 600)  # no worker is killed for being slow
     write_suite("hang", "go", "interrupt", "go")
 
     code, output, _ = call("run", ".", "--workers", "2", "--json")
