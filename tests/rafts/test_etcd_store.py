@@ -1,0 +1,34 @@
+"""`go test` finds the seeded bugs of the store on etcd's raft. test_sources.py runs its correct form."""
+
+import re
+import shutil
+
+import pytest
+
+from checker.pipes.build import build_go_tests
+from tests.rafts.tools import BIN, run
+from tests.tidy.repository import ROOT
+
+STORE = ROOT / "examples" / "etcd_store"
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory):
+    """Return a copy of the example, so that no other test shares its reports."""
+    folder = shutil.copytree(STORE, tmp_path_factory.mktemp("etcd") / "store", ignore=shutil.ignore_patterns("reports"))
+    run(folder, "go", "mod", "edit", f"-replace=raftframe={ROOT / 'sdk' / 'go'}")
+    return folder
+
+
+@pytest.mark.parametrize(
+    ("bug", "failure"),
+    [("unsynced_entries", "Was the raft log corrupted"), ("local_read", "linearizable violated")],
+)
+def test_a_seeded_bug_is_found_and_its_scenario_repeats_it(bug, failure, store, monkeypatch):
+    monkeypatch.setenv("SEEDED_BUG", bug)
+
+    output = run(store, build_go_tests(store), code=1)
+
+    assert failure in output
+    scenario = re.search(r"raftframe replay (\S+)", output)[1]
+    assert failure in run(store, BIN / "raftframe", "replay", scenario, code=1)
