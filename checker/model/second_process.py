@@ -29,6 +29,7 @@ from typing import Any, Final
 
 from attrs import frozen
 
+from checker.machine import end_with_parent
 from checker.model.description import Description
 from checker.model.identity import is_same
 from checker.model.preemption import PREEMPTION, holds_thread
@@ -100,7 +101,7 @@ class SecondProcess:
             raise CannotCompare(f"the system or its states cannot be pickled: {describe_error(error)}") from error
         if b"__main__" in packed and _main_module() is None:
             raise CannotCompare("it is defined in a script that cannot be imported: put it into a module")
-        overdue = threading.Timer(patience_s, self._process.kill)
+        overdue = threading.Timer(patience_s, self._kill)
         overdue.start()
         try:
             assert self._process.stdout is not None  # it is a pipe
@@ -127,9 +128,16 @@ class SecondProcess:
     def end(self) -> None:
         """End the process, unless it was inherited from a parent by `fork`."""
         if self.owner == os.getpid():
-            self._process.kill()
+            self._kill()
+            with suppress(OSError, ValueError, subprocess.TimeoutExpired):
+                self._process.communicate(timeout=TIMEOUT_S)
+
+    def _kill(self) -> None:
+        """Kill the process, and its forks, which would keep its pipes open."""
+        if self._process.returncode is None and hasattr(os, "killpg"):
             with suppress(OSError):
-                self._process.communicate()
+                os.killpg(self._process.pid, signal.SIGKILL)
+        self._process.kill()
 
 
 class _Shared:
@@ -243,6 +251,7 @@ def _main_module() -> dict[str, str] | None:
 def serve() -> None:
     """Answer requests until the input ends. The user's code gets an empty standard input and output of its own."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
+    end_with_parent(os.getppid())
     requests, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
     nothing = os.open(os.devnull, os.O_RDWR)
     os.dup2(nothing, 0)

@@ -14,17 +14,20 @@ import re
 import shlex
 import shutil
 import subprocess
+import time
 import zipfile
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
-from typing import Final
+from typing import BinaryIO, Final
 
-from checker.errors import UsageError
-from checker.machine import require_unix
+from checker.errors import ForcedStop, UsageError
+from checker.machine import lock_file, require_unix
 from checker.pipes.rust_races import race_warnings
+from checker.programs import Stopping
 
+BUILD_S: Final = 3600.0
 KEPT_PROGRAMS: Final = 4  # of one folder; an older one may still be in use
 JAVA_OPTIONS: Final = (
     "-enableassertions",
@@ -94,18 +97,30 @@ def _is_go_package(folder: Path) -> bool:
 def work_folder(name: str, *key: object) -> Iterator[Path]:
     """Yield the folder of the user's cache that belongs to *key*. Other processes wait for it until the block ends."""
     require_unix("a system of programs")
-    import fcntl
-
     caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
     folder = caches / "raftframe" / "builds" / f"{name}-{_digest(repr(key).encode())}"
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        lock = (folder / "lock").open("w")
+        lock = (folder / "lock").open("wb")
     except OSError as error:
         raise UsageError(f"{folder} cannot be written: {error.strerror}; set XDG_CACHE_HOME to a folder") from error
     with lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+        _wait_for_lock(lock, folder)
         yield folder
+
+
+def _wait_for_lock(lock: BinaryIO, folder: Path) -> None:
+    """Take the *lock* of *folder*. Raise UsageError if another process keeps it for longer than a build may take."""
+    end_s = time.monotonic() + BUILD_S
+    while True:
+        with suppress(BlockingIOError):
+            return lock_file(lock)
+        if time.monotonic() > end_s:
+            raise UsageError(
+                f"another process has been building in {folder} for {BUILD_S:g} s; "
+                "end it, or set XDG_CACHE_HOME to another folder"
+            )
+        time.sleep(0.05)
 
 
 def missing_tool(*tools: str) -> str | None:
@@ -122,19 +137,26 @@ def run_tool(folder: Path, *command: str | Path, variables: Mapping[str, str] | 
     """
     if (way_out := missing_tool(str(command[0]))) is not None:
         raise UsageError(f"{folder} cannot be built: {way_out}")
-    done = subprocess.run(
-        command,
-        cwd=folder,
-        env={**os.environ, **(variables or {})},
-        stdin=subprocess.DEVNULL,
-        capture_output=True,
-        text=True,
-        errors="replace",
-        check=False,
-    )
+    name = f"`{command[0]} {command[1]}`"
+    try:
+        done = subprocess.run(
+            command,
+            cwd=folder,
+            env={**os.environ, **(variables or {})},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            check=False,
+            timeout=BUILD_S,
+        )
+    except subprocess.TimeoutExpired:
+        raise UsageError(f"{name} has not ended for {BUILD_S:g} s in {folder}; run it there to see why") from None
+    if done.returncode and Stopping.is_wanted:  # a terminal sends Ctrl-C to the tool too
+        raise ForcedStop
     if done.returncode:
         text = done.stdout + done.stderr if command[0] == "mvn" else done.stderr  # Maven has its errors on stdout
-        raise UsageError(f"`{command[0]} {command[1]}` fails in {folder}:\n{text.rstrip()}")
+        raise UsageError(f"{name} fails in {folder}:\n{text.rstrip()}")
     return done.stdout
 
 

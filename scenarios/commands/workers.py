@@ -31,6 +31,7 @@ from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
 from checker.machine import end_with_parent, require_unix, usable_cores
 from scenarios.commands import signals
+from scenarios.commands.stalls import watch_calls
 from scenarios.runner.importing import OURS
 
 Job = TypeVar("Job")
@@ -256,6 +257,7 @@ def _serve(parent: int, connection: Connection, run: Callable[[int], Iterable[Re
         printed = list[tuple[str, bytes]]()
         signals.listen_in_worker()
         end_with_parent(parent)  # its thread keeps the signals blocked, so they reach the job
+        watch_calls()
         signal.pthread_sigmask(signal.SIG_UNBLOCK, _STOP_SIGNALS)
         stdout, stderr = (
             io.TextIOWrapper(_CapturedStream(name, printed), "utf-8", "backslashreplace", write_through=True)

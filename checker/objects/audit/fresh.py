@@ -30,6 +30,7 @@ from checker.objects.ground.redirects import outside
 from checker.objects.world.guard import GUARD, BlockingCallError
 
 FIRST_STEPS: Final = 24  # all are judged; later the first, second, fourth, eighth ... of each kind
+SPARE_S: Final = 20.0  # to fork and to import libraries, beyond the time of a step
 NO_FORK_GAP: Final = "this system cannot fork, so no step was replayed in a fresh process"
 
 
@@ -39,6 +40,8 @@ class NoAnswer(Exception):
 
 class FreshProcess:
     """A copy of this process as it is now. It answers each request in a child of its own, with *answer*."""
+
+    _silence = ""  # why a copy gave no answer in time; later copies of this process would hang in the same way
 
     def __init__(self, answer: Callable[[Any], Any]) -> None:
         self._owner = os.getpid()
@@ -50,6 +53,8 @@ class FreshProcess:
             self._pid = os.fork()
         if not self._pid:
             _serve(requests[0], answers[1], control, answer)
+        with suppress(OSError):  # it may have ended
+            os.setpgid(self._pid, self._pid)  # so that its children end with it
         control.close()
         self._use_pipes(requests, answers)
 
@@ -57,7 +62,8 @@ class FreshProcess:
         self._client = os.getpid()
         os.close(requests[0])
         os.close(answers[1])
-        self._requests, self._answers = os.fdopen(requests[1], "wb"), os.fdopen(answers[0], "rb")
+        os.set_blocking(requests[1], False)
+        self._requests, self._answers = os.fdopen(requests[1], "wb", buffering=0), os.fdopen(answers[0], "rb")
         self.end = weakref.finalize(self, _end, self._owner, self._pid, self._requests, self._answers, self._control)
 
     def _reconnect(self) -> None:
@@ -81,8 +87,8 @@ class FreshProcess:
 
     def ask(self, request: Any, libraries: Iterable[str] = ()) -> Any:
         """Import *libraries*, and return the answer to *request*. Raise BlockingCallError if the child dies."""
-        if not self.end.alive:
-            raise NoAnswer("it has ended")
+        if self._silence or not self.end.alive:
+            raise NoAnswer(self._silence or "it has ended")
         if os.getpid() != self._client:
             self._reconnect()
         try:
@@ -90,8 +96,11 @@ class FreshProcess:
         except Exception as error:
             raise NoAnswer(f"an event cannot be pickled: {error}") from error
         try:
-            pickle.dump((packed, list(libraries), GUARD.limit_s), self._requests)
-            self._requests.flush()
+            unsent = memoryview(pickle.dumps((packed, list(libraries), GUARD.limit_s)))
+            while unsent:
+                self._await(self._requests, select.POLLOUT)
+                unsent = unsent[self._requests.write(unsent) or 0 :]
+            self._await(self._answers, select.POLLIN)
             code, data = pickle.load(self._answers)
         except BaseException as error:  # also Ctrl-C: its answer must not be taken for that to the next request
             self.end()
@@ -103,6 +112,17 @@ class FreshProcess:
         if not data:
             raise NoAnswer("it cannot take the events")
         return pickle.loads(data)
+
+    def _await(self, pipe: BinaryIO, event: int) -> None:
+        """Wait until *pipe* is ready. Raise NoAnswer if the copy hangs outside of a step, where no alarm ends it."""
+        ready, limit_s = select.poll(), 2 * GUARD.limit_s + SPARE_S
+        ready.register(pipe, event)
+        if not ready.poll(min(limit_s * 1000, 2**31 - 1)):
+            FreshProcess._silence = (
+                f"it gave no answer for {limit_s:g} s; a library with threads, such as a gRPC channel that is made at "
+                f"import, can hang in a fork: make it in make=, or set {SWITCH}=off"
+            )
+            raise NoAnswer(self._silence)
 
 
 _LIVING: Final[collections.deque[weakref.ref[FreshProcess]]] = collections.deque()
@@ -132,7 +152,7 @@ def _end(owner: int, pid: int, *pipes: BinaryIO | socket.socket) -> None:
                 pipe.close()
         if os.getpid() == owner:
             with suppress(OSError):
-                os.kill(pid, signal.SIGKILL)
+                os.killpg(pid, signal.SIGKILL)
                 os.waitpid(pid, 0)
 
 

@@ -21,10 +21,13 @@ from checker.engine.garbage import relaxed_gc
 from checker.engine.search_clock import REAL_CLOCK
 from checker.errors import CheckerError, UsageError
 from checker.exit_work import find_exit_work
+from checker.machine import end_with_parent
 from checker.model.step_runner import describe_error
 from checker.search.phases.sampler import Sampler, Tally, Task
 
 SLICE_S: Final = 0.5
+OVERTIME_S: Final = 600.0  # after the time limit, to replay a last failure
+LONGEST_ANSWER_S: Final = 3600.0  # shrinking has no time limit in a search that ends by its runs
 
 
 class RemoteSampler:
@@ -82,6 +85,11 @@ class SamplerLink(Protocol):
         """End it, even while it works."""
 
 
+def _patience_s(left_s: float) -> float:
+    """Return how long to wait for one answer of a worker, if the search ends in *left_s*."""
+    return min(max(left_s, 0.0) + OVERTIME_S, LONGEST_ANSWER_S)
+
+
 class _WorkerProcess:
     def __init__(self, packed: bytes, seed: int) -> None:
         program = f"import sys; sys.path[:] = {sys.path!r}; from {__name__} import serve; serve()"
@@ -93,10 +101,20 @@ class _WorkerProcess:
     def work(self, left_s: float) -> Any:
         assert self._process.stdin is not None, "it is a pipe"
         assert self._process.stdout is not None, "it is a pipe"
-        pickle.dump((self._arguments, left_s), self._process.stdin)
-        self._process.stdin.flush()
-        self._arguments = None
-        return pickle.load(self._process.stdout)
+        overdue = threading.Timer(limit_s := _patience_s(left_s), self._process.kill)
+        overdue.daemon, end_s = True, time.monotonic() + limit_s
+        overdue.start()
+        try:
+            pickle.dump((self._arguments, left_s), self._process.stdin)
+            self._process.stdin.flush()
+            self._arguments = None
+            return pickle.load(self._process.stdout)
+        except (EOFError, OSError):
+            if time.monotonic() < end_s:
+                raise
+            return f"it gave no answer for {limit_s:.0f} s; search with --workers 1 to see which step does not return"
+        finally:
+            overdue.cancel()
 
     def close(self) -> None:
         self._process.kill()
@@ -108,6 +126,7 @@ class _WorkerProcess:
 
 def serve() -> None:
     """Work as long as requests come. The user's code gets an empty standard input and output."""
+    end_with_parent(os.getppid())
     requests, answers = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "wb")
     nothing = os.open(os.devnull, os.O_RDWR)
     os.dup2(nothing, 0)
@@ -128,7 +147,7 @@ class _RayActor:
         self._actor = actor.remote(packed, sys.path, seed)
 
     def work(self, left_s: float) -> Any:
-        return self._ray.get(self._actor.work.remote(left_s))
+        return self._ray.get(self._actor.work.remote(left_s), timeout=_patience_s(left_s))
 
     def close(self) -> None:
         self._ray.kill(self._actor)
