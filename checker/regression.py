@@ -74,7 +74,7 @@ def check_schedule(
     if temporal and not properties:
         return
     with DEBUGGING.session_of_pytest() as stops:
-        run = replay_schedule(system, parsed, properties=properties, network=network)
+        run = replay_schedule(system, parsed, properties=properties, network=network, violates=violates)
         if run.violation is not None:
             trace = run.trace(f"{run.violation.property}: {run.violation.reason}")  # pytest draws what is in a variable
             print_output_of(trace)
@@ -146,9 +146,7 @@ def search_near(
     found = search.find_violation(names, reason, has_diverged=bool(divergence))
     if found.actions is None:
         return run, divergence and f"{divergence}; {found}"
-    invariants = tuple(invariant for invariant in checked.invariants if invariant.name in names)
-    only = evolve(checked, invariants=invariants, silent=checked.silent | {*known} - {*names})
-    again = replay_in_space(found.space, only, found.actions)
+    again = replay_in_space(found.space, checked.only(names), found.actions)
     if again.violation is None:
         raise NondeterminismError("a run near the saved one has failed, but its replay passes")
     return again, f"{divergence or 'the violation no longer follows the last step'}; {found}"

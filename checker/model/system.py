@@ -357,6 +357,11 @@ class Bounds:
         return kind.budget is None or self.of(kind.budget) > 0
 
 
+def replayable_kinds(system: System) -> tuple[EventKind, ...]:
+    """Return the `local_kinds` of *system*, and its `scripted_kinds`, which a run takes only on request."""
+    return (*system.local_kinds, *getattr(system, "scripted_kinds", ()))
+
+
 def expect_events(system: System, bounds: Bounds, write: Callable[[str], str]) -> None:
     """Raise UsageError if *bounds* allow no local event of *system*.
 

@@ -218,12 +218,13 @@ def _check_sense(trace: Trace) -> None:
         _add_number(known, message, "in_flight")
     for number, step in enumerate(trace.steps):
         where = f"steps[{number}]"
-        ended = [("message", step.message)] if step.message is not None else []
-        for key, message_number in [*ended, *(("lost", each) for each in step.lost)]:
-            if message_number not in known:
-                raise TraceFileError(f"{where}.{key}: message {message_number} was not sent before this step")
+        if step.message is not None and step.message not in known:
+            raise TraceFileError(f"{where}.message: message {step.message} was not sent before this step")
         for message in step.sent:
             _add_number(known, message, f"{where}.sent")
+        for lost in step.lost:  # a step loses its own message if the connection is gone
+            if lost not in known:
+                raise TraceFileError(f"{where}.lost: message {lost} was not sent before this step")
     for violation in trace.violations:
         if not 0 <= violation.step <= len(trace.steps):
             raise TraceFileError(f"violation.step: there are {len(trace.steps)} steps, so not {violation.step}")

@@ -6,7 +6,7 @@ Minimising replays *tolerantly*: it skips actions that have become impossible.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
 from attrs import evolve, frozen
 
@@ -24,7 +24,7 @@ from checker.model.state_space import (
     Transition,
     check_invariant,
 )
-from checker.model.step_runner import StepViolation, describe_error
+from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Bounds, State, System
 from checker.traces.recorder import trace_of
 from checker.traces.schedule import Schedule, find_transition, schedule_of
@@ -92,6 +92,12 @@ class Properties:
         every: tuple[Property, ...] = (*self.invariants, *self.step_rules, *self.monitors)
         return next((one for one in every if one.name == name and name not in self.silent), None)
 
+    def only(self, names: Collection[str]) -> Properties:
+        """Return these properties, of which only those in *names* are reported. An exception is a property too."""
+        others = {NO_HANDLER_ERROR, *(one.name for one in self.step_rules), *(one.name for one in self.monitors)}
+        invariants = tuple(invariant for invariant in self.invariants if invariant.name in names)
+        return evolve(self, invariants=invariants, silent=self.silent | others - {*names})
+
 
 def replay(
     system: System,
@@ -138,8 +144,12 @@ def replay_schedule(
     properties: Iterable[AnyProperty] = (),
     network: str = "unordered",
     initial: GlobalState | None = None,
+    violates: str | None = None,
 ) -> Execution:
-    """Return the execution of *schedule*, up to the first violation or the first line that is impossible."""
+    """Return the execution of *schedule*, up to the first violation or the first line that is impossible.
+
+    If the run violates the property *violates* at all, it continues past other violations up to that one.
+    """
     checked = Properties.by_shape(properties)
     space = StateSpace(
         system=system,
@@ -149,7 +159,12 @@ def replay_schedule(
         monitors=checked.monitors,
         step_rules=checked.step_rules,
     )
-    return replay_in_space(space, checked, actions_of(space, schedule))
+    actions = actions_of(space, schedule)
+    run = replay_in_space(space, checked, actions)
+    if violates is None or run.violation is None or run.violation.property == violates:
+        return run
+    own = replay_in_space(space, checked.only([violates]), actions)
+    return run if own.violation is None else own
 
 
 def actions_of(space: StateSpace, schedule: Schedule) -> list[Action]:

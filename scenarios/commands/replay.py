@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from checker.traces.replay import Execution
     from checker.traces.schedule import Schedule
     from checker.traces.trace import Trace
+    from scenarios.commands.check.flags import CheckOptions
     from scenarios.commands.check.subject import Subject
     from scenarios.language.loaded import Binding
 
@@ -115,13 +116,10 @@ def _replay_trace(
     page: Path | None,
 ) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
-    from checker.model.temporal import split_properties
-    from checker.search.phases import RECOVERS
-    from checker.traces.replay import replay_schedule
-    from checker.traces.schedule import Schedule
+    from checker.raft.application_contract import CONTRACT
     from scenarios.commands.check import read_command_line
     from scenarios.commands.check.files import FOUND_BY
-    from scenarios.commands.check.searching import bounds_and_limits
+    from scenarios.commands.check.flags import SearchKind
     from scenarios.commands.check.subject import subject_of
 
     trace = trace_of(source)
@@ -136,32 +134,13 @@ def _replay_trace(
         options = evolve(options, reference=reference)
     chosen = dict(setting_pairs(options.settings)) | dict(settings)
     options = evolve(options, settings=tuple(map("=".join, chosen.items())))
-    if options.eventually and options.reference is None:
-        raise UsageError(f"{source} has a run of Raft that never ends: write it as a scenario, with --write")
     with subject_of(options.validated()) as subject:
-        network, bounds = subject.network, bounds_and_limits(options, subject)[0]
         system, checked = _as_in(trace, subject)
-        schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
-        properties, temporal = split_properties(checked)
-        start, is_stuck = (
-            subject.start.get("initial"),
-            trace.violation is not None and trace.violation.property == RECOVERS,
-        )
-        if is_stuck:
-            schedule = evolve(schedule, lines=schedule.lines[: trace.faults_end], loop=None)
-        run = replay_schedule(system, schedule, properties=properties, network=network, initial=start)
-        run, verdict, reason = _judge(trace, schedule, run, properties, network)
-        again = run.trace(reason or trace.title, trace.about)
-        about = {"network": network, "bounds": bounds.budgets, "fairness": pairs(options.fairness, "--fairness", "")}
-        if verdict != "fail" and (
-            searched := _check_recovery(trace, schedule, properties, network=network, bounds=bounds, start=start)
-            if is_stuck
-            else _search_again(trace, schedule, temporal, about)
-        ):
-            verdict, outcome, found = searched
-            labels = {**trace.about, **found.about} if found and is_stuck else trace.about
-            again, reason = evolve(found or again, about=labels), "; ".join(filter(None, (outcome, reason)))
-        info = SystemInfo(subject.name, describe_fault_model(system, network))
+        if options.searches is SearchKind.RECOVERY or _violated(trace) == CONTRACT:
+            verdict, reason, again = _repeat_search(trace, options, subject)
+        else:
+            verdict, reason, again = _follow_schedule(trace, options, subject, system, checked)
+        info = SystemInfo(subject.name, describe_fault_model(system, subject.network))
         again = evolve(again, about={**again.about, **info.labelled()})
         if page is not None:
             output_trace(again, "html", page)
@@ -170,25 +149,94 @@ def _replay_trace(
         )  # the debugger needs the modules
 
 
+def _violated(trace: Trace) -> str:
+    return "" if trace.violation is None else trace.violation.property
+
+
+def _repeat_search(trace: Trace, options: CheckOptions, subject: Subject) -> tuple[str, str, Trace]:
+    """Judge what no run of the built-in Raft shows by itself: its liveness, and the contract of its application.
+
+    Return the verdict, its reason and the run to show.
+    """
+    from checker.engine.watchdog import never_stop
+    from scenarios.commands.check.searching import search
+
+    name = _violated(trace)
+    if not options.eventually:  # the trials of the contract come before the first run
+        options = evolve(options, runs=1, limits=(), workers=1, engine="local", ray_address=None)
+    report = search(options, subject, None, never_stop)[1]
+    for found in sorted(report.violations, key=lambda found: found.property != name):
+        again = evolve(found.trace, about={**trace.about, **found.trace.about})
+        return "fail", f"{found.property}: {found.reason}", again
+    saved = evolve(trace, title="the saved run", violation=None, others=(), loop=None)
+    if options.eventually and report.verdict != "pass":
+        return "unknown", f"the search for {name} was stopped by {', '.join(report.limits_hit)}", saved
+    return "pass", f"a new search has found no violation of {name}", saved
+
+
+def _follow_schedule(
+    trace: Trace, options: CheckOptions, subject: Subject, system: System, checked: Sequence[Any]
+) -> tuple[str, str, Trace]:
+    """Replay *trace* on *system*, and search near it. Return the verdict, its reason and the run to show."""
+    from checker.model.properties import properties_for
+    from checker.model.temporal import split_properties
+    from checker.search.confirm import FOUND_BY_COMPARING
+    from checker.search.phases import RECOVERS
+    from checker.traces.replay import replay_schedule
+    from checker.traces.schedule import Schedule
+    from scenarios.commands.check.searching import bounds_and_limits
+
+    network, bounds, start = subject.network, bounds_and_limits(options, subject)[0], subject.start.get("initial")
+    name, (plain, temporal) = _violated(trace), split_properties(checked)
+    properties = properties_for(system, plain, adds_own=start is None)
+    schedule = evolve(Schedule.parse(system, "\n".join(trace.schedule)), loop=trace.loop)
+    if is_stuck := name == RECOVERS:
+        schedule = evolve(schedule, lines=schedule.lines[: trace.faults_end], loop=None)
+    run = replay_schedule(system, schedule, properties=properties, network=network, initial=start, violates=name)
+    has_own_check = name in ("", RECOVERS, *FOUND_BY_COMPARING, *(given.name for given in temporal))
+    run, verdict, reason = _judge(trace, schedule, run, properties, network, has_own_check=has_own_check)
+    again = run.trace(reason or trace.title, trace.about)
+    about = {"network": network, "bounds": bounds.budgets, "fairness": pairs(options.fairness, "--fairness", "")}
+    if verdict != "fail" and (
+        searched := _check_recovery(trace, schedule, properties, network=network, bounds=bounds, start=start)
+        if is_stuck
+        else _search_again(trace, schedule, temporal, about)
+    ):
+        verdict, outcome, found = searched
+        labels = {**trace.about, **found.about} if found and is_stuck else trace.about
+        again, reason = evolve(found or again, about=labels), "; ".join(filter(None, (outcome, reason)))
+    return verdict, reason, again
+
+
 def _judge(
-    trace: Trace, schedule: Schedule, run: Execution, properties: Sequence[AnyProperty], network: str
+    trace: Trace,
+    schedule: Schedule,
+    run: Execution,
+    properties: Sequence[AnyProperty],
+    network: str,
+    *,
+    has_own_check: bool,
 ) -> tuple[Execution, str, str]:
-    """Return the run to show, its verdict and the reason. If the replay *run* violates nothing, search near it."""
+    """Return the run to show, its verdict and the reason. If the replay *run* violates nothing, search near it.
+
+    If the saved violation *has_own_check*, the caller makes that check instead of the search.
+    """
     from checker.model.step_runner import NO_HANDLER_ERROR
     from checker.regression import search_near
     from checker.traces.replay import Properties
 
     saved, done, note = trace.violation, len(run.transitions), ""
-    name = "" if saved is None else saved.property
-    is_safety = name == NO_HANDLER_ERROR or Properties.by_shape(properties).named(name) is not None
-    if run.violation is None and saved is not None and is_safety:
+    if run.violation is None and saved is not None and not has_own_check:
+        name = saved.property
+        if name != NO_HANDLER_ERROR and Properties.by_shape(properties).named(name) is None:
+            return run, "unknown", f"the trace violates {name}, which this system does not check: search again"
         run, note = search_near(
             schedule, run, properties=properties, network=network, violates=name, reason=saved.reason
         )
     note = note and f"the trace no longer fits the code: {note}"
     if run.violation is not None:
         return run, "fail", "; ".join(filter(None, (f"{run.violation.property}: {run.violation.reason}", note)))
-    if done < len(schedule.lines) and not is_safety:
+    if done < len(schedule.lines) and has_own_check:
         line = schedule.lines[done]
         return run, "unknown", f"the trace no longer fits the code: step {done + 1} is impossible now: {line}"
     return run, "pass", note
@@ -208,7 +256,7 @@ def _search_again(
     for given in temporal:
         if (endless := EndlessRun.replay(given, schedule, **about)) is not None and endless.is_violation():
             return "fail", endless.trace().title, endless.trace()
-    name = "" if trace.violation is None else trace.violation.property
+    name = _violated(trace)
     if violated := next((given for given in temporal if given.name == name), None):
         report = search_endless_runs(schedule.system, violated, **about)
     elif name not in FOUND_BY_COMPARING:

@@ -11,7 +11,7 @@ from checker.errors import UsageError
 from checker.explore import Counterexample, Unbounded, check
 from checker.model.live import SupportsLiveNodes
 from checker.model.state_space import FAULTS, Disconnect, Drop, Duplication, EventFilter, GlobalState, LocalEvent
-from checker.model.system import Bounds, Step
+from checker.model.system import Bounds, Step, replayable_kinds
 from checker.runs.moves import LOCAL, Move
 from checker.runs.prefix import ReachedState, RecordedMove
 from checker.search import wording
@@ -62,7 +62,7 @@ def _with_prefix(plan: exploration.Plan, start: GlobalState) -> ReachedState:
 
 def budgets_spent(violated: Counterexample) -> list[str]:
     """Return the budgets of the events in the run *violated*, each once."""
-    budgets = {kind.name: kind.budget for kind in violated.space.system.local_kinds}
+    budgets = {kind.name: kind.budget for kind in replayable_kinds(violated.space.system)}
     spent = (
         budgets[action.kind] if isinstance(action, LocalEvent) else _FAULTS.get(type(action))
         for action in violated.schedule

@@ -20,7 +20,7 @@ from checker.model.state_space import (
     LocalEvent,
     StateSpace,
 )
-from checker.model.system import Bounds
+from checker.model.system import Bounds, replayable_kinds
 from checker.search.confirm import CounterexampleReplay
 from checker.search.phases import RECOVERS
 from checker.search.phases.guide import guide_of
@@ -117,7 +117,7 @@ def _stuck_run(space: StateSpace, finding: Finding) -> Counterexample:
 
 def _space_of(space: StateSpace, actions: Iterable[Action]) -> StateSpace:
     """Return *space* with the smallest bounds that allow *actions*."""
-    budgets = {kind.name: kind.budget for kind in space.system.local_kinds}
+    budgets = {kind.name: kind.budget for kind in replayable_kinds(space.system)}
     faults: dict[type, str] = {Drop: DROPS, Duplication: DUPLICATES, Disconnect: DISCONNECTS}
     spent = Counter(budgets[one.kind] if isinstance(one, LocalEvent) else faults.get(type(one)) for one in actions)
     return evolve(space, bounds=Bounds({name: count for name, count in spent.items() if name is not None}))
