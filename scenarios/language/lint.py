@@ -49,6 +49,9 @@ def _depends_on_the_moment(statement: tree.Statement) -> bool:
 
 
 def _undeclared_features(entries: list[AssembledStatement], header: Header) -> None:
+    """Warn about a feature that the header does not name. A generated file is about one system, which has them all."""
+    if header.generated and "counterexample" in header.tags:
+        return
     warned: set[str] = set(header.requires)
     for entry in entries:
         for feature in sorted(needed_features(entry) - warned):

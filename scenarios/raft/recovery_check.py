@@ -41,9 +41,8 @@ def check_recovery(run: AnyRun, statement: raft.Recovers) -> None:
 
 def _failure_of(run: AnyRun, statement: raft.Recovers, plan: Plan, check: RecoveryCheck) -> Counterexample | None:
     try:
-        recheck = Recheck(
-            check, _question(plan), [(sent.source, sent.target, sent.message) for sent in plan.messages()]
-        )
+        in_flight = [(sent.source, sent.target, sent.message) for sent in plan.messages() if sent.live]
+        recheck = Recheck(check, _question(plan), in_flight)
         found = recheck.counterexample()
     except UsageError as error:
         raise ActionError(str(error)) from error
