@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from checker.raft.adapter import RaftAdapter
+from checker.raft.adapter.ticks import PASS_TIME
 from scenarios.adapted.cluster import READ
 from scenarios.adapted.replacements import command_warning, limit_warning
 from scenarios.language import tree
@@ -35,7 +36,11 @@ class AdaptedPlan(RaftPlan):
             run.warn(warning, option)
 
     def events_by_lines(self, statements: Sequence[tree.Statement]) -> dict[tuple[str, ...], tuple[str, str]]:
-        return super().events_by_lines(statements) | requests_by_line(self, statements)
+        setup = self.run.setup
+        waits: dict[tuple[str, ...], tuple[str, str]] = {
+            (setup.event_line(PASS_TIME, name),): (PASS_TIME, name) for name in setup.actors
+        }
+        return super().events_by_lines(statements) | requests_by_line(self, statements) | waits
 
     def complete(self, options: Sequence[tree.SearchOption]) -> None:
         """Let the servers do their own work."""

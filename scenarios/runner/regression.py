@@ -7,11 +7,13 @@ run that the search finds, and the file's own checks judge it. So the failure lo
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import count
 
 from attrs import define, evolve
 
 from checker.model.state_space import StateSpace
 from checker.model.step_runner import NO_HANDLER_ERROR
+from checker.search.phases import RECOVERS
 from checker.search.phases.nearby import NearbyResult, NearbySearch
 from checker.traces.matching import EVENT, SavedStep
 from checker.traces.replay import Properties
@@ -19,11 +21,12 @@ from scenarios.language import tree
 from scenarios.runner.dialect import Overrides
 from scenarios.runner.execution import execute_instance
 from scenarios.runner.exploration import Plan, plan_of
-from scenarios.runner.results import InstanceResult, Verdict
+from scenarios.runner.results import Failure, InstanceResult, Verdict
 from scenarios.runner.run import AnyRun, StopRun
 from scenarios.runner.saved_steps import (
     ScenarioMatcher,
     expected_property,
+    is_about_recovery,
     is_watched,
     saved_lines,
     saved_step,
@@ -35,22 +38,22 @@ from scenarios.runner.verbs import HANDLERS
 
 def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> InstanceResult:
     """Return the result of a saved counterexample whose *run* `needs_search`."""
-    instance, lines = run.instance, saved_lines(run.instance)
-    checks = instance.statements[len(lines) :]
-    name = expected_property(checks[0]) if checks else None
+    lines = saved_lines(run.instance)
+    name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
     line, why = run.divergence or (lines[-1], "the violation no longer follows this step")
-    search = _ScenarioSearch(lines, name, has_diverged=run.divergence is not None)
-    # The block keeps the lines in the instance, where they decide on its servers and its application.
-    block = tree.Case("", tuple(lines), span=line.span)
-    searching = evolve(instance, statements=(block, *(checks if name is None else checks[:1])), mode="sim")
-
-    def case(second: AnyRun, statement: tree.Case) -> None:
-        (search.execute if statement is block else HANDLERS[tree.Case])(second, statement)
-
-    again, second = execute_instance(searching, run.reporter.sources, {**HANDLERS, tree.Case: case}, overrides)
-    failures = again.failures if second is None else second.failures
-    found, seconds = search.result, result.seconds + again.seconds
+    first = _ScenarioSearch(lines, name, has_diverged=run.divergence is not None)
+    again, failures = first.rerun(run, line, overrides)
+    search, seconds = first, result.seconds + again.seconds
     fails = any(failure.check == name if name else not failure.is_mistake for failure in failures)
+    for number in count() if is_about_recovery(run.instance) and not fails else ():
+        counted = evolve(first, counted_run=number, result=None)
+        other, other_failures = counted.rerun(run, line, overrides)
+        seconds += other.seconds
+        if fails := any(failure.check == RECOVERS for failure in other_failures):
+            search, again = counted, other
+        if fails or counted.result is None or counted.result.actions is None:
+            break
+    found = search.result
     if found is not None and fails:
         result, outcome = again, str(found)
     elif run.failures or (run.divergence is None and (found is None or found.actions is None)):
@@ -69,12 +72,31 @@ def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> 
 
 @define
 class _ScenarioSearch:
-    """The search near the saved `lines` for a violation of the property `name`. None stands for any other check."""
+    """The search near the saved `lines` for a violation of the property `name`. None stands for any other check.
+
+    With `counted_run`, it only takes the run of that number among those with other counts.
+    """
 
     lines: Sequence[tree.Statement]
     name: str | None
     has_diverged: bool
+    counted_run: int | None = None
     result: NearbyResult | None = None
+
+    def rerun(
+        self, run: AnyRun, line: tree.Statement, overrides: Overrides
+    ) -> tuple[InstanceResult, Sequence[Failure]]:
+        """Run the file of *run* again, with this search at *line*. The failures include those that are known."""
+        checks = run.instance.statements[len(self.lines) :]
+        # The block keeps the lines in the instance, where they decide on its servers and its application.
+        block = tree.Case("", tuple(self.lines), span=line.span)
+        searching = evolve(run.instance, statements=(block, *(checks if self.name is None else checks[:1])), mode="sim")
+
+        def case(second: AnyRun, statement: tree.Case) -> None:
+            (self.execute if statement is block else HANDLERS[tree.Case])(second, statement)
+
+        again, second = execute_instance(searching, run.reporter.sources, {**HANDLERS, tree.Case: case}, overrides)
+        return again, again.failures if second is None else second.failures
 
     def execute(self, run: AnyRun, statement: tree.Statement) -> None:
         """Search, and let the cluster take the run that is found. Raise StopRun if there is none."""
@@ -89,7 +111,9 @@ class _ScenarioSearch:
         names = [name for name in wanted if name == NO_HANDLER_ERROR or search.properties.named(name)]
         # Correct code may fail after a `given` state, so only the saved steps themselves can judge it.
         is_reachable = not any(event.verb == "inject" for event in run.cluster.recorder.replayable_events)
-        if is_reachable and names:
+        if self.counted_run is not None:
+            self.result = search.find_counted_run(self.counted_run) if is_reachable else None
+        elif is_reachable and names:
             self.name = names[0]
             self.result = search.find_violation(names, run.instance.header.title, has_diverged=self.has_diverged)
         elif self.has_diverged:
@@ -117,7 +141,7 @@ def _steps_of(plan: Plan, lines: Sequence[tree.Statement]) -> tuple[int, list[Sa
     texts = [run.reporter.sources.text(statement.span).removesuffix(" losing unsynced") for statement in statements]
     events = plan.events_by_lines(statements)
     kinds, longest = {kind for kind, _ in events.values()}, max(map(len, events), default=1)
-    first, index, steps = 0, 0, list[SavedStep]()
+    first, index, steps, replayer = 0, 0, list[SavedStep](), run.setup.replayer_class(run.cluster)
     while index < len(lines):
         groups = (tuple(texts[index : index + length]) for length in range(longest, 0, -1))
         group = next((group for group in groups if group in events), ())
@@ -125,6 +149,8 @@ def _steps_of(plan: Plan, lines: Sequence[tree.Statement]) -> tuple[int, list[Sa
         if group:
             kind, name = events[group]
             steps.append(SavedStep(EVENT, name, name, kind))
+        elif own := replayer.saved_steps(statements[index], statements[:index], run.resolver()):
+            steps += own
         elif step is not None and (step.verb != EVENT or step.kind in kinds):
             steps.append(step)
         elif not isinstance(statements[index], tree.Flush | tree.Note | tree.Section | tree.Expect | tree.Show):

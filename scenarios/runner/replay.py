@@ -15,11 +15,14 @@ from attrs import evolve
 
 from checker.model.channels import place_of
 from checker.model.state_space import Action, Delivery, Disconnect, Drop, Duplication, LocalEvent
+from checker.traces.matching import SavedStep
+from scenarios.language.tree import Statement
 from scenarios.runner.cluster import trace_recorder
 from scenarios.runner.cluster.controlled import Cluster
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import MessageName, ReplayableEvent
 from scenarios.runner.errors import ActionError, NothingToActOn
+from scenarios.runner.resolving import Resolver
 
 
 class Replayer:
@@ -101,6 +104,10 @@ class Replayer:
         """Return the events that stand for a local event of a search. A crash in a search is a power failure."""
         verb, detail = {"crash": ("crash", "losing unsynced"), "restart": ("restart", "")}.get(kind, ("event", kind))
         return [ReplayableEvent(verb, name, detail, choice=choice)]
+
+    def saved_steps(self, line: Statement, earlier: Sequence[Statement], resolver: Resolver) -> Sequence[SavedStep]:
+        """Return the steps of a search for a *line* of a dialect that takes several, after the *earlier* lines."""
+        return ()
 
     def _perform(self, events: Iterable[ReplayableEvent]) -> None:
         messages = self.cluster.messages

@@ -16,6 +16,7 @@ from typing import Any, Final
 from attrs import evolve
 
 from checker.model.system import Event, Message
+from checker.search.phases import RECOVERS
 from checker.traces.matching import DELIVER, DISCONNECT, DROP, DUPLICATE, EVENT, SavedStep, StepMatcher, rank_choices
 from checker.traces.recording import describe_message
 from scenarios.language import tree
@@ -77,6 +78,11 @@ def is_watched(lines: Sequence[tree.Statement]) -> bool:
     return isinstance(lines[0], tree.Always | tree.Never)
 
 
+def is_about_recovery(instance: Instance) -> bool:
+    """Check whether the saved counterexample *instance* is a run after which its system has not recovered."""
+    return f" - {RECOVERS} - " in instance.header.title
+
+
 def needs_search(run: AnyRun) -> bool:
     """Check whether the finished *run* is that of a saved counterexample, and may have missed its bug."""
     lines = saved_lines(run.instance)
@@ -84,7 +90,7 @@ def needs_search(run: AnyRun) -> bool:
         return False
     name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
     if name is None:
-        return (run.divergence is not None or is_watched(lines)) and not run.failures
+        return (run.divergence is not None or is_watched(lines) or is_about_recovery(run.instance)) and not run.failures
     return all(failure.check != name for failure in run.failures)  # a baseline may excuse the other failures
 
 

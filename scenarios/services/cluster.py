@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from random import Random
 from typing import Any, Final
 
@@ -10,15 +10,19 @@ from attrs import evolve
 
 from checker.model.state_space import Action, Delivery, LocalEvent
 from checker.model.system import ClientCommand
+from checker.traces.matching import DELIVER, EVENT, SavedStep
 from checker.workloads.clients import WAITING
-from checker.workloads.operations import operation_text
+from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation
 from checker.workloads.recovery import due_timers
 from checker.workloads.service import RETRY, Service
+from scenarios.language.tree import Statement
 from scenarios.runner.cluster import scheduler
 from scenarios.runner.cluster.controlled import Cluster, StepCause
 from scenarios.runner.cluster.trace_recorder import COMMAND, ReplayableEvent
 from scenarios.runner.errors import ActionError, NothingToActOn
 from scenarios.runner.replay import Replayer
+from scenarios.runner.resolving import Resolver
+from scenarios.services.vocabulary import ServiceCall
 
 VIA: Final = "via"  # the detail of a call whose request stays in flight
 
@@ -96,6 +100,26 @@ class ServiceReplayer(Replayer):
                 others.append(action)
         super().perform_all(others)
 
+    def saved_steps(self, line: Statement, earlier: Sequence[Statement], resolver: Resolver) -> Sequence[SavedStep]:
+        """Return the call of a line `client`, and the arrival of its request unless that stays in flight."""
+        service = self.cluster.system
+        if not isinstance(line, ServiceCall) or line.is_check or line.client not in service.clients:
+            return ()
+        calls = [one for one in (*earlier, line) if isinstance(one, ServiceCall) and one.client == line.client]
+        operations = [parse_operation(resolver.text(one.words)) for one in calls]
+        requests, node = [one for one in operations if one != RETRY], line.servers[0].name
+        kinds = [
+            kind
+            for kind, (template, target) in service.client_events.items()
+            if str(target) == node and _fits(template, operations[-1])
+        ]
+        if not kinds or not requests:
+            return ()
+        client = service.clients[line.client]
+        words = (f"id={client.first_id + client.stride * (len(requests) - 1)}",)
+        arrival = SavedStep(DELIVER, line.client, node, requests[-1][0], words, choice=line.choice or "")
+        return [SavedStep(EVENT, line.client, line.client, kinds[0]), *[arrival] * (not line.via)]
+
     def _perform_call(self, action: LocalEvent, rest: list[Action]) -> None:
         """Perform the call *action*. Take the arrival of its request out of *rest*, if that comes first there."""
         cluster, client = self.cluster, str(action.actor)
@@ -110,3 +134,8 @@ class ServiceReplayer(Replayer):
         operation = operation_text(RETRY if is_retry else request.operation)
         cluster.call(client, operation, str(send.target), via=choice is None, choice=choice)
         cluster.pauses.points = points
+
+
+def _fits(template: Operation, operation: Operation) -> bool:
+    pairs = zip(template, operation, strict=False)
+    return len(template) == len(operation) and all(word in (NEW, OLD, value) for word, value in pairs)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, nullcontext, suppress
+from copy import copy
 from random import Random
 from typing import Final, cast
 
@@ -117,6 +118,7 @@ def stuck_after(steps: Sequence[SavedStep], check: RecoveryCheck, question: Ques
             yield run, attempt
         if not is_whole:
             yield from ((run, check) for run, _ in search.closest_runs(NEARBY_RUNS))
+        yield from ((run, check) for run in search.runs_with_other_counts())
 
     try:
         for run, attempt in attempts():
@@ -182,11 +184,20 @@ class Recheck:
         return failure
 
     def _restore_order(self, run: SampledRun) -> None:
-        """Put the messages in the order in which they were sent. A state has them by channel."""
+        """Put the messages in the order in which they were sent. A state has them by channel.
+
+        On `ever-sent`, a state has one copy of each message, also of those that have arrived. If these arrived again
+        after the faults, they could repair what no real network would.
+        """
         names, rest, ordered = run.rules.actors, list(run.flight), []
+        keeps_messages = run.rules.space.network_rules.keeps_messages
         for wanted in self._in_flight:
-            packet = next((p for p in rest if (names[p.source], names[p.target], p.message) == wanted), None)
-            if packet is not None:
+            pool = (*rest, *ordered) if keeps_messages else rest
+            packet = next((p for p in pool if (names[p.source], names[p.target], p.message) == wanted), None)
+            if packet in rest:
                 ordered.append(packet)
                 rest.remove(packet)
-        run.flight = dict.fromkeys((*ordered, *rest))
+            elif packet is not None:
+                ordered.append(copy(packet))
+        run.flight = dict.fromkeys(ordered if keeps_messages else (*ordered, *rest))
+        run.arrived = dict.fromkeys(rest if keeps_messages else ())

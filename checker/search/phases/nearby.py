@@ -2,10 +2,16 @@
 
 `_Follower` chooses the moves of a sampled run by the saved steps. If a step does not apply, it tries other moves until
 the step does: an added round trip, a renamed message, one more tick. Each run begins at the first saved step, because
-the cause of a divergence can lie before the line that shows it. Random simulation takes the rest of the budget.
+the cause of a divergence can lie before the line that shows it. The search has these stages:
 
-No run has more faults than the counterexample, because a system may tolerate only so many. The search is seeded and
-counts steps, so its result is the same on every machine.
+1. Follow the saved steps.
+2. Follow them with other counts (`checker/traces/counts.py`).
+3. If a line has diverged, follow a part of them, and continue at random.
+4. Run an ordinary random simulation, with the budgets that the saved steps use.
+
+No run has more crashes, disk faults or duplicates than the counterexample, because a system may tolerate only so many.
+Only a repeated retry may lose more messages or connections. The search is seeded and counts steps, so its result is the
+same on every machine.
 """
 
 from __future__ import annotations
@@ -15,8 +21,9 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import chain, islice, repeat
 from random import Random
-from typing import Final
+from typing import Final, TypeAlias
 
 from attrs import Factory, evolve, field, frozen
 
@@ -26,7 +33,8 @@ from checker.model.live import Chooser
 from checker.model.preemption import PREEMPTION, holds_thread
 from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, StateSpace
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT, Outcomes, run_step
-from checker.model.system import ActorId, Bounds, Event, Local, State, Step
+from checker.model.system import ActorId, Bounds, Event, Local, State, Step, replayable_kinds
+from checker.model.system_info import crash_effects_of
 from checker.runs.checks import Sightings
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import CheckedNodes, StepSample
@@ -36,6 +44,7 @@ from checker.search.phases.guide import guide_of
 from checker.search.phases.phase import Style
 from checker.search.phases.variants import Mode, Question, Variant, Variation, every_property
 from checker.search.problem import Predicates
+from checker.traces.counts import CountVariants
 from checker.traces.matching import (
     DELIVER,
     DISCONNECT,
@@ -51,12 +60,18 @@ from checker.traces.replay import Properties
 
 GUIDED_STEPS, RANDOM_STEPS = 3_000, 1_000
 UNCHANGED_STEPS: Final = 300  # if every line still applies; the violation may only come a few steps later
+COUNT_STEPS, SIMULATED_STEPS = 1_500, 500
+SIMULATED_PHASES: Final = (4, 8, 16)  # one for each run
+MOST_COUNTED_RUNS: Final = 16  # that a caller continues with a recovery check
+MOST_REPEATS: Final = 100  # of an event, until the next saved step applies
 LEAST_COST: Final = 20  # steps that a run counts as, or a tiny system would repeat the same runs a thousand times
 MOST_DETOURS: Final = 8  # other moves before a saved step is skipped
 DETOUR_RATES: Final = (0.0, 0.0, 0.1, 0.3)  # one for each run: the chance to deviate where the saved step would apply
 HEARTBEAT: Final = "heartbeat"  # it is no fault, so it may happen although the counterexample has none
 _NETWORK_FAULTS: Final = {DROP: DROPS, DUPLICATE: DUPLICATES, DISCONNECT: DISCONNECTS}
-_NODE_FAULTS: Final = ("crashes", "restarts", "power_failures", "time_jumps", "wipes", "failed_writes")
+_NODE_FAULTS: Final = ("crashes", "restarts", "power_failures", "time_jumps", "wipes", "failed_writes", "tears")
+
+_Strategy: TypeAlias = Callable[[SampledRun], object]  # it chooses the moves of one run
 
 
 @frozen
@@ -102,6 +117,14 @@ class NearbySearch:
     steps: Sequence[SavedStep]
     matcher: StepMatcher
     actors: _CachedActors = field(init=False, default=Factory(lambda self: _CachedActors(self.space), takes_self=True))
+    faults: frozenset[str] = field(init=False)
+
+    @faults.default
+    def _find_faults(self) -> frozenset[str]:
+        """Return the events that are faults of a node."""
+        system = self.space.system
+        named = {"crash", "restart", *crash_effects_of(system)}
+        return frozenset(kind.name for kind in system.local_kinds if kind.name in named or kind.budget in _NODE_FAULTS)
 
     def find_violation(self, names: Iterable[str], reason: str = "", *, has_diverged: bool) -> NearbyResult:
         """Search for a violation of a property in *names*. An exception must have the type in the saved *reason*."""
@@ -117,17 +140,25 @@ class NearbySearch:
             _Follower(run, prefix, self, 0.0).follow()
             Style(run.rules.guide, run).take_phases(len(self.steps) - len(prefix) + 1)
 
-        def violates(choose: Callable[[SampledRun], None], run: SampledRun) -> bool:
+        def simulate_anew(run: SampledRun) -> None:
+            run.rules.guide.style(run).take_phases(run.random.choice(SIMULATED_PHASES))
+
+        def violates(choose: _Strategy, run: SampledRun) -> bool:
             try:
                 choose(run)
             except Found as found:
                 return found.name != NO_HANDLER_ERROR or _exception_in(reason) in ("", _exception_in(found.reason))
             return False
 
-        stages = [(follow, 2, GUIDED_STEPS), (simulate, 1, RANDOM_STEPS)]
-        for choose, repeats, budget in stages if has_diverged else [(follow, 1, UNCHANGED_STEPS)]:
-            space = self._bounded(repeats)
-            if (actions := self._sample(space, partial(violates, choose), budget, muted, counts)) is not None:
+        stages: list[tuple[Iterable[_Strategy], StateSpace, int]] = [
+            (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS),
+            (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS),
+            (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0),
+            (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS),
+        ]
+        for strategies, space, budget in stages:
+            attempts = (partial(violates, choose) for choose in strategies)
+            if (actions := self._sample(space, attempts, budget, muted, counts)) is not None:
                 break
         return NearbyResult(actions, counts.moves, space)
 
@@ -144,38 +175,84 @@ class NearbySearch:
         def applies(run: SampledRun) -> bool:
             return _Follower(run, self.steps, self, 0.0).follow()
 
-        return NearbyResult(self._sample(space, applies, GUIDED_STEPS, self._checked(), counts), counts.moves, space)
+        actions = self._sample(space, repeat(applies), GUIDED_STEPS, self._checked(), counts)
+        return NearbyResult(actions, counts.moves, space)
 
     def closest_runs(self, count: int) -> Iterator[tuple[SampledRun, bool]]:
         """Yield up to *count* runs for the caller to continue, each with whether all saved steps have applied.
 
         The first takes only the saved steps. `space` must have the bounds of whatever follows them.
         """
-        question = Question(space=self.space, properties=self.properties, predicates=Predicates(None, (), ()))
-        variant, random = Variant(question, Variation(), may_be_live=False), Random(0)
-        variant.stepped = self.actors
-        for number in range(count):
-            run = variant.new_run(
-                Mode.STEPPED, 0, random, self._checked() - {NO_HANDLER_ERROR}, MoveCounts(), Sightings()
-            )
-            run.begin()
+        for number, run in enumerate(islice(self._open_runs(), count)):
             follower = _Follower(run, self.steps, self, 0.0)
             is_whole = follower.follow() if number else follower.follow_strictly()
             follower.lose_dropped()
             yield run, is_whole
 
+    def runs_with_other_counts(self) -> Iterator[SampledRun]:
+        """Yield the runs of the likeliest other counts, for the caller to continue as those of `closest_runs`."""
+        for steps, run in zip(self._likeliest_variants(), self._open_runs(), strict=False):
+            follower = _Follower(run, steps, self, 0.0)
+            follower.follow_strictly(is_patient=True)
+            follower.lose_dropped()
+            yield run
+
+    def find_counted_run(self, number: int) -> NearbyResult:
+        """Return the run with this *number* among `runs_with_other_counts`, for a check that only the caller makes."""
+
+        def follow(steps: Sequence[SavedStep], run: SampledRun) -> bool:
+            _Follower(run, steps, self, 0.0).follow_strictly(is_patient=True)
+            return True
+
+        space, counts = self._bounded(NO_BOUND, losses=NO_BOUND), MoveCounts()
+        attempts = [partial(follow, steps) for steps in self._likeliest_variants()[number : number + 1]]
+        return NearbyResult(self._sample(space, attempts, COUNT_STEPS, self._checked(), counts), counts.moves, space)
+
+    def _likeliest_variants(self) -> list[list[SavedStep]]:
+        return list(islice(self._count_variants().likely(), MOST_COUNTED_RUNS))
+
+    def _open_runs(self) -> Iterator[SampledRun]:
+        """Yield runs of `space` that have just begun, and which only an exception ends."""
+        variant, random, muted = self._variant(self.space), Random(0), self._checked() - {NO_HANDLER_ERROR}
+        while True:
+            run = variant.new_run(Mode.STEPPED, 0, random, muted, MoveCounts(), Sightings())
+            run.begin()
+            yield run
+
+    def _variant(self, space: StateSpace) -> Variant:
+        question = Question(space=space, properties=self.properties, predicates=Predicates(None, (), ()))
+        variant = Variant(question, Variation(), may_be_live=False)
+        variant.stepped = self.actors
+        return variant
+
+    def _with_other_counts(self) -> Iterator[_Strategy]:
+        def follow(steps: Sequence[SavedStep], run: SampledRun, *, is_patient: bool = False) -> None:
+            follower = _Follower(run, steps, self, 0.0)
+            follower.follow_strictly(is_patient=is_patient)
+            follower.finish()
+
+        variants = self._count_variants()
+        yield partial(follow, self.steps, is_patient=True)
+        yield from (partial(follow, steps) for steps in chain(variants.likely(), variants.others()))
+
+    def _count_variants(self) -> CountVariants:
+        return CountVariants(self.steps, [kind.name for kind in self.space.system.local_kinds], self.faults)
+
     def _checked(self) -> set[str]:
         always = {NO_HANDLER_ERROR, DETERMINISTIC_STEP, UNCHANGED_INPUT}
         return always | {checked.name for checked in every_property(self.properties)}
 
-    def _bounded(self, repeats: int) -> StateSpace:
-        """Return the space with the budgets of the saved steps: once for faults, and else *repeats* times."""
+    def _bounded(self, repeats: int, *, losses: int = 1) -> StateSpace:
+        """Return the space with the budgets of the saved steps: once for faults, and else *repeats* times.
+
+        The budgets of lost messages and connections are there *losses* times.
+        """
         system, faults = self.space.system, self.space.network_rules.faults
-        budgets = {kind.name: kind.budget for kind in system.local_kinds}
+        budgets = {kind.name: kind.budget for kind in replayable_kinds(system)}
         local = Counter(budgets[step.kind] for step in self.steps if step.verb == EVENT)
-        fixed = {*_NODE_FAULTS, budgets.get("crash"), budgets.get("restart")}
-        bounds = {name: count * (1 if name in fixed else repeats) for name, count in local.items()}
-        bounds |= Counter(name for step in self.steps if (name := _NETWORK_FAULTS.get(step.verb)) in faults)
+        local.update(name for step in self.steps if (name := _NETWORK_FAULTS.get(step.verb)) in faults)
+        factors = {budgets[kind]: 1 for kind in self.faults} | {DUPLICATES: 1, DROPS: losses, DISCONNECTS: losses}
+        bounds = {name: min(NO_BOUND, count * factors.get(name, repeats)) for name, count in local.items()}
         free = [*guide_of(system).background, *([HEARTBEAT] if repeats > 1 else [])]
         bounds |= {budgets.get(kind): NO_BOUND for kind in free}
         named, checked = Bounds({name: count for name, count in bounds.items() if name is not None}), self.properties
@@ -184,16 +261,16 @@ class NearbySearch:
     def _sample(
         self,
         space: StateSpace,
-        is_found: Callable[[SampledRun], bool],
+        attempts: Iterable[Callable[[SampledRun], bool]],
         budget: int,
         muted: set[str],
         counts: MoveCounts,
     ) -> tuple[Action, ...] | None:
-        """Return the actions of the first run that *is_found*, within a *budget* of steps."""
-        question = Question(space=space, properties=self.properties, predicates=Predicates(None, (), ()))
-        variant, random = Variant(question, Variation(), may_be_live=False), Random(0)
-        variant.stepped = self.actors
-        while budget > 0:
+        """Return the actions of the first run for which its attempt returns True, within a *budget* of steps."""
+        variant, random = self._variant(space), Random(0)
+        for is_found in attempts:
+            if budget <= 0:
+                break
             run = variant.new_run(Mode.STEPPED, 0, random, muted, counts, Sightings())
             with suppress(RunEnds), DEBUGGING.quietly():
                 run.begin()
@@ -217,7 +294,8 @@ class _Follower:
 
     def __init__(self, run: SampledRun, steps: Sequence[SavedStep], search: NearbySearch, detour_rate: float) -> None:
         self._run, self._steps, self._matcher, self._random = run, steps, search.matcher, run.random
-        self._actors = search.actors
+        self._actors, self._faults = search.actors, search.faults
+        self._kinds = run.rules.kinds | run.rules.scripted_kinds
         self._detour_rate = run.choice_rate = detour_rate
         self._places = {str(actor): place for actor, place in run.rules.places.items()}
         self._named = {step.kind for step in steps if step.verb in MESSAGE_VERBS}
@@ -229,7 +307,7 @@ class _Follower:
         kinds, background = run.rules.kinds.values(), (*run.rules.guide.background, HEARTBEAT)
         self._free = [kind.name for kind in kinds if kind.budget is None or kind.name in background]
         self._free = [name for name in self._free if name not in ("crash", "restart")]
-        self._reserved = Counter(run.rules.kinds[step.kind].budget for step in steps if step.verb == EVENT)
+        self._reserved = Counter(self._kinds[step.kind].budget for step in steps if step.verb == EVENT)
 
     def follow(self) -> bool:
         """Take the saved steps. Return whether all of them have applied."""
@@ -239,16 +317,28 @@ class _Follower:
                 self._detour(step)
             skipped += not self._reach(step)
             if step.verb == EVENT:
-                self._reserved[self._run.rules.kinds[step.kind].budget] -= 1
+                self._reserved[self._kinds[step.kind].budget] -= 1
             for _ in range(MOST_DETOURS):
                 if not self._deliver_any(packet for packet in self._in_flight() if self._reading(packet) == "new"):
                     break
         return not skipped
 
-    def follow_strictly(self) -> bool:
-        """Take the saved steps that apply, and no other move. Return whether all of them have."""
-        self._order = "closest"
-        return sum(map(self._take, self._steps)) == len(self._steps)
+    def follow_strictly(self, *, is_patient: bool = False) -> bool:
+        """Take the saved steps that apply, and no other move. Return whether all of them have.
+
+        If it *is_patient*, a step that does not apply waits while the last event of its source happens again.
+        """
+        self._order, events, skipped = "closest", dict[str, SavedStep](), 0
+        for step in self._steps:
+            is_taken = self._take(step)
+            for _ in range(MOST_REPEATS if is_patient and step.source in events else 0):
+                if is_taken or not self._take(events[step.source]):
+                    break
+                is_taken = self._take(step)
+            skipped += not is_taken
+            if step.verb == EVENT and step.kind not in self._faults:
+                events[step.source] = step
+        return not skipped
 
     def lose_dropped(self) -> None:
         """Take the messages that saved steps have dropped off the network."""
@@ -294,7 +384,7 @@ class _Follower:
             return True
         if actor not in self._last_events:
             return False
-        kind = run.rules.kinds[self._last_events[actor]]
+        kind = self._kinds[self._last_events[actor]]
         spare = run.rules.allowed[kind.budget] - run.used.get(kind.budget, 0) - self._reserved[kind.budget]
         return spare > 0 and run.happen(actor, kind.name)
 
@@ -303,7 +393,7 @@ class _Follower:
         if step.verb == DISCONNECT:
             return run.disconnect(source, target)
         if step.verb == EVENT:
-            kind = run.rules.kinds[step.kind]
+            kind = self._kinds[step.kind]
             event = Local(kind.name, run.used.get(kind.budget, 0) if kind.numbered else 0)
             self._last_events[target] = kind.name
             return run.happen(target, kind.name, self._outcome(step, event))
@@ -360,13 +450,20 @@ class _Follower:
     def _deliver(self, packet: Packet, step: SavedStep | None = None) -> bool:
         """Deliver *packet*, after the messages that are ahead of it in its queue."""
         run, is_copy = self._run, packet not in self._run.flight
-        ahead = [] if is_copy else [other for other in run.ahead_of(packet) if other not in self._dropped]
+        ahead = [] if is_copy else [other for other in run.ahead_of(packet) if not self._is_lost(other)]
         if not all(map(run.deliver, ahead)):
             return False
         if not run.deliver(packet, None if step is None else self._outcome(step, packet.event)):
             return False
         self._copies[packet] -= is_copy
         return True
+
+    def _is_lost(self, packet: Packet) -> bool:
+        """Check whether a saved step drops *packet*. Without a bound on that, a further retry is lost as well."""
+        if packet in self._dropped or self._run.rules.allowed[DROPS] < NO_BOUND:
+            return packet in self._dropped
+        drops = (step for step in self._steps if step.verb == DROP and self._matcher.has_type(step, packet.message))
+        return any(_ends(packet) == (self._places[step.source], self._places[step.target]) for step in drops)
 
     def _deliver_any(self, packets: Iterable[Packet]) -> bool:
         return self._try_any([partial(self._deliver, packet) for packet in packets])

@@ -1,0 +1,161 @@
+"""A saved counterexample fails after an edit that changes a count, and passes after the fix."""
+
+from __future__ import annotations
+
+import pytest
+
+from checker.traces.counts import CountVariants
+from checker.traces.matching import DROP, EVENT, SavedStep
+
+from .test_round_trips import Case, expect_failures, expect_passes, in_folder, write_files
+
+STORE = """
+from pathlib import Path
+from checker import ObjectSystem
+from checker.workloads import AtomicCounter, Service
+
+class Store:
+    def __init__(self, name, node):
+        self.is_whole = Path("index").exists() <= Path("data").exists()
+
+    def save(self):
+        for number in range(COUNT):
+            Path(f"journal{number}").touch()
+        for name in ("data", "index") if IS_FIXED else ("index", "data"):
+            Path(name).touch()
+
+    def start(self, request):
+        self.save()
+        request.unknown() if request.name == "add" else request.ok(0)
+
+system = ObjectSystem(["a"], Store, events={"save": Store.save}, disk_faults=True)
+service = Service(ObjectSystem(["a"], Store, disk_faults=True), AtomicCounter(), start=Store.start, clients=1)
+
+def holds(nodes):
+    return nodes["a"].is_whole
+"""
+LEASE = """
+from checker import ObjectSystem
+
+class Holder:
+    def __init__(self, name, node):
+        self.name, self.send, self.ticks, self.holds = name, node.send, 0, name == "a"
+
+    def tick(self):
+        self.ticks += 1
+        if self.name == "b" and self.ticks == COUNT:
+            self.send("a", "probe")
+
+    def take(self):
+        self.holds |= self.ticks >= COUNT and not IS_FIXED
+
+    def on_message(self, sender, message):
+        if message == "probe":
+            self.holds &= not IS_FIXED
+            self.send(sender, "timeout")
+        else:
+            self.holds = True
+
+system = ObjectSystem("a b".split(), Holder, Holder.on_message, events={"tick": Holder.tick})
+silent = ObjectSystem("a b".split(), Holder, Holder.on_message, events={"tick": Holder.tick, "take": Holder.take})
+
+def holds(nodes):
+    return not all(node.holds for node in nodes.values())
+"""
+RETRY = """
+from checker import ObjectSystem
+
+class Sender:
+    def __init__(self, name, node):
+        self.name, self.send, self.tries, self.is_wrong = name, node.send, 0, False
+
+    def timer(self):
+        if self.name == "b" or self.tries > COUNT:
+            return False
+        self.tries += 1
+        self.send("b", {"type": "data" if self.tries <= COUNT else "commit", "attempt": self.tries})
+
+    def on_message(self, sender, message):
+        self.is_wrong = message["type"] == "commit" and not self.tries and not IS_FIXED
+        self.tries = 1
+
+class Caller(Sender):
+    def timer(self):
+        if self.name == "b" or self.tries:
+            return False
+        self.on_message("b", "busy")
+
+    def on_message(self, sender, message):
+        if message == "call":
+            self.send(sender, "busy")
+        elif self.tries < COUNT:
+            self.tries += 1
+            self.send(sender, "call")
+        else:
+            self.is_wrong = not IS_FIXED
+
+system = ObjectSystem("a b".split(), Sender, Sender.on_message, events={"timer": Sender.timer})
+caller = ObjectSystem("a b".split(), Caller, Caller.on_message, events={"timer": Caller.timer})
+
+def holds(nodes):
+    return not any(node.is_wrong for node in nodes.values())
+"""
+HOLDS, WRITES = "--invariant=program.py:holds", "--runs=300 --without=power_failures --without=failed_writes"
+CASES = {
+    "more writes": (STORE, f"system {HOLDS} {WRITES}", 0, 2),
+    "fewer writes": (STORE, f"system {HOLDS} {WRITES}", 2, 0),
+    "more writes in a call": (STORE, f"service {HOLDS} {WRITES} --ignore=recovers", 0, 1),
+    "more writes before recovery": (STORE, f"system --recovered=program.py:holds --fairness=save=none {WRITES}", 0, 2),
+    "more ticks before a message": (LEASE, f"system {HOLDS} --bound=tick=3", 3, 70),
+    "more ticks without a message": (LEASE, f"silent {HOLDS} --bound=tick=3 --bound=take=1", 3, 28),
+    "more lost retries": (RETRY, f"system {HOLDS} --network=fifo --bound=timer=3 --bound=drops=2", 2, 4),
+    "more refused retries": (RETRY, f"caller {HOLDS} --bound=timer=1", 2, 15),
+}
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", CASES)
+def test_saved_files_survive_a_changed_count(call, tmp_path, name):
+    text, flags, saved, edited = CASES[name]
+    case = Case(f"COUNT, IS_FIXED = {saved}, False\n{text}", "", (*f"--workers=1 --system=program.py:{flags}".split(),))
+
+    with in_folder(tmp_path / "saved", case.buggy):
+        violated = write_files(call, case)
+    with in_folder(tmp_path / "edited", f"COUNT, IS_FIXED = {edited}, False\n{text}", like=tmp_path / "saved"):
+        expect_failures(call, violated)
+    with in_folder(tmp_path / "fixed", f"COUNT, IS_FIXED = {edited}, True\n{text}", like=tmp_path / "saved"):
+        expect_passes(call)
+
+
+@pytest.mark.extended
+def test_the_search_ends_with_an_ordinary_simulation(call, tmp_path):
+    """After the edit, the bug needs its events at the other node, which no saved step names."""
+    saved = f"COUNT, IS_FIXED = 3, False\n{LEASE}"
+    edited = (
+        saved.replace('"b"', '"c"').replace('"a"', '"b"').replace('"c"', '"a"').replace("self.ticks >= COUNT", "True")
+    )
+    flags = ("--system=program.py:silent", HOLDS, "--bound=tick=1", "--bound=take=1")
+
+    with in_folder(tmp_path / "saved", text := saved.replace("self.ticks >= COUNT", "True")):
+        violated = write_files(call, Case(text, "", flags))
+    with in_folder(tmp_path / "edited", edited, like=tmp_path / "saved"):
+        expect_failures(call, violated)
+
+
+def variants_of(*names, faults=()):
+    steps = [SavedStep(DROP, "a", "b", "m") if name == DROP else SavedStep(EVENT, "a", "a", name) for name in names]
+    variants = CountVariants(
+        steps, ["crash after write 1", "crash after write 2", "fail write", "fail write 2"], faults
+    )
+    return [[step.kind for step in variant] for variant in (*variants.likely(), *variants.others())]
+
+
+def test_a_fault_moves_to_another_write_and_never_repeats():
+    assert variants_of("fail write", faults=["fail write"]) == [["fail write 2"]]
+
+
+def test_a_lost_message_repeats_only_with_a_retry():
+    variants = variants_of("timer", DROP)
+
+    assert ["timer", "m", "timer", "m"] in variants
+    assert all(variant.count("m") <= variant.count("timer") for variant in variants)
