@@ -28,7 +28,7 @@ from typing import Any, Final, Protocol, TypeAlias, runtime_checkable
 from attrs import field, frozen
 
 from checker.errors import UsageError
-from checker.model.abilities import Ability
+from checker.model.abilities import Ability, hook
 
 ActorId: TypeAlias = Hashable
 """The name of an actor: any hashable value."""
@@ -359,7 +359,7 @@ class Bounds:
 
 def replayable_kinds(system: System) -> tuple[EventKind, ...]:
     """Return the `local_kinds` of *system*, and its `scripted_kinds`, which a run takes only on request."""
-    return (*system.local_kinds, *getattr(system, "scripted_kinds", ()))
+    return (*system.local_kinds, *hook(system, "scripted_kinds", ()))
 
 
 def expect_events(system: System, bounds: Bounds, write: Callable[[str], str]) -> None:
