@@ -44,7 +44,7 @@ class _Package:
 
 
 @define
-class Changes:
+class SetupReport:
     """The files that a setup has handled, by their paths from the current folder, and its advice."""
 
     folder: Path
@@ -55,7 +55,7 @@ class Changes:
     first_test: str | None = None
 
 
-def set_up(start: Path) -> Changes:
+def set_up(start: Path) -> SetupReport:
     """Write or update the test module of the Go module that has the folder *start*. Raise UsageError."""
     module = _module_of(start)
     if (way_out := missing_tool("go")) is not None:
@@ -106,7 +106,7 @@ class _Setup:
         self._uses_raft = any(one.uses_raft for one in self._packages)
         workspace = run_tool(module, "go", "env", "GOWORK").strip()
         self._workspace = None if workspace in ("", "off") else Path(workspace)
-        self.changes = Changes(folder)
+        self.changes = SetupReport(folder)
 
     def run(self, own: dict[str, Any]) -> None:
         """Write the files, and let Go complete go.mod and go.sum. *own* is the user's go.mod."""
@@ -123,6 +123,7 @@ class _Setup:
             if self._folder.is_dir():
                 lock = {"format": 1, "files": self._digests, "replace": self._replaced}
                 (self._folder / _LOCK).write_text(f"{json.dumps(lock, indent=1, sort_keys=True)}\n", encoding="utf-8")
+        self._warn_of_links(own.get("Go") or "1.16")
         self._tidy()
         theirs, tested = _version_of(_RAFT, own), _version_of(_RAFT, _read_go_file(self._folder / "go.mod"))
         if theirs not in (None, tested):
@@ -206,10 +207,19 @@ class _Setup:
         name, subject = "fsm_test.go" if self._uses_raft else "service_test.go", self._subject()
         self._write(self._folder / name, templates("go_module")[name].replace("WHERE", _where(subject)).encode())
         self.changes.first_test = os.path.relpath(self._folder / name)
-        if subject is not None and subject.name == "main" and any("//go:embed" in _text(one) for one in subject.files):
+
+    def _warn_of_links(self, go_line: str) -> None:
+        """Name the ways in which linked files behave differently in the test module."""
+        linked = [file for file in self._folder.glob("*.go") if file.is_symlink() and file.is_file()]
+        if any("//go:embed" in _text(file) for file in linked):
             self.changes.warnings.append(
                 "go:embed follows no link; copy the embedded files of package main to the test module, "
                 "or move the code under test to another package"
+            )
+        if linked and tuple(map(int, re.findall(r"\d+", go_line)[:2])) < (1, 22):
+            self.changes.warnings.append(
+                f"your module has go {go_line}, but in the linked files each iteration of a loop has its own "
+                "variables, as since go 1.22; to test the old behaviour, move the code out of package main"
             )
 
     # --- go.mod and go.sum ------------------------------------------------------------------------------------------
@@ -294,7 +304,8 @@ def _where(subject: _Package | None) -> str:
     found = f"{' or '.join(subject.machines) or 'code'} is in" if subject else ""
     if subject is not None and subject.name == "main":
         return (
-            f"Your {found} package main. The files of that package are linked into this folder, so all its names work."
+            f"Your {found} package main. Its files are linked into this folder, so all its names work here.\n"
+            "// If go vet rejects them, add -vet=off to go test."
         )
     return (
         (f'Your {found} "{subject.path}".\n// ' if subject else "")

@@ -120,7 +120,7 @@ def command(subject: str, language: str, as_json: bool) -> None:
         click.echo("This project is in Python. To test the Go module here, run: raftframe init --language go")
 
 
-def _print_changes(changes: go_module.Changes, *, as_json: bool) -> None:
+def _print_changes(changes: go_module.SetupReport, *, as_json: bool) -> None:
     for warning in changes.warnings:
         click.echo(f"warning: {warning}", err=True)
     if as_json:

@@ -84,7 +84,7 @@ def test_an_old_module_stays_as_it_is_and_a_clone_has_a_failing_first_test(tmp_p
     for folder in clone, clone / "simtest":
         for command in "mod download", "mod tidy -diff", "vet ./...", "mod vendor", "vet ./...":
             run(folder, "go", *command.split())
-    assert "TODO in fsm_test.go" in run(clone / "simtest", "go", "test", code=1)
+    assert "return a new, empty state machine" in run(clone / "simtest", "go", "test", code=1)
     assert {path: path.read_bytes() for path in before} == before
     assert "your module keeps v1.3.11" in output
     assert Path("simtest/raftframe_sdk/LICENSE").read_text().startswith("MIT License")
@@ -107,7 +107,7 @@ def test_the_first_test_of_any_other_service_fails_in_a_vendored_module():
 
     output = run("simtest", "go", "test", code=1)
 
-    assert "your code fails when node a starts: panic: TODO in service_test.go" in output
+    assert "your code fails when node a starts: panic: " in output and "start your service" in output
 
 
 def test_a_stale_vendored_copy_fails_until_an_update():
@@ -142,6 +142,8 @@ def test_the_tests_see_the_modules_of_a_workspace_and_stay_out_of_it():
     before = contents()
 
     init()
+    run("simtest", "go", "work", "vendor")
+    init()
 
     assert "the answer is 42" in answer()
     assert {path: path.read_bytes() for path in before} == before
@@ -163,7 +165,7 @@ def test_the_files_of_package_main_are_linked(module):
         {"cmd/new.go": "package main\n\nconst answer = 42\n", "simtest/a_test.go": "package main\n\nvar _ = answer\n"}
     )
 
-    init()
+    assert "each iteration of a loop has its own variables" in init()
 
     assert sorted(path.name for path in Path("simtest").iterdir() if path.is_symlink()) == ["main.go", "new.go"]
     run("simtest", "go", "vet", ".")
