@@ -11,10 +11,12 @@ from typing import Any, Final
 from checker.model.description import describe_as_message
 from checker.model.system import ActorId, EventKind, Message, System
 from checker.raft.logs import describe_terms
+from checker.raft.replicas import replica_properties
 from checker.runs.run import SampledRun
 from checker.search.phases.phase import Style
 from checker.workloads.guide import ServiceGuide, ServiceStyle
 from checker.workloads.service import CALLS, Service
+from checker.workloads.workloads import Workload
 
 EVENTS: Final = frozenset({"timeout", "heartbeat", "expire", "elapse", "fail_call"})
 FIELDS: Final = frozenset({"role", "term", "vote", "log", "commit", "applied", "snapshot"})
@@ -40,6 +42,10 @@ class RaftService(Service):
     """A service whose system `is_on_raft`."""
 
     GUIDE = "checker.raft.service:RaftServiceGuide"
+
+    def __init__(self, system: Any, workload: Workload | None = None, **arguments: Any) -> None:  # Any: as in Service
+        super().__init__(system, workload, **arguments)
+        self.properties += replica_properties(system)
 
     def describe_state(self, actor: ActorId, state: Any) -> Mapping[str, str]:  # Any: the fields of a node, or a client
         """Return the fields that traces show, with the terms of the log in place of its entries."""

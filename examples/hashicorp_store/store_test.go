@@ -12,6 +12,7 @@ var system = hashicorp.ServiceSystem(raftframetest.Workload{Name: "key-value"}, 
 
 func start(node hashicorp.Node) (*raft.Raft, hashicorp.Handler, error) {
 	store, err := Open(node.Config, node.Logs, node.Stable, node.Snapshots, node.Transport)
+	node.Compare(hashicorp.Machine{State: func() any { return store.table.contents }})
 	return store.raft, func(op hashicorp.Operation) (any, error) {
 		switch op.Name {
 		case "get":

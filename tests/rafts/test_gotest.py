@@ -128,6 +128,8 @@ def test_an_unknown_test_is_a_usage_error():
     ("bug", "test", "text"),
     [
         ("local_read", "TestSearch", "linearizable violated"),
+        ("empty_snapshot", "TestSearch", "replicas_match violated"),
+        ("clearing_restore", "TestTable", "a failed Restore changes the state"),
         ("omitted_field", "TestTable", "does not restore the whole state"),
         ("aliased_snapshot", "TestTable", "a later Apply changes a snapshot"),
         ("merging_restore", "TestTable", "does not discard the earlier state"),

@@ -1,6 +1,8 @@
 package hashicorp
 
 import (
+	"bytes"
+	"fmt"
 	"io"
 	"raftframe/goroutines/adapter"
 	"slices"
@@ -8,10 +10,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// These are the library's keys. A service may store others.
+const termKey, voteTermKey, candidateKey = "CurrentTerm", "LastVoteTerm", "LastVoteCand"
+
 // disk has all three stores. As in BoltDB and FileSnapshotStore, each write is atomic, and returns when it is durable.
 type disk struct {
 	*raft.InmemStore
-	write     func(commit func()) error
+	life      *adapter.Node
 	snapshots map[string]*raft.InmemSnapshotStore // by their ID; that store would show one that is half written
 	newest    raft.SnapshotMeta
 	writing   []*raft.Log
@@ -21,40 +26,102 @@ type disk struct {
 	version   int
 	// FileSnapshotStore.Create syncs a file before Persist begins, and the state machine may apply entries meanwhile.
 	isCreateSlow func() bool
+
+	isMonotonic bool
+	avoidsBugs  bool // see bugs.go
+	hasTornVote bool // at the start of this life
+	isTruncated bool // the entries that replace a conflicting suffix are not yet written
+	records     records
 }
 
 func openDisk(node *adapter.Node) *disk {
 	if node.Disk == nil {
-		node.Disk = &disk{InmemStore: raft.NewInmemStore(), snapshots: map[string]*raft.InmemSnapshotStore{}}
+		d := &disk{InmemStore: raft.NewInmemStore(), snapshots: map[string]*raft.InmemSnapshotStore{}}
+		node.Disk, d.records.known = d, map[string]bool{}
 	}
 	d := node.Disk.(*disk)
-	d.write = func(commit func()) error { return node.TryWrite(func() { commit(); d.version++ }) }
-	d.writing, d.term, d.isVoting = nil, 0, false
+	d.life, d.hasTornVote = node, d.isVoting
+	d.writing, d.term, d.isVoting, d.isTruncated = nil, 0, false, false
+	d.records.beginLife()
 	return d
+}
+
+// avoidBugs forgets a vote whose second write a crash has lost. The library would grant the previous candidate a vote
+// in the new term, without a look at its log.
+func (d *disk) avoidBugs() {
+	if d.avoidsBugs = true; d.hasTornVote {
+		must(0, d.InmemStore.Set([]byte(candidateKey), nil))
+	}
+}
+
+func (d *disk) write(commit func()) error { return d.writeThat(true, commit) }
+
+// writeThat is a write that does not fail under a service, unless the library handles its failure correctly.
+func (d *disk) writeThat(isFailureHandled bool, commit func()) error {
+	counted := func() { commit(); d.version++ }
+	if isFailureHandled || !d.avoidsBugs {
+		return d.life.TryWrite(counted)
+	}
+	d.life.Write(counted)
+	return nil
+}
+
+// IsMonotonic is asked after a snapshot is installed. The library then deletes the whole log, but still believes that
+// it has the entries after the snapshot.
+func (d *disk) IsMonotonic() bool {
+	return d.isMonotonic && !(d.avoidsBugs && d.newest.Index > 0 && must(d.LastIndex()) > d.newest.Index)
 }
 
 func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{entry}) }
 
 func (d *disk) StoreLogs(entries []*raft.Log) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	if d.isMonotonic {
+		if last := must(d.LastIndex()); last > 0 && entries[0].Index != last+1 {
+			return fmt.Errorf("the log is monotonic, and entry %d cannot follow entry %d", entries[0].Index, last)
+		}
+	}
+	hasConfiguration := slices.ContainsFunc(entries, func(entry *raft.Log) bool { return entry.Type == raft.LogConfiguration })
 	d.writing, d.hasFailed, d.version = entries, false, d.version+1
-	err := d.write(func() { d.writing = nil; must(0, d.InmemStore.StoreLogs(entries)) })
+	err := d.writeThat(!d.isTruncated && !hasConfiguration, func() {
+		d.writing, d.isTruncated = nil, false
+		must(0, d.InmemStore.StoreLogs(entries))
+	})
 	d.hasFailed = err != nil
 	return err
 }
 
 // DeleteRange works around a bug of InmemStore: its last index becomes 2^64-1 if an empty log is compacted from 0.
 func (d *disk) DeleteRange(first, last uint64) error {
-	return d.write(func() { must(0, d.InmemStore.DeleteRange(max(first, 1), last)) })
+	return d.write(func() {
+		d.isTruncated = d.isTruncated || last > d.newest.Index
+		must(0, d.InmemStore.DeleteRange(max(first, 1), last))
+	})
 }
 
+// Set and Get copy the value, as a real store does.
 func (d *disk) Set(key, value []byte) error {
-	return d.write(func() { d.isVoting = false; must(0, d.InmemStore.Set(key, value)) })
+	key, value = bytes.Clone(key), append([]byte{}, value...)
+	isCandidate := string(key) == candidateKey
+	return d.writeThat(!isCandidate, func() {
+		d.isVoting = d.isVoting && !isCandidate
+		must(0, d.InmemStore.Set(key, value))
+	})
+}
+
+func (d *disk) Get(key []byte) ([]byte, error) {
+	value, err := d.InmemStore.Get(key)
+	return bytes.Clone(value), err
 }
 
 func (d *disk) SetUint64(key []byte, value uint64) error {
-	d.term = max(d.term, value) // both keys have terms
+	if string(key) == termKey || string(key) == voteTermKey {
+		d.term = max(d.term, value)
+	}
 	return d.write(func() {
-		d.isVoting = d.isVoting || string(key) == "LastVoteTerm"
+		d.isVoting = d.isVoting || string(key) == voteTermKey
 		must(0, d.InmemStore.SetUint64(key, value))
 	})
 }
@@ -99,5 +166,8 @@ func (d *disk) List() ([]*raft.SnapshotMeta, error) {
 }
 
 func (d *disk) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if d.snapshots[id] == nil {
+		return nil, nil, fmt.Errorf("the store has no snapshot %q", id)
+	}
 	return d.snapshots[id].Open(id)
 }

@@ -29,7 +29,8 @@ func newConfig(node *adapter.Node) *raft.Config {
 
 // open opens the stores. At a founder's first start, it writes the first configuration.
 func (s *replica) open(config *raft.Config) {
-	if s.disk = openDisk(s.node); s.version == 0 && slices.Contains(s.node.Founders(), s.node.Name()) {
+	s.disk = openDisk(s.node)
+	if s.isMonotonic = s.MonotonicLogs; s.version == 0 && slices.Contains(s.node.Founders(), s.node.Name()) {
 		var members raft.Configuration
 		for _, name := range s.node.Founders() {
 			members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(name), Address: raft.ServerAddress(name)})
@@ -49,7 +50,7 @@ func (s *replica) view(applied uint64, data any) adapter.View {
 		Role: s.raft.State().String(), Term: s.term, Commit: s.raft.CommitIndex(), Applied: applied,
 		Leader: string(s.raft.Leader()), SnapshotIndex: s.newest.Index, SnapshotTerm: s.newest.Term, Data: data, LogVersion: s.version,
 	}
-	if vote, _ := s.Get([]byte("LastVoteCand")); must(s.GetUint64([]byte("LastVoteTerm"))) == view.Term && !s.isVoting {
+	if vote, _ := s.Get([]byte(candidateKey)); must(s.GetUint64([]byte(voteTermKey))) == view.Term && !s.isVoting {
 		view.Vote = string(vote)
 	}
 	for _, member := range s.raft.GetConfiguration().Configuration().Servers {

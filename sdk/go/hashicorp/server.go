@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Application is your state machine.
+// Application is your state machine. All servers must return equal responses from Apply.
 type Application interface {
 	raft.FSM
 	// Command returns the command with a number. It must differ from all others.
@@ -27,7 +27,7 @@ type Application interface {
 type server struct {
 	*replica
 	app Application
-	fsm *slowFSM
+	fsm *watchedFSM
 }
 
 // Main serves the checker. It calls newApplication at each start of a server.
@@ -54,7 +54,7 @@ func start(node *adapter.Node, app Application) *server {
 	config.SnapshotInterval = 1000 * time.Hour         // only the event compact takes one
 	config.LeaderLeaseTimeout = config.ElectionTimeout // so one step can end a transfer, and not the lease
 	s.open(config)
-	s.fsm = &slowFSM{FSM: app, node: node}
+	s.fsm, s.records.machine = &watchedFSM{FSM: app, node: node, disk: s.disk}, &Machine{} // the field data has the state
 	s.raft = must(raft.NewRaft(config, s.fsm.withInterfaces(), s.disk, s.disk, s.disk, s.transport))
 	return s
 }

@@ -20,7 +20,24 @@ type Node struct {
 	Stable    raft.StableStore
 	Snapshots raft.SnapshotStore
 	Transport raft.Transport
+
+	service *service
 }
+
+// Compare makes the test compare the servers: their states after each entry and each Restore, and their responses to
+// each command. Call it in [Start], before or after raft.NewRaft.
+func (n Node) Compare(machine Machine) {
+	if machine.State == nil || n.service.handle != nil {
+		panic(shared.Unmodelled("this call of Node.Compare; give a Machine with a State, before the start function returns"))
+	}
+	n.service.machine = &machine
+}
+
+// Folder returns a real folder for the state machine's own files. See [goroutines.Node.Folder].
+func (n Node) Folder() string { return n.service.node.Folder() }
+
+// MakeLogsMonotonic makes Logs a raft.MonotonicLogStore, which rejects a gap as raft-wal does. Call it in [Start].
+func (n Node) MakeLogsMonotonic() { n.service.isMonotonic = true }
 
 // Operation is the request of a client.
 type Operation = goroutines.Operation
@@ -32,9 +49,9 @@ type Handler func(Operation) (result any, err error)
 // Start starts a service, at first and after each crash. It must not wait for a leader.
 type Start func(Node) (*raft.Raft, Handler, error)
 
-// Serve serves the checker with a service that makes its own *raft.Raft. Its clients are those of a workload.
+// Serve serves the checker with a service that makes its own *raft.Raft. Its clients are those of a workload. The
+// transport and the stores avoid the known bugs of the library.
 func Serve(start Start) {
-	// The library's known races need fast heartbeats or pipelines, and say nothing about the service.
 	settings := map[string][]any{"trailing_logs": {0, 2}}
 	adapter.Main(adapter.Program{Settings: settings, Calls: calls, WaitsForDisk: true}, func(node *adapter.Node) *service {
 		return startService(node, start)
@@ -45,18 +62,31 @@ type service struct {
 	*replica
 	handle          Handler
 	ownTrailingLogs uint64
+	machine         *Machine // nil unless replicas are compared
+	voters          []string // at the end of the last step
+	watched         *raft.Raft
+	private         private // of watched
 }
+
+const uncompared = "the states of the servers and the responses of Apply are not compared; call Node.Compare in the start function"
 
 func startService(node *adapter.Node, start Start) *service {
 	s, config := &service{replica: &replica{transport: newTransport(node)}}, newConfig(node)
 	s.open(config)
 	s.isCreateSlow = func() bool { return true }
+	s.onNewRaft, s.reads = s.watch, &readGuard{}
+	s.avoidBugs()
 	var err error
-	if s.raft, s.handle, err = start(Node{config, s.disk, s.disk, s.disk, s.transport}); err != nil {
+	if s.raft, s.handle, err = start(Node{config, s.disk, s.disk, s.disk, s.transport, s}); err != nil {
 		panic(fmt.Errorf("the service does not start: %w", err))
 	} else if s.raft == nil || s.handle == nil || s.onHeartbeat == nil {
 		panic(shared.Unmodelled("this service; return a Handler, and the *raft.Raft that has got Node.Transport"))
 	}
+	s.watch(s.raft)
+	if s.records.machine = s.machine; s.machine == nil {
+		warn(uncompared)
+	}
+	s.records.restored(s.newest.Index)
 	tuning := s.raft.ReloadableConfig()
 	s.ownTrailingLogs = tuning.TrailingLogs
 	timeout := max(tuning.HeartbeatTimeout, tuning.ElectionTimeout)
@@ -64,17 +94,35 @@ func startService(node *adapter.Node, start Start) *service {
 	return s
 }
 
+// watch puts this package between the library and the state machine, and into the library's main loop.
+func (s *service) watch(r *raft.Raft) {
+	if r == nil || r == s.watched {
+		return
+	}
+	fields, ok := privateOf(r)
+	if !ok {
+		panic(shared.Unmodelled("a service on this version of hashicorp/raft; use 1.7 or 1.8"))
+	}
+	s.watched, s.private = r, fields
+	*fields.fsm = (&watchedFSM{FSM: *fields.fsm, node: s.node, disk: s.disk}).withInterfaces()
+	*fields.now = func() time.Time { s.watchMainLoop(); return time.Now() }
+}
+
 func (s *service) Operate(operation Operation) (any, error) {
 	wasFollower, term := s.raft.State() == raft.Follower, currentTerm(s.raft)
+	guarded := s.reads.begin()
+	defer s.reads.end(guarded)
 	result, err := s.handle(operation)
+	if err == nil {
+		return result, s.awaitMajority(guarded)
+	}
 	if errors.Is(err, raft.ErrNotLeader) && wasFollower && term == currentTerm(s.raft) { // it has not led meanwhile
 		err = fmt.Errorf("%w: %w", goroutines.ErrRefused, err)
 	}
 	return result, err
 }
 
-// Compact shortens the log of a leader, since no follower would get a snapshot with the usual TrailingLogs. Followers
-// keep theirs: the library rejects an AppendEntries whose previous entry is compacted, and the runs would end there.
+// Compact shortens the log of a leader, since no follower would get a snapshot with the usual TrailingLogs.
 func (s *service) Compact() {
 	tuning := s.raft.ReloadableConfig()
 	if tuning.TrailingLogs = s.ownTrailingLogs; s.raft.State() == raft.Leader {
@@ -84,19 +132,13 @@ func (s *service) Compact() {
 	s.raft.Snapshot()
 }
 
-const lateSnapshot = "the transport has dropped an InstallSnapshot that was older than its receiver's state: " +
-	"hashicorp/raft would roll the state machine back, and may panic, which is a failure of the library"
+func (s *service) Command(int) error { panic("package adapter announces no commands for an Operator") }
+func (s *service) CanCompact() bool  { return s.raft.AppliedIndex() > s.newest.Index }
 
-// Serve fails a late InstallSnapshot, as a network may. The library would roll the state machine back, and then panic
-// for lack of the entries in between.
-func (s *service) Serve(from string, args any) (any, error) {
-	if snapshot, ok := args.(*snapshotRequest); ok && snapshot.LastLogIndex < s.raft.AppliedIndex() {
-		shared.Warnings = append(shared.Warnings, shared.Problem{Error: lateSnapshot})
-		return nil, errors.New("the snapshot is older than the state machine")
-	}
-	return s.transport.Serve(from, args)
+// View also releases results, since it is called at the end of each step.
+func (s *service) View() adapter.View {
+	view := s.view(s.raft.AppliedIndex(), nil)
+	s.voters = view.Members
+	s.reads.release(s.node.Name(), s.voters, view.Role == "Leader")
+	return view
 }
-
-func (s *service) Command(int) error  { panic("package adapter announces no commands for an Operator") }
-func (s *service) CanCompact() bool   { return s.raft.AppliedIndex() > s.newest.Index }
-func (s *service) View() adapter.View { return s.view(s.raft.AppliedIndex(), nil) }

@@ -6,11 +6,7 @@ import (
 
 // ServiceSystem returns the system for go test that runs [Serve] under a workload.
 func ServiceSystem(workload raftframetest.Workload, start Start) raftframetest.System {
-	system := raftframetest.System{Main: func() { Serve(start) }, Workload: &workload}
-	for _, verifiesReads := range []bool{false, true} {
-		system.References = append(system.References, func() { Serve(referenceService(workload.Name, verifiesReads)) })
-	}
-	return system
+	return raftframetest.System{Main: func() { Serve(start) }, Workload: &workload}
 }
 
 // ApplicationSystem returns the system for go test that runs [Main] as a Raft, with all opt-in checks.

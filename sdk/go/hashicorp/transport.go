@@ -12,7 +12,8 @@ import (
 
 type snapshotRequest struct {
 	*raft.InstallSnapshotRequest
-	Data []byte
+	Data   []byte
+	source io.Reader // of Data, or nil for a plain one
 }
 
 var calls = []adapter.Call{
@@ -48,12 +49,15 @@ type transport struct {
 	node        *adapter.Node
 	requests    chan raft.RPC
 	onHeartbeat func(raft.RPC)
+	onNewRaft   func(*raft.Raft) // or nil
+	reads       *readGuard       // or nil
 
 	PreVote          bool   `json:"prevote"`
 	MaxAppendEntries int    `json:"max_append_entries"`
 	TrailingLogs     uint64 `json:"trailing_logs"`
 	Pipelines        bool   `json:"pipelines"`
 	FastHeartbeats   bool   `json:"fast_heartbeats"`
+	MonotonicLogs    bool   `json:"monotonic_logs"`
 }
 
 func newTransport(node *adapter.Node) *transport {
@@ -72,14 +76,23 @@ func (t *transport) forward(to string, requests <-chan raft.RPC) {
 	for {
 		rpc := goroutines.Receive(t.node.Node, requests)
 		if snapshot, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-			rpc.Command = &snapshotRequest{snapshot, must(io.ReadAll(rpc.Reader))}
+			rpc.Command = &snapshotRequest{InstallSnapshotRequest: snapshot, Data: must(io.ReadAll(rpc.Reader))}
 		}
-		t.node.Ask(to, rpc.Command, rpc.Respond)
+		respond := rpc.Respond
+		if t.reads != nil {
+			respond = t.reads.watchCall(to, rpc)
+		}
+		t.node.Ask(to, rpc.Command, respond)
 	}
 }
 
-func (t *transport) Consumer() <-chan raft.RPC                  { return t.requests }
-func (t *transport) SetHeartbeatHandler(handler func(raft.RPC)) { t.onHeartbeat = handler }
+func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
+
+func (t *transport) SetHeartbeatHandler(handler func(raft.RPC)) {
+	if t.onHeartbeat = handler; t.onNewRaft != nil {
+		t.onNewRaft(receiverOf(handler))
+	}
+}
 
 func (t *transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
 	if !t.Pipelines {
@@ -92,7 +105,10 @@ func (t *transport) Serve(_ string, args any) (any, error) {
 	responses := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: args, RespChan: responses}
 	if snapshot, ok := args.(*snapshotRequest); ok {
-		rpc.Command, rpc.Reader = snapshot.InstallSnapshotRequest, bytes.NewReader(snapshot.Data)
+		rpc.Command, rpc.Reader = snapshot.InstallSnapshotRequest, snapshot.source
+		if rpc.Reader == nil {
+			rpc.Reader = bytes.NewReader(snapshot.Data)
+		}
 	}
 	if entries, ok := args.(*raft.AppendEntriesRequest); ok && t.FastHeartbeats && appendFields(entries).Type == "Heartbeat" {
 		t.onHeartbeat(rpc)

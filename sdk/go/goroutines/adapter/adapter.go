@@ -319,6 +319,9 @@ func (s service) Show(state *raftframe.State) {
 	if s.program.SlowApply {
 		state.Set("pending_applies", len(s.applies))
 	}
+	if replica, ok := s.server.(shared.Replica); ok && replica.ReplicaRecords() != nil {
+		state.Set("replica_records", replica.ReplicaRecords())
+	}
 	state.Set("open_requests", append([]string{}, s.requests...))
 	if state.Whole() || view.LogVersion == 0 || view.LogVersion != s.shownVersion {
 		log := [][2]any{}

@@ -39,6 +39,12 @@ func (p *Panic) Problem() Problem {
 // JSON is a value that is encoded already, on one line. Unlike a json.RawMessage, it is not checked again.
 type JSON []byte
 
+// Replica is a server of package adapter whose states and responses the property replicas_match compares.
+type Replica interface {
+	// ReplicaRecords returns the field replica_records, or nil if nothing is compared.
+	ReplicaRecords() JSON
+}
+
 // Panic is a panic that has left its goroutine.
 type Panic struct {
 	Value any

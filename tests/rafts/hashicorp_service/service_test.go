@@ -1,0 +1,198 @@
+// Package service has a key-value service on hashicorp/raft for test_hashicorp_service.py. It is correct, unless the
+// name of the subtest gives it a bug.
+package service
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"raftframe"
+	"raftframe/hashicorp"
+	"raftframe/raftframetest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// table needs no mutex, since the simulation switches goroutines only at locks and channels.
+type table struct {
+	trait  string
+	server raft.ServerID
+	file   string
+	Values map[string]string
+	Index  uint64
+}
+
+func (t *table) Apply(entry *raft.Log) any {
+	if entry.Index <= t.Index {
+		return "skipped"
+	}
+	key, value, _ := strings.Cut(string(entry.Data), "=")
+	t.Values[key], t.Index = value, entry.Index
+	switch t.trait {
+	case "durable":
+		data, _ := json.Marshal(t)
+		os.WriteFile(t.file, data, 0o600)
+	case "own_response", "selected_response", "batches_own_response":
+		return []any{value, t.server}
+	case "own_state":
+		t.Values["server"] = string(t.server)
+	}
+	return value
+}
+
+func (t *table) Snapshot() (raft.FSMSnapshot, error) {
+	if t.trait == "empty_snapshot" {
+		return &table{Values: map[string]string{}}, nil
+	}
+	return &table{Values: maps.Clone(t.Values), Index: t.Index}, nil
+}
+
+func (t *table) Restore(source io.ReadCloser) error {
+	clear(t.Values)
+	return json.NewDecoder(source).Decode(t)
+}
+
+func (t *table) Persist(sink raft.SnapshotSink) error { return json.NewEncoder(sink).Encode(t) }
+func (t *table) Release()                             {}
+
+type batchingTable struct{ *table }
+
+func (t batchingTable) ApplyBatch(entries []*raft.Log) []any {
+	responses := make([]any, len(entries))
+	for i, entry := range entries {
+		if entry.Type == raft.LogCommand {
+			responses[i] = t.Apply(entry)
+		}
+	}
+	return responses
+}
+
+type service struct {
+	*table
+	raft         *raft.Raft
+	readyTerm    uint64
+	verification chan error // that is under way
+}
+
+// awaitLeadership writes a barrier at the start of each term, as Consul does.
+func (s *service) awaitLeadership() {
+	for leads := range s.raft.LeaderCh() {
+		if term := s.raft.CurrentTerm(); leads && s.raft.Barrier(0).Error() == nil {
+			s.readyTerm = term
+		}
+	}
+}
+
+func (s *service) get(key string) (string, error) {
+	term := s.raft.CurrentTerm()
+	if s.raft.State() != raft.Leader {
+		return "", raft.ErrNotLeader
+	} else if s.readyTerm != term && s.trait != "no_barrier" {
+		return "", errors.New("not ready")
+	}
+	if err := s.verify(); err != nil {
+		return "", err
+	} else if s.raft.CurrentTerm() != term && s.trait != "ignored_verification" {
+		return "", raft.ErrLeadershipLost
+	}
+	return s.Values[key], nil
+}
+
+func (s *service) verify() error {
+	switch {
+	case s.trait == "no_verification":
+		return nil
+	case s.trait == "ignored_verification":
+		s.raft.VerifyLeader().Error()
+		return nil
+	case s.trait != "shared_verification":
+		return s.raft.VerifyLeader().Error()
+	case s.verification != nil:
+		return <-s.verification
+	}
+	followers := make(chan error, 3)
+	s.verification = followers
+	err := s.raft.VerifyLeader().Error()
+	for s.verification = nil; len(followers) < cap(followers); {
+		followers <- err
+	}
+	return err
+}
+
+func (s *service) handle(op hashicorp.Operation) (any, error) {
+	switch {
+	case op.Name == "get":
+		if s.trait == "transfers" && op.Text(0) == "y" {
+			go s.raft.LeadershipTransferToServer("s2", "s2")
+			return nil, errors.New("the leader hands over")
+		}
+		return s.get(op.Text(0))
+	default:
+		return nil, s.raft.Apply([]byte(op.Text(0)+"="+op.Text(1)), 0).Error()
+	}
+}
+
+func start(trait string, node hashicorp.Node) (*raft.Raft, hashicorp.Handler, error) {
+	s := &service{table: &table{trait: trait, server: node.Config.LocalID, Values: map[string]string{}}}
+	var fsm raft.FSM = s.table
+	machine := hashicorp.Machine{State: func() any { return s.Values }}
+	switch trait {
+	case "batches", "batches_own_response":
+		fsm = batchingTable{s.table}
+	case "selected_response":
+		machine.Response = func(response any) any { return response.([]any)[0] }
+	case "monotonic":
+		node.MakeLogsMonotonic()
+		last, _ := node.Logs.LastIndex()
+		if last == 1 && (!node.Logs.(raft.MonotonicLogStore).IsMonotonic() || node.Logs.StoreLog(&raft.Log{Index: 3}) == nil) {
+			return nil, nil, errors.New("the log is not monotonic")
+		}
+	case "no_prevote":
+		node.Config.PreVoteDisabled = true
+	case "no_state":
+		machine.State = nil
+	case "durable":
+		s.file = filepath.Join(node.Folder(), "table")
+		data, _ := os.ReadFile(s.file)
+		json.Unmarshal(data, s.table)
+		node.Config.NoSnapshotRestoreOnStart = true
+	}
+	if trait != "uncompared" {
+		node.Compare(machine)
+	}
+	var err error
+	s.raft, err = raft.NewRaft(node.Config, fsm, node.Logs, node.Stable, node.Snapshots, node.Transport)
+	value := []byte("kept")
+	node.Stable.SetUint64([]byte("schema"), 1000)
+	node.Stable.Set([]byte("owner"), value)
+	clear(value)
+	if stored, _ := node.Stable.Get([]byte("owner")); string(stored) != "kept" {
+		return nil, nil, errors.New("the store shares the caller's memory")
+	}
+	time.Sleep(time.Millisecond) // the library's goroutines begin, as in a start that waits for a future
+	go s.awaitLeadership()
+	return s.raft, s.handle, err
+}
+
+// TestService has a subtest for any trait that -test.run names.
+func TestService(t *testing.T) {
+	_, trait, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
+	trait = strings.Trim(trait, "^$")
+	if trait == "" {
+		t.Skip("name a trait, as in -run TestService/correct")
+	} else if trait == "disk_faults" {
+		raftframe.EnableDiskFaults()
+	}
+	workload := raftframetest.Workload{Name: "key-value", Operations: []string{"get", "put"}}
+	system := hashicorp.ServiceSystem(workload, func(node hashicorp.Node) (*raft.Raft, hashicorp.Handler, error) {
+		return start(trait, node)
+	})
+	t.Run(trait, func(t *testing.T) { raftframetest.Check(t, system, raftframetest.Search{Runs: 200}) })
+}
