@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import tempfile
 
@@ -11,8 +12,11 @@ from checker import PipeSystem, build_program
 from checker.model.system import Deliver, Local
 from checker.pipes import ProgramError
 from tests.rafts.test_go import PROBE, steps
+from tests.rafts.tools import BIN, run
+from tests.tidy.repository import ROOT
 
 SOURCE = PROBE / "library" / "main.go"
+OLDEST_GO = os.environ.get("RAFTFRAME_OLDEST_GO")
 
 
 @pytest.fixture
@@ -37,8 +41,17 @@ def results(system, events, **options):
     return [step.state["result"] for step in steps(system, *events.split(), **options)]
 
 
-def take(nodes, run, actor, event):
-    return nodes.take([(run, actor, Local(event), "")])[0].state["result"]
+def take(nodes, number, actor, event):
+    return nodes.take([(number, actor, Local(event), "")])[0].state["result"]
+
+
+@pytest.mark.skipif(not OLDEST_GO, reason="RAFTFRAME_OLDEST_GO names no installation of Go 1.25")
+def test_this_file_passes_on_the_oldest_go(monkeypatch):
+    monkeypatch.setenv("PATH", f"{OLDEST_GO}/bin", prepend=":")
+    monkeypatch.setenv("GOMODCACHE", OLDEST_GO)  # as in test_gotest.py, so that Go's library is built only once
+    assert run(ROOT, "go", "env", "GOVERSION").startswith("go1.25")
+
+    run(ROOT, BIN / "pytest", "-q", __file__, "-k", "not oldest_go")
 
 
 # --- random numbers ---------------------------------------------------------------------------------------------------
@@ -100,6 +113,7 @@ def test_the_library_works_in_each_node(events, expected, probe):
     [
         ("link", "changes a real file"),
         ("escape", "changes a real file"),
+        ("temporary_file", "a crash loses no unsynced write"),
         ("process", "starts a real process"),
         ("pipe", "opens a real pipe"),
         ("environment", "changes the environment"),
@@ -130,7 +144,7 @@ def test_no_other_node_run_or_process_shares_the_folder(probe):
     nodes.begin(0)
     nodes.begin(1)
 
-    seen = [take(nodes, run, actor, "append") for _ in range(2) for run in (0, 1) for actor in "ab"]
+    seen = [take(nodes, number, actor, "append") for _ in range(2) for number in (0, 1) for actor in "ab"]
     nodes.begin(0)
 
     assert seen == ["x"] * 4 + ["xx"] * 4

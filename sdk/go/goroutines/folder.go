@@ -29,6 +29,7 @@ type realFolder struct {
 	open  []interface{ CloseAsInCrash() } // the files that the current life has opened in it
 
 	isBeingMade bool // the folders above it may be missing too, and get no warning
+	hasWarned   bool
 }
 
 // Folder returns a real folder for code that needs package os, such as an embedded database. It is empty at the start
@@ -39,8 +40,7 @@ type realFolder struct {
 // no write fails or takes time. Reports warn of that. To find a missing sync, use [Node.WriteFile] and [Node.Sync].
 func (n *Node) Folder() string {
 	calls := make([]uintptr, 32)
-	warnOnce(calls[:runtime.Callers(2, calls)], "a node uses its real folder, where a crash loses no unsynced "+
-		"write and no write fails; to test that, use Node.WriteFile")
+	n.folder.warn(calls[:runtime.Callers(2, calls)])
 	return n.subfolder("data")
 }
 
@@ -60,6 +60,15 @@ func (n *Node) subfolder(name string) string {
 		panic(shared.Unmodelled(fmt.Sprintf("the folder of a node: %v; set TMPDIR to a folder that can be written", err)))
 	}
 	return f.path + name
+}
+
+// warn names the first use of the folder.
+func (f *realFolder) warn(calls []uintptr) {
+	if !f.hasWarned {
+		f.hasWarned = true
+		warnOnce(calls, "a node uses its real folder, where a crash loses no unsynced write and no write fails; "+
+			"to test that, use Node.WriteFile")
+	}
 }
 
 // has reports whether a path is inside the folder.
@@ -100,13 +109,17 @@ var realUses = map[string]string{
 	"seed":        "a node draws from math/rand after rand.Seed, so all nodes and runs share one stream; set GODEBUG=randseednop=1",
 }
 
-// onRealUse refuses a socket, even if the service recovers, and warns of everything else outside of the node's folder.
+// onRealUse refuses a socket, even if the service recovers, and warns of everything else.
 func (n *Node) onRealUse(kind, path string, calls []uintptr) {
-	if kind == "socket" {
+	switch {
+	case kind == "socket":
 		refusal := &shared.Panic{Value: shared.Unmodelled("a real socket; use Node.Call"), Stack: shared.Stack(calls)}
 		n.onPanic(refusal)
 		panic(refusal)
-	} else if kind != "file" || !n.folder.isBeingMade && !n.folder.has(path) {
+	case n.folder.isBeingMade:
+	case kind == "file" && n.folder.has(path):
+		n.folder.warn(calls)
+	default:
 		warnOnce(calls, realUses[kind])
 	}
 }
