@@ -16,7 +16,7 @@ from checker.model.step_runner import DETERMINISTIC_STEP, UNCHANGED_INPUT
 from checker.model.system import System
 from checker.model.temporal import Strength, TemporalProperty
 from checker.traces.files import write_file
-from checker.traces.pytest_file import ImportableName, render_pytest
+from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
 from checker.traces.replay import replay_schedule
 from checker.traces.schedule import Schedule
 from checker.traces.signature import Signature
@@ -53,7 +53,7 @@ class Counterexample:
         """
         system = ImportableName.find("the system", self.original or self.space.system)
         violated = None
-        if self.violated is not None and self._attribute_with_property() is None:
+        if self.violated is not None and attribute_with(self.space.system, self.violated) is None:
             given = self.violated if isinstance(self.violated, TemporalProperty) else as_given(self.violated)
             violated = ImportableName.find(f"the property {self.property}", given)
         write_file(path, self.as_test(Path(path), system, violated))
@@ -66,7 +66,7 @@ class Counterexample:
             raise UsageError("a test replays runs from the first state of each actor: search without initial=")
         if self.original is not None:
             system = evolve(system, calls=system.calls + TraceVariant.of(self.original, self.trace).calls)
-        own = self._attribute_with_property()
+        own = attribute_with(self.space.system, self.violated)
         if self.violated is not None and violated is None and own is None:
             raise UsageError(f"no test can import the property {self.property}: write a scenario instead")
         text = partial(render_pytest, self.trace, path, system=system, violated=violated, own=own, found_by=found_by)
@@ -81,11 +81,6 @@ class Counterexample:
         if run.violation is None or run.violation.property != self.property:
             raise UsageError(f"no test can show that {self.property} is violated: write a scenario instead")
         return text()
-
-    def _attribute_with_property(self) -> str | None:
-        """Return the attribute of the system that has the violated property, as those of a `RaftAdapter` do."""
-        lists = {name: getattr(self.space.system, name, None) for name in ("properties", "rules")}
-        return next((name for name, own in lists.items() if isinstance(own, tuple) and self.violated in own), None)
 
     def _replay_loop(self, violated: TemporalProperty) -> None:
         """Raise UsageError if a test would not find that this run violates a temporal property."""

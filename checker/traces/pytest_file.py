@@ -104,6 +104,12 @@ def _modules(thing: object) -> Iterator[ModuleType]:
             yield module
 
 
+def attribute_with(system: object, violated: object) -> str | None:
+    """Return the attribute of *system* that has the property *violated*, as those of a `RaftAdapter` do."""
+    lists = {name: getattr(system, name, None) for name in ("properties", "rules")}
+    return next((name for name, own in lists.items() if isinstance(own, tuple) and violated in own), None)
+
+
 def render_pytest(
     trace: Trace,
     path: Path,

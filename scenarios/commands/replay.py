@@ -117,8 +117,8 @@ def _replay_trace(
 ) -> None:
     """Replay the schedule of the trace in *source* with today's code, and end the command."""
     from checker.raft.application_contract import CONTRACT
+    from checker.traces.trace import FOUND_BY
     from scenarios.commands.check import read_command_line
-    from scenarios.commands.check.files import FOUND_BY
     from scenarios.commands.check.flags import SearchKind
     from scenarios.commands.check.subject import subject_of
 

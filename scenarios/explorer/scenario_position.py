@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from checker.errors import UsageError
-from checker.model.properties import without_states
+from checker.model.properties import as_property, properties_for, without_states
 from checker.traces.json_format import to_json
 from checker.traces.lines import kind_of
-from checker.traces.pytest_file import render_pytest
+from checker.traces.pytest_file import ImportableName, attribute_with, render_pytest
 from checker.traces.recorder import sent_message
 from checker.traces.recording import SupportsLogs, describe_state
-from checker.traces.replay import ReplayError, replay
+from checker.traces.replay import Properties, ReplayError, replay
+from checker.traces.trace import FOUND_BY
+from checker.traces.variants import TraceVariant
 from checker.views.own_fields import field_texts, own_description
 from scenarios.explorer.position import (
     ActorView,
@@ -27,15 +30,16 @@ from scenarios.explorer.position import (
     WaitingMessage,
 )
 from scenarios.language.editing import with_headers
-from scenarios.language.header import property_name
 from scenarios.language.vocabulary import NETWORK_BUDGETS
 from scenarios.runner.cluster.messages import Envelope
 from scenarios.runner.cluster.trace_recorder import COMMAND
 from scenarios.runner.counterexample import headers_of, in_a_line
+from scenarios.runner.dialect import Dialect
 from scenarios.runner.files import load_to_run, run_loaded
 from scenarios.runner.next_events import NextEvent
 from scenarios.runner.results import Failure
-from scenarios.runner.user_code import importable_name
+from scenarios.runner.setting_up import named_settings
+from scenarios.runner.user_code import importable_name, load_name, reference_for
 from scenarios.session import ScenarioSession
 
 if TYPE_CHECKING:
@@ -161,20 +165,46 @@ class ScenarioPosition:
             raise UsageError("only a scenario can hold a run with commands; end the name in .scenario")
         actions = [action for event in events if (action := event.as_action(setup)) is not None]
         with self.session.importing():
+            # A trace and a test know a property by its own name, and a scenario by that of its variable.
+            references = [each for key, each in setup.references if key == "invariant"]
+            own = {each: as_property(load_name(each, "a property")) for each in references}
+            properties = properties_for(setup.system, (*setup.standard_properties, *own.values()), adds_own=False)
             try:
-                execution = replay(setup.system, actions, properties=setup.properties, network=setup.network)
+                execution = replay(setup.system, actions, properties=properties, network=setup.network)
             except ReplayError as error:
                 raise UsageError(f"only a scenario can hold this run: {error}") from error
             trace, violation = execution.trace(title, {"network": setup.network}), execution.violation
+            trace = evolve(trace, about={**trace.about, FOUND_BY: _check_command(setup)})
             if path.suffix != ".py":
                 return SavedFile(to_json(trace), "pass" if violation is None else f"fail: {violation.property}")
             if violation is None:
                 raise UsageError("a test needs a run that violates a property; end the name in .scenario to save it")
-            (_, system), *properties = setup.references
-            named = (importable_name(each) for _, each in properties if property_name(each) == violation.property)
-            servers = "" if setup.header.server_count is None else f"servers={setup.header.server_count}"
-            text = render_pytest(trace, path, system=importable_name(system, servers), violated=next(named, None))
+            named = (importable_name(each) for each, one in own.items() if one.name == violation.property)
+            attribute = attribute_with(setup.system, Properties.by_shape(properties).named(violation.property))
+            text = render_pytest(
+                trace, path, system=_importable_system(setup), violated=next(named, None), own=attribute
+            )
         return SavedFile(text, f"fail: {violation.property}")
+
+
+def _check_command(setup: Dialect) -> str:
+    """Return the call of `raftframe check` that has the system and the invariants of *setup*."""
+    words, here = ["raftframe", "check", "--network", setup.network], Path("check")
+    for key, reference in setup.references:
+        words += [f"--{key}", reference_for(here, reference)] if key in ("system", "invariant") else []
+    for name, text in setup.header.settings:
+        words += ["--setting", f"{name}={text}"]
+    count = setup.header.server_count
+    return shlex.join(words if count is None else [*words, "--servers", str(count)])
+
+
+def _importable_system(setup: Dialect) -> ImportableName:
+    """Return how a test imports the system of *setup*, with its size and its settings."""
+    reference, count = setup.references[0][1], setup.header.server_count
+    system = importable_name(reference, "" if count is None else f"servers={count}")
+    is_resized = system.arguments is None and hasattr(setup.system, "with_servers")  # else a function has the size
+    settings = named_settings(setup.system, setup.header.settings)
+    return evolve(system, calls=TraceVariant(count if is_resized else None, settings).calls)
 
 
 def _broken_by(failure: Failure) -> BrokenProperty:

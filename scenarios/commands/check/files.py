@@ -20,7 +20,7 @@ from checker.search.report import Counterexample
 from checker.traces.files import write_file
 from checker.traces.pytest_file import render_scenario_test
 from checker.traces.replay import Properties, replay_in_space
-from checker.traces.trace import Trace
+from checker.traces.trace import FOUND_BY, Trace
 from checker.traces.variants import TraceVariant
 from checker.views.index_page import IndexEntry, file_names, render_index
 from scenarios.commands.check.flags import FLAGS, CheckOptions, Source
@@ -31,7 +31,6 @@ from scenarios.runner.importing import folders_of
 from scenarios.runner.own_code import check_reference
 from scenarios.runner.user_code import importable_name, load_name
 
-FOUND_BY: Final = "found by"  # in what a trace says about itself: the command that found it
 OUTPUT_SHARE, REPLAYING_SHARE, WRITING_SHARE = 0.5, 0.75, 0.85  # of the time after Ctrl-C, by which each must be done
 _FILES_OF_A_FINDING: Final = ("scenario_file", "html_file", "trace_file")
 

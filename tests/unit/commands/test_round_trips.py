@@ -33,10 +33,14 @@ from checker.search.problem import Predicates
 from checker.traces.replay import Properties
 from checker.workloads.workloads import WORKLOADS
 from scenarios import check_scenario
+from scenarios.explorer.explorer import Explorer
+from scenarios.explorer.scenario_position import ScenarioPosition
+from scenarios.explorer.tree import RunTree
 from scenarios.language.loaded import Header
 from scenarios.runner.counterexample import replayable_events_of
 from scenarios.runner.importing import importing_from
 from scenarios.runner.setting_up import own_dialect
+from scenarios.session import ScenarioSession
 from tests.example_counts import examples
 
 pytestmark = pytest.mark.extended
@@ -341,6 +345,22 @@ def test_the_trace_of_a_raft_that_elects_nobody_fails_until_the_fix(call):
     assert call("check", *flags.split(), "--trace=found.json")[0] == 1
 
     assert (call("replay", "found.json")[0], call("replay", "found.json", "--mutant=none")[0]) == (1, 0)
+
+
+def test_the_files_of_the_explorer_fail_until_the_fix(call, tmp_path):
+    case = adapted("votes twice", "unordered", 0, is_shrunk=True)
+    with in_folder(tmp_path / "buggy", case.buggy):
+        session = ScenarioSession.of_system("program.py:raft")
+        explorer, node = Explorer(RunTree.of(ScenarioPosition(session, "votes")), Path.cwd()), 0
+        for line in ("timeout s1", "timeout s2", "deliver RequestVote s1 -> s2"):
+            node = explorer.answer({"ask": "execute", "node": node, "line": line})["selected"]
+        for name in ("found.json", "test_found.py"):
+            saved = explorer.answer({"ask": "save", "node": node, "title": "", "name": name})
+
+        assert call("replay", "found.json")[0] == 1
+        assert saved["outcome"].removeprefix("fail: ") in run_test(Path("test_found.py").resolve())
+    with in_folder(tmp_path / "fixed", case.fixed, like=tmp_path / "buggy"):
+        assert (call("replay", "found.json")[0], run_test(Path("test_found.py").resolve())) == (0, None)
 
 
 @pytest.fixture
