@@ -61,6 +61,12 @@ def expect(name: str, given: object, kind: type) -> None:
         raise UsageError(f"{name} is {given!r}; write {name}={kind.__name__}(...), {place}")
 
 
+def expect_at_most(name: str, count: int, most: int) -> None:
+    """Raise UsageError if *count*, the argument *name*, is above *most*."""
+    if count > most:
+        raise UsageError(f"{name} is more than {most:,}, which is the limit; write a smaller number")
+
+
 def did_you_mean(given: object, known: Iterable[object], *, listed_in: str = "") -> str:
     """Return a hint to append to an error about the unknown name *given*: the nearest known name, or all of them.
 

@@ -30,7 +30,7 @@ from checker.engine.store.stores import ExactStore, HashStore
 from checker.engine.walks import ActionClasses, RandomWalks, RandomWalkSearch, WalkStore
 from checker.engine.watchdog import Limits, ProgressCallback, Watchdog, never_stop
 from checker.engine.workers import Workers
-from checker.errors import ForcedStop, StaleCheckpointError, UsageError, expect
+from checker.errors import ForcedStop, StaleCheckpointError, UsageError, expect, expect_at_most
 from checker.model.exclusive import exclusive
 from checker.model.properties import AnyPredicate, AnyProperty, Monitor, Predicate, Property, properties_for
 from checker.model.sample import Sample
@@ -70,6 +70,7 @@ from checker.traces.baseline import Baseline
 from checker.traces.replay import Properties
 from checker.traces.system_names import names_object
 
+MOST_WORKERS = 1_024  # on one machine
 NO_LIMITS = Limits()
 ALL_REDUCTIONS = Reduced()
 TESTED_HISTORIES = 1_000  # steps that are repeated from another history before a sample is enough
@@ -311,6 +312,8 @@ def _validate_strategy(strategy: Strategy) -> None:
         if not isinstance(strategy.storage, Spill):
             known = "ExactStates(...), Spill(...) or Checkpoint(...)"
             raise UsageError(f"storage is {strategy.storage!r}; write {known}")
+    if not isinstance(strategy, Distributed) and not (isinstance(strategy, Unbounded) and strategy.ray):
+        expect_at_most("workers", strategy.workers or 1, MOST_WORKERS)
     if isinstance(strategy, Distributed):
         from checker.distributed.exchange import MOST_OWNERS
 

@@ -17,6 +17,7 @@ from __future__ import annotations
 import traceback
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import Any, ClassVar, TypeAlias, TypeVar
 
@@ -177,11 +178,14 @@ AnyProperty: TypeAlias = Property | Callable[[Any], bool | Reason]
 AnyPredicate: TypeAlias = Predicate | Callable[[Any], bool]
 
 
-def as_tuple(name: str, given: Iterable[T]) -> tuple[T, ...]:
-    """Return the argument *name* as a tuple. Raise UsageError if it is a single item instead of a list."""
+def as_tuple(name: str, given: Iterable[T], most: int = 100_000) -> tuple[T, ...]:
+    """Return the argument *name* as a tuple. Raise UsageError if it is a single item, or has more than *most*."""
     if isinstance(given, str) or not isinstance(given, Iterable):
         raise UsageError(f"{name} is {show(given)}; write a list, as in {name}=[...]")
-    return tuple(given)
+    items = tuple(islice(given, most + 1))
+    if len(items) > most:
+        raise UsageError(f"{name} has more than {most:,} items, which is the limit; a few find most bugs sooner")
+    return items
 
 
 def as_property(given: AnyProperty) -> Property:

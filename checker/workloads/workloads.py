@@ -17,6 +17,8 @@ from checker.model.tracebacks import with_condition
 from checker.objects.ground.values import thaw
 from checker.workloads.operations import NEW, OLD, Operation, operation_text, parse_operation, value_of, value_text
 
+MOST_KEYS: Final = 10_000
+MOST_ACCOUNTS: Final = 200  # each pair has its own operations
 _UNEXPLAINED: Final = "no order of the calls explains that"
 
 
@@ -43,8 +45,9 @@ class Workload:
         self.probes = self.templates[:1] if probes is None else tuple(map(parse_operation, as_tuple("probes", probes)))
         for word in (word for text in texts for word in text.split() if word[0] == "{" and word not in (NEW, OLD)):
             raise UsageError(f"the operations have the placeholder {word}; write {NEW} or {OLD}")
+        known = set(self.templates)
         for probe in self.probes:
-            if probe not in self.templates or OLD in probe:
+            if probe not in known or OLD in probe:
                 raise UsageError(f"the probe `{operation_text(probe)}` must be one of the operations, without {OLD}")
 
     def check_operation(self, operation: Operation) -> None:
@@ -138,7 +141,7 @@ class KeyValue(_Sequential):
     _ARGUMENTS: Final = {"put": NEW, "get": "", "cas": f"{OLD} {NEW}", "append": NEW, "delete": ""}
 
     def __init__(self, operations: Iterable[str] = ("get", "put", "cas"), keys: Iterable[str] = ("x", "y")) -> None:
-        names, keys = as_tuple("operations", operations), as_tuple("keys", keys)
+        names, keys = as_tuple("operations", operations), as_tuple("keys", keys, MOST_KEYS)
         for name in (name for name in names if name not in self._ARGUMENTS):
             raise UsageError(f"KeyValue has no operation {name!r}; {did_you_mean(name, self._ARGUMENTS)}")
         write = next((name for name in ("put", "append") if name in names), None)
@@ -252,6 +255,7 @@ class Transfers(Workload):
         self.balances = {"x": 10, "y": 10} if balances is None else dict(balances)
         if len(self.balances) < 2:
             raise UsageError("Transfers needs two accounts, as in balances={'x': 10, 'y': 10}")
+        as_tuple("balances", self.balances, MOST_ACCOUNTS)
         amounts = sorted({1, max(1, max(self.balances.values()) * 2 // 3)})  # two large ones overdraw an account
         moves = [
             f"transfer {one} {other} {amount}" for one, other in permutations(self.balances, 2) for amount in amounts

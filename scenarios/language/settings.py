@@ -13,6 +13,7 @@ from typing import Any, Final
 from attrs import evolve, frozen
 
 from checker.errors import UsageError, did_you_mean
+from checker.input_files import read_limited
 from checker.traces.system_names import is_same_place, place_of
 from scenarios.dialects import NAMED_SYSTEMS
 from scenarios.language.header import NETWORKS
@@ -32,6 +33,7 @@ KEYS: Final[Mapping[str, tuple[type, str]]] = {
 }
 """The type of each key, and an example. Lists contain text."""
 
+MOST_BYTES: Final = 16 << 20
 FILES: Final = ("raftframe.toml", "pyproject.toml")
 """The files that can have the table. If both have a key, the last one wins."""
 
@@ -99,7 +101,7 @@ def settings_of(folder: Path) -> Settings | None:
 def read_table(file: Path) -> Mapping[str, Any] | None:
     """Return `[tool.raftframe]` of *file*, or None if it has no such table. Raise UsageError if it is wrong."""
     try:
-        return _parsed(file, file.read_bytes())
+        return _parsed(file, read_limited(file, MOST_BYTES, "settings"))
     except OSError as error:
         raise UsageError(f"{file} cannot be read: {error.strerror}") from error
 

@@ -59,6 +59,7 @@ HEADINGS: Final = (
 RUNS, HOLDS, SIZE, METHOD, LARGE, OUTPUT = HEADINGS
 _FOLDER: Final = click.Path(path_type=Path)
 _FILE: Final = click.Path(path_type=Path, dir_okay=False)  # refused before the search, not after it
+MOST_SERVERS: Final = 1_000
 _COUNT, _SEED = click.IntRange(1), click.IntRange(0)
 
 
@@ -129,7 +130,7 @@ class CheckOptions:
         searches=BOUNDED, only_if=_ends_at_a_count, is_common=True)
     servers: int | None = _flag(
         None, "--servers N", RUNS, "Number of servers (default 3; random simulation samples 2 to 5).",
-        type=_COUNT, sources=NO_SCENARIO, is_common=True)
+        type=click.IntRange(1, MOST_SERVERS), sources=NO_SCENARIO, is_common=True)
     network: str | None = _flag(
         None, "--network KIND", RUNS, "Network model: unordered (default), fifo, ever-sent or tcp.", type=NETWORK,
         searches=NO_RECOVERY, only_if=lambda kind: kind != "unordered", sources=NO_SCENARIO, is_common=True)

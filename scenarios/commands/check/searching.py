@@ -51,6 +51,7 @@ LIMITS: Final = {
 }
 """The field of `Limits` for each name, and its unit."""
 MOST_LOADING_SHARE: Final = 0.2  # of the time of a random simulation; a first build may take longer than all of it
+MOST_DIGITS: Final = 300  # more do not fit into a float
 RECOVERY_LOG: Final = 3  # entries: a new leader appends one, and the storm before may leave others
 
 
@@ -196,6 +197,8 @@ def _numbers(
             raise UsageError(f"there is no {option} {name!r}; {did_you_mean(name, (*names, *other_names))}")
         if not text.isdecimal():
             raise UsageError(f"the {option} {name} is {text!r}; write a whole number, 0 or more, as in {name}=2")
+        if len(text.lstrip("0")) > MOST_DIGITS:
+            raise UsageError(f"the {option} {name} has more than {MOST_DIGITS} digits, which is the limit")
         numbers[name] = int(text)
     return numbers
 
