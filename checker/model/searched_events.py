@@ -2,7 +2,8 @@
 
 A refused connection never reaches `accept`. But a client cannot take back its request to connect, and does not know
 whether the server has accepted it. So a search refuses a `connect` beforehand, with the event `refuse connect`, and its
-`fail_call` spares the `connect`s that are under way.
+`fail_call` spares the `connect`s that are under way. It loses no connection whose acceptance is under way either: a
+real server accepts only once its client is connected.
 
 A power failure at a write spends the budget `tears`, but belongs to a search only if that has power failures too.
 """
@@ -12,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import TYPE_CHECKING, Final
 
-from checker.model.system import ActorId, EventKind, Local
+from checker.model.system import ActorId, EventKind, Local, Message
 from checker.model.write_faults import POWER_FAILURE_KINDS
 
 if TYPE_CHECKING:
@@ -26,6 +27,11 @@ FAIL_OTHER_CALL: Final = Local("fail_call", 1)
 def searched_event(kinds: Collection[EventKind], name: str, number: int) -> Local:
     """Return the event *name* as a search gives it to a system with *kinds*."""
     return FAIL_OTHER_CALL if name == FAIL_OTHER_CALL.kind and REFUSE_CONNECT in kinds else Local(name, number)
+
+
+def is_acceptance(message: Message) -> bool:
+    """Check whether *message* tells a client that the server has accepted its connection."""
+    return hasattr(type(message), "IS_SEGMENT") and getattr(message, "kind", None) == "accept"
 
 
 def is_searched(space: StateSpace, kind: EventKind) -> bool:

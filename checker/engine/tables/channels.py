@@ -21,6 +21,7 @@ from checker.engine.tables.zobrist import WORD, zobrist_key
 from checker.errors import LimitError, UsageError
 from checker.model.copies import copy_of
 from checker.model.identity import MUTABLE, Interner
+from checker.model.searched_events import is_acceptance
 from checker.model.state_space import DISCONNECTS, Channel, Content, EverSent, Fifo, StateSpace
 from checker.model.step_runner import describe_error
 from checker.model.system import ActorId, Deliver, Disconnected, Event, Message
@@ -218,8 +219,13 @@ class ChannelTables:
         for message in (*content.there[:1], *content.back[:1]):
             yield message, UNKNOWN if self.may_arrive(message) else IMPOSSIBLE, IMPOSSIBLE
         source, target = self.channels[slot - self.first_channel]
-        if self._disconnects and source != target:
+        if self._disconnects and source != target and not self._is_accepting(content):
             yield self.notice_id(source, target), IMPOSSIBLE, UNKNOWN
+
+    def _is_accepting(self, content: Connection) -> bool:
+        """Check whether a client has yet to hear that it is connected, and can."""
+        messages = (*content.there, *content.back)
+        return any(is_acceptance(self.messages[message][1]) and self.may_arrive(message) for message in messages)
 
     def _check_codes(self) -> None:
         """Raise LimitError if there are too many options for an action code."""

@@ -273,6 +273,24 @@ class Acceptor:
             self.accepted += 1
 
 
+class AioAcceptor:
+    async def start(self):
+        self.accepted, self.server = 0, await asyncio.start_server(self.serve, "0.0.0.0", SERVER[1])
+        return self
+
+    def serve(self, _reader, writer):
+        self.accepted += 1
+        writer.close()
+
+
+class AioClient(Client):
+    async def call(self):
+        try:
+            (await asyncio.open_connection(*SERVER))[1].close()
+        except OSError as error:
+            self.seen.append(type(error).__name__)
+
+
 def connect():
     socket.create_connection(SERVER).close()
 
@@ -282,9 +300,13 @@ def connect_for_http():
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("strategy", [{}, {"strategy": Unbounded(runs=40)}], ids=["exhaustive", "random"])
-@pytest.mark.parametrize("act", [connect, connect_for_http])
-def test_a_search_refuses_a_connect_and_the_server_never_accepts_it(act, strategy):
+@pytest.mark.parametrize("strategy", [{}, {"strategy": Unbounded(runs=100)}], ids=["exhaustive", "random"])
+@pytest.mark.parametrize(
+    ("act", "fault"),
+    [(connect, "failed_calls"), (connect_for_http, "failed_calls"), (connect, "disconnects"), (None, "disconnects")],
+    ids=["socket", "http", "lost socket", "lost asyncio"],
+)
+def test_a_search_refuses_a_connect_and_the_server_never_accepts_it(act, fault, strategy):
     def is_never_refused(nodes):
         return "ConnectionRefusedError" not in nodes["client"].seen
 
@@ -292,11 +314,13 @@ def test_a_search_refuses_a_connect_and_the_server_never_accepts_it(act, strateg
         return is_never_refused(nodes) or not nodes["server"].accepted
 
     def make(name, _node):
-        return Client(act) if name == "client" else Acceptor()
+        if name == "client":
+            return Client(act) if act else AioClient(None)
+        return Acceptor() if act else AioAcceptor().start()
 
-    system = ObjectSystem(["client", "server"], make, events={"call": Client.call})
-    others = dict.fromkeys(("restarts", "power_failures", "disconnects", "time_jumps"), 0)
-    given = {"network": "tcp", "bounds": Bounds({"call": 1, "failed_calls": 1, **others}), **strategy}
+    system = ObjectSystem(["client", "server"], make, events={"call": Client.call if act else AioClient.call})
+    others = {"disconnects": 0} | {kind.budget: 0 for kind in system.local_kinds if kind.budget}
+    given = {"network": "tcp", "bounds": Bounds(others | {"call": 1, fault: 1}), **strategy}
 
     assert check(system, properties=[is_refused_or_accepted], **given).verdict == "pass"
     assert check(system, properties=[is_never_refused], **given).verdict == "fail"

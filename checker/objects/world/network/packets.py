@@ -30,6 +30,8 @@ class Datagram:
 class Segment:
     """A part of a connection in flight. `port` and `source` matter for `connect` only."""
 
+    IS_SEGMENT = True
+
     kind: str
     number: int
     to_server: bool
