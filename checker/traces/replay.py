@@ -26,6 +26,7 @@ from checker.model.state_space import (
 )
 from checker.model.step_runner import NO_HANDLER_ERROR, StepViolation, describe_error
 from checker.model.system import ActorId, Bounds, State, System
+from checker.model.tracebacks import condition_of, with_condition
 from checker.traces.recorder import trace_of
 from checker.traces.schedule import Schedule, find_transition, schedule_of
 from checker.traces.trace import Trace, Violation
@@ -246,7 +247,8 @@ def _reason(space: StateSpace, finding: StepViolation, transitions: Iterable[Tra
         if monitor.name == finding.property and monitor.describe is not None:
             seen = [transition.observations[number] for transition in transitions if transition.observations]
             try:
-                return f"{finding.reason}:\n{monitor.describe([one for one in seen if one is not None])}"
+                history = f":\n{monitor.describe([one for one in seen if one is not None])}"
             except (Exception, SystemExit) as error:  # the texts of the user's values
-                return f"{finding.reason}; describing the history raised {describe_error(error)}"
+                history = f"; describing the history raised {describe_error(error)}"
+            return with_condition(finding.reason + history, condition_of(finding.reason))
     return finding.reason
