@@ -106,8 +106,6 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)
     result = compare(baseline, report, options, is_interrupted=stop())
-    if baseline is not None and any(one.is_outdated for one in result.report.known):
-        click.echo(outdated_hint(baseline.path), err=not form.is_text)
     result = so_far.with_lost_findings(result) if is_forced else result
     try:
         with redirect_stdout(printed):
@@ -115,6 +113,8 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
     finally:  # a file that cannot be written must not cost the counterexample
         if form.is_text:
             print_report(result, options, subject.system)
+    if baseline is not None and any(one.is_outdated for one in result.report.known):
+        click.echo(outdated_hint(baseline.path), err=not form.is_text)
     return _print_rest(result, files, options, form, subject.references)
 
 
