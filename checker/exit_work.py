@@ -15,6 +15,7 @@ import sys
 import sysconfig
 import weakref
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
@@ -31,6 +32,14 @@ _ONLY_CLEAN_UP: Final = frozenset(
 def find_exit_work() -> str | None:
     """Describe something that writes when this process ends, or return None. Frozen objects are not seen."""
     return next(_exit_handlers(), None) or next(_unfinished_objects(), None)
+
+
+def flush_open_files() -> None:
+    """Flush all files. A collection may close the file below a buffer first, which loses the buffer's data."""
+    for thing in gc.get_objects():
+        if type(thing) is io.TextIOWrapper or type(thing) is io.BufferedWriter or type(thing) is io.BufferedRandom:
+            with suppress(ValueError, OSError):  # it is closed, or its own `close` will report the error
+                thing.flush()
 
 
 class _HandlerCollector:
