@@ -116,10 +116,10 @@ def _system(reference: str, found: Any, servers: int | None) -> System:
         if servers is not None and "servers" not in inspect.signature(found).parameters:
             raise UsageError(f"{reference} takes no `servers`: leave --servers out")
         found = found(**({"servers": servers} if servers is not None else {}))
-    elif servers is not None and hook(found, "with_servers"):
+    elif servers is not None and (with_servers := hook(found, "with_servers")):
         # If only this size cannot start, that fails the runs of this size, and no others.
         _system(reference, found, None)
-        resized: System = found.with_servers(servers)
+        resized: System = with_servers(servers)
         return resized
     system: System = found
     try:
