@@ -40,7 +40,7 @@ SAMPLE: Final = (
     *("commit/majority_commits", "clients/answer_after_the_commit"),
 )
 """Basic files, which every Raft runs."""
-_OPTION_OF_NEED: Final = {
+OPTION_OF_NEED: Final = {
     **{name: feature.option for name, feature in FEATURES.items() if feature.option},
     "slow_disks": "async_storage",
     "disk_faults": "async_storage",
@@ -72,7 +72,7 @@ class Killer:
             return pair[has_bug]
         mutant, needs = ALL_MUTANTS[self.mutant], instance_of(file).needs
         changes: dict[str, Any] = {"noop": True, "announce_commit": True}
-        changes |= {_OPTION_OF_NEED[need]: True for need in needs if need in _OPTION_OF_NEED}
+        changes |= {OPTION_OF_NEED[need]: True for need in needs if need in OPTION_OF_NEED}
         changes |= {name: int(value) for name, value in (option.split("=") for option in self.options)}
         correct = _StepsDownOnAFailedWrite if "disk_faults" in needs else None
         rules: Any = mutant.rules if has_bug else correct

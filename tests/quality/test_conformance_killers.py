@@ -4,10 +4,12 @@ import pytest
 
 from benchmarks.killers import __main__ as benchmark
 from benchmarks.killers.mutants import ALL_MUTANTS, SUITE_MUTANTS
+from benchmarks.killers.needs import OPTIONAL, Bug, read_bugs
 from benchmarks.killers.verify import FILES, Killer, NoKillError, check_controls, own_failure, read_record
 from checker.raft.mutants import MUTANTS
 
 RECORD = read_record()
+BUGS = read_bugs(RECORD)
 
 
 def test_each_file_has_a_recorded_killer():
@@ -54,3 +56,35 @@ def test_the_benchmark_fails_for_a_file_without_a_killer_and_searches_for_one(mo
         1,
         ["0 of 1 files fail at their own check", "messages/duplicated_vote counts_duplicate_votes"],
     )
+
+
+def test_the_listed_needs_are_features_of_recorded_mutants():
+    assert set(BUGS) == {killer.mutant for killer in RECORD.values()}
+    assert {need for bug in BUGS.values() for need in bug.needs} <= OPTIONAL
+    assert {file for bug in BUGS.values() for file in bug.killers} == set(FILES)
+
+
+@pytest.mark.extended
+def test_each_mutant_has_a_file_that_requires_only_the_features_of_its_bug():
+    skipped = [name for name, bug in BUGS.items() if not bug.files()]
+
+    assert skipped == [], "see: python -m benchmarks.killers --fewest-features --search"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("mutant", BUGS)
+def test_the_mutant_is_detected_with_the_fewest_features(mutant):
+    assert BUGS[mutant].detecting_file() in FILES
+
+
+@pytest.mark.extended
+def test_the_benchmark_fails_if_the_only_file_for_a_bug_requires_a_further_feature(monkeypatch, capsys):
+    file, mutant = "snapshots/snapshot_keeps_acknowledged_entries", "discards_a_longer_log"
+    bug = Bug(mutant, frozenset({"snapshots"}), {file: Killer(mutant)})
+    monkeypatch.setattr(benchmark, "read_bugs", lambda _: {mutant: bug})
+
+    code = benchmark.main([file, "--fewest-features"])
+
+    textbook = "snapshots/snapshot_overtakes_the_acknowledgements"
+    assert (code, f"SURVIVES: it skips {file}" in capsys.readouterr().out) == (1, True)
+    assert list(bug.search([file, textbook])) == [textbook]
