@@ -41,24 +41,26 @@ def search_nearby(result: InstanceResult, run: AnyRun, overrides: Overrides) -> 
     lines = saved_lines(run.instance)
     name = next(map(expected_property, run.instance.statements[len(lines) :]), None)
     line, why = run.divergence or (lines[-1], "the violation no longer follows this step")
-    first = _ScenarioSearch(lines, name, has_diverged=run.divergence is not None)
-    again, failures = first.rerun(run, line, overrides)
-    search, seconds = first, result.seconds + again.seconds
+    search = _ScenarioSearch(lines, name, has_diverged=run.divergence is not None)
+    again, failures = search.rerun(run, line, overrides)
+    seconds = result.seconds + again.seconds
     fails = any(failure.check == name if name else not failure.is_mistake for failure in failures)
     for number in count() if is_about_recovery(run.instance) and not fails else ():
-        counted = evolve(first, counted_run=number, result=None)
+        counted = _ScenarioSearch(lines, name, search.has_diverged, counted_run=number)
         other, other_failures = counted.rerun(run, line, overrides)
         seconds += other.seconds
-        if fails := any(failure.check == RECOVERS for failure in other_failures):
-            search, again = counted, other
+        fails = any(failure.check == RECOVERS for failure in other_failures)
+        if fails or counted.has_broken_off:
+            search, again, failures = counted, other, other_failures
         if fails or counted.result is None or counted.result.actions is None:
             break
     found = search.result
+    has_run = found is not None and found.actions is not None
     if found is not None and fails:
         result, outcome = again, str(found)
-    elif run.failures or (run.divergence is None and (found is None or found.actions is None)):
+    elif run.failures or (run.divergence is None and not search.has_broken_off and not has_run):
         return evolve(result, seconds=seconds)
-    elif found is None or (found.actions is not None and search.name is not None):
+    elif found is None or (has_run and search.name is not None):
         problem = failures[0].violation.reason if failures else "no scenario can repeat the run that it has found"
         outcome = f"the search near the saved run has no result: {problem}"
         result = evolve(result, verdict=Verdict.UNKNOWN, reason=outcome)
@@ -82,6 +84,7 @@ class _ScenarioSearch:
     has_diverged: bool
     counted_run: int | None = None
     result: NearbyResult | None = None
+    has_broken_off: bool = False  # the search has begun, and raised an exception
 
     def rerun(
         self, run: AnyRun, line: tree.Statement, overrides: Overrides
@@ -111,6 +114,7 @@ class _ScenarioSearch:
         names = [name for name in wanted if name == NO_HANDLER_ERROR or search.properties.named(name)]
         # Correct code may fail after a `given` state, so only the saved steps themselves can judge it.
         is_reachable = not any(event.verb == "inject" for event in run.cluster.recorder.replayable_events)
+        self.has_broken_off = True
         if self.counted_run is not None:
             self.result = search.find_counted_run(self.counted_run) if is_reachable else None
         elif is_reachable and names:
@@ -118,6 +122,7 @@ class _ScenarioSearch:
             self.result = search.find_violation(names, run.instance.header.title, has_diverged=self.has_diverged)
         elif self.has_diverged:
             self.name, self.result = None, search.find_whole_run()
+        self.has_broken_off = False
         if self.result is None or self.result.actions is None:
             raise StopRun
         run.setup.replayer_class(run.cluster).perform_all(self.result.actions)

@@ -35,6 +35,7 @@ from checker.model.state_space import DISCONNECTS, DROPS, DUPLICATES, Action, St
 from checker.model.step_runner import DETERMINISTIC_STEP, NO_HANDLER_ERROR, UNCHANGED_INPUT, Outcomes, run_step
 from checker.model.system import ActorId, Bounds, Event, Local, State, Step, replayable_kinds
 from checker.model.system_info import crash_effects_of
+from checker.objects.runtimes.base import LOOP_TURN
 from checker.runs.checks import Sightings
 from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import CheckedNodes, StepSample
@@ -60,8 +61,11 @@ from checker.traces.replay import Properties
 
 GUIDED_STEPS, RANDOM_STEPS = 3_000, 1_000
 UNCHANGED_STEPS: Final = 300  # if every line still applies; the violation may only come a few steps later
-COUNT_STEPS, SIMULATED_STEPS = 1_500, 500
 SIMULATED_PHASES: Final = (4, 8, 16)  # one for each run
+COUNT_STEPS, SIMULATED_STEPS = 1_500, 500
+SLOW_STEP_COST: Final = (
+    5  # steps that a new one on asyncio or threads adds in these stages; it replays a node's history
+)
 MOST_COUNTED_RUNS: Final = 16  # that a caller continues with a recovery check
 MOST_REPEATS: Final = 100  # of an event, until the next saved step applies
 LEAST_COST: Final = 20  # steps that a run counts as, or a tiny system would repeat the same runs a thousand times
@@ -94,6 +98,11 @@ class _CachedActors(CheckedNodes):
     def __init__(self, space: StateSpace) -> None:
         super().__init__(space, StepSample(every=False))
         self._outcomes: dict[Hashable, tuple[State, Outcomes]] = {}  # it keeps each state, so that its id stays taken
+
+    @property
+    def distinct_steps(self) -> int:
+        """The number of steps that the system has taken."""
+        return len(self._outcomes)
 
     def outcomes(self, actor: int, state: State, event: Event, *, may_hold: bool) -> Outcomes:
         """Return the outcomes of *event*, and if *may_hold*, also those that hold a thread."""
@@ -150,15 +159,16 @@ class NearbySearch:
                 return found.name != NO_HANDLER_ERROR or _exception_in(reason) in ("", _exception_in(found.reason))
             return False
 
-        stages: list[tuple[Iterable[_Strategy], StateSpace, int]] = [
-            (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS),
-            (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS),
-            (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0),
-            (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS),
+        cost = SLOW_STEP_COST * any(kind.name == LOOP_TURN for kind in self.space.system.local_kinds)
+        stages: list[tuple[Iterable[_Strategy], StateSpace, int, int]] = [
+            (repeat(follow), self._bounded(1 + has_diverged), GUIDED_STEPS if has_diverged else UNCHANGED_STEPS, 0),
+            (self._with_other_counts(), self._bounded(NO_BOUND, losses=NO_BOUND), COUNT_STEPS, cost),
+            (repeat(simulate), self._bounded(1), RANDOM_STEPS if has_diverged else 0, 0),
+            (repeat(simulate_anew), self._bounded(NO_BOUND), SIMULATED_STEPS, cost),
         ]
-        for strategies, space, budget in stages:
+        for strategies, space, budget, new_step_cost in stages:
             attempts = (partial(violates, choose) for choose in strategies)
-            if (actions := self._sample(space, attempts, budget, muted, counts)) is not None:
+            if (actions := self._sample(space, attempts, budget, muted, counts, new_step_cost)) is not None:
                 break
         return NearbyResult(actions, counts.moves, space)
 
@@ -265,13 +275,26 @@ class NearbySearch:
         budget: int,
         muted: set[str],
         counts: MoveCounts,
+        new_step_cost: int = 0,
     ) -> tuple[Action, ...] | None:
-        """Return the actions of the first run for which its attempt returns True, within a *budget* of steps."""
-        variant, random = self._variant(space), Random(0)
+        """Return the actions of the first run for which its attempt returns True, within a *budget* of steps.
+
+        A step that no earlier run has taken spends *new_step_cost* more.
+        """
+        variant, random, known = self._variant(space), Random(0), self.actors.distinct_steps
+
+        def is_spent() -> bool:
+            return budget <= new_step_cost * (self.actors.distinct_steps - known)
+
+        def end_if_spent(*_step: object) -> None:
+            if is_spent():
+                raise RunEnds
+
         for is_found in attempts:
-            if budget <= 0:
+            if is_spent():
                 break
             run = variant.new_run(Mode.STEPPED, 0, random, muted, counts, Sightings())
+            run.on_step = end_if_spent
             with suppress(RunEnds), DEBUGGING.quietly():
                 run.begin()
                 if is_found(run):

@@ -142,6 +142,19 @@ def test_the_search_ends_with_an_ordinary_simulation(call, tmp_path):
         expect_failures(call, violated)
 
 
+@pytest.mark.extended
+def test_a_scenario_does_not_pass_if_its_search_raises(call, tmp_path, monkeypatch):
+    flags = ("--system=program.py:caller", HOLDS, "--bound=timer=1", "--write=found.scenario")
+    with in_folder(tmp_path / "saved", f"COUNT, IS_FIXED = 1, False\n{RETRY}"):
+        call("check", *flags)
+    monkeypatch.setattr(CountVariants, "likely", lambda _self: 1 / 0)
+
+    with in_folder(tmp_path / "fixed", f"COUNT, IS_FIXED = 1, True\n{RETRY}", like=tmp_path / "saved"):
+        code, out, _ = call("run", "found.scenario")
+
+    assert code == 3 and "the search near the saved run has no result" in out
+
+
 def variants_of(*names, faults=()):
     steps = [SavedStep(DROP, "a", "b", "m") if name == DROP else SavedStep(EVENT, "a", "a", name) for name in names]
     variants = CountVariants(

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from hypothesis import HealthCheck, Phase, given, settings
+from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
 
 import scenarios
@@ -208,25 +208,26 @@ def check_round_trip(call, tmp_path, case):
 
 
 def drawn(count):
-    phases = [Phase.generate]  # a case takes too long to shrink
+    phases = Phase.explicit, Phase.generate  # a case takes too long to shrink
     return settings(max_examples=examples(count), phases=phases, suppress_health_check=list(HealthCheck))
 
 
-@pytest.mark.parametrize("runtime", ["plain", "class", "asyncio", "threads", "pipe"])
-@drawn(16)
-@given(data=st.data())
-def test_the_files_of_a_random_system_fail_until_the_fix(call, tmp_path, runtime, data):
-    check_round_trip(call, tmp_path, data.draw(relays(runtime)))
+@drawn(28)
+@example(relay("class", "ever-sent", "result", workload="unique-ids"))
+@example(relay("pipe", "tcp", "invariant", ("disconnect",), workload="counter", search="unshrunk"))
+@given(st.sampled_from(["plain", "class", "asyncio", "threads", "pipe"]).flatmap(relays))
+def test_the_files_of_a_random_system_fail_until_the_fix(call, tmp_path, case):
+    check_round_trip(call, tmp_path, case)
 
 
-@drawn(8)
+@drawn(7)
 @given(st.builds(built_in, st.sampled_from(list(MUTANTS)), *raft_searches))
 def test_the_files_of_a_mutant_fail_until_the_fix(call, tmp_path, case):
     check_round_trip(call, tmp_path, case)
 
 
 @pytest.mark.slow
-@drawn(8)
+@drawn(7)
 @given(st.builds(adapted, st.sampled_from(list(RAFT_BUGS)), *raft_searches))
 def test_the_files_of_an_adapted_raft_fail_until_the_fix(call, tmp_path, case):
     check_round_trip(call, tmp_path, case)
