@@ -13,7 +13,7 @@ from checker.model.system import ActorId, EventKind, Message, System
 from checker.raft.logs import describe_terms
 from checker.raft.replicas import replica_properties
 from checker.runs.run import SampledRun
-from checker.search.phases.phase import Style
+from checker.search.phases.phase import MOST_MESSAGES, MOST_OLD, Style
 from checker.workloads.guide import ServiceGuide, ServiceStyle
 from checker.workloads.service import CALLS, Service
 from checker.workloads.workloads import Workload
@@ -26,6 +26,8 @@ _ENCODED: Final = frozenset({"method", "args", "reply"})
 
 CALM_RATE: Final = 0.5  # a run has partitions and restarts, but messages on open links arrive at once and in order
 ELECTION_RATE: Final = 0.7  # a phase without a working leader is an election
+FAILOVER_RATE: Final = 0.15  # a phase with a working leader replaces it, with calls before and after
+LATE_RESPONSE_RATE: Final = 0.5  # the old leader has a call whose responses arrive only after the failover
 CALL_RATE: Final = 0.4  # any other phase is a few calls
 LEADER_RATE: Final = 0.8  # a call goes to a server that thinks it leads
 LEADER_VICTIM_RATE: Final = 0.5  # a partition cuts such a server off
@@ -89,8 +91,12 @@ class RaftServiceStyle(ServiceStyle):
 
     def phase(self) -> None:
         """Continue the run by an election, some calls, or a phase of any service."""
-        if not self._has_working_leader() and self.chance(ELECTION_RATE):
+        leader = self._working_leader()
+        if leader is None and self.chance(ELECTION_RATE):
             self._elect()
+            self.spread()
+        elif leader is not None and CALLS in self.names and self.chance(FAILOVER_RATE):
+            self._fail_over(leader)
         elif CALLS in self.names and self.chance(CALL_RATE):
             self._call()
         else:
@@ -116,14 +122,15 @@ class RaftServiceStyle(ServiceStyle):
         ]
         return reached if 2 * len(reached) > len(self.actors) else ()
 
-    def _has_working_leader(self) -> bool:
+    def _working_leader(self) -> int | None:
         terms = {server: self._field(server, "term") for server in self.actors}
-        return any(
-            terms[leader] == max((terms[other] for other in self._majority_of(leader)), default=None)
-            for leader in self._leaders()
-        )
+        for leader in self._leaders():
+            if terms[leader] == max((terms[other] for other in self._majority_of(leader)), default=None):
+                return leader
+        return None
 
     def _elect(self) -> None:
+        """Begin an election. Its messages are still to be delivered."""
         leaders = self._leaders()
         candidates = [server for server in self.actors if server not in leaders and self._majority_of(server)]
         if not candidates:
@@ -135,6 +142,31 @@ class RaftServiceStyle(ServiceStyle):
                 self.run.happen(voter, "expire")  # one that has a leader refuses to vote
         if self.run.happen(candidate, "timeout"):
             self.work(candidate)
+
+    def _fail_over(self, old: int) -> None:
+        """Call the new leader before its first entry commits, and then the old one before it learns of the new term.
+
+        A read is stale at the first without a barrier, and at the second without a fresh majority.
+        """
+        run, inward = self.run, {(other, old) for other in self.actors if other != old}
+        self._call_at(old)
+        if self.chance(LATE_RESPONSE_RATE):
+            self.closed = inward
+            self._call_at(old)
+        self.closed = inward | {(old, other) for other, _ in inward}
+        before = self._leaders()
+        self._elect()
+        self.flow(self.closed, MOST_MESSAGES * len(self.actors), lambda: self._leaders() != before, is_sure=True)
+        for new in set(self._leaders()).difference(before):
+            first_entries = run.sent[:]
+            run.sent.clear()
+            self._call_at(new)
+            run.sent[:0] = first_entries
+            self.spread()
+            self._call_at(new)
+            self._call_at(old)
+            run.sent += [one for one in run.flight if one.target == old][-MOST_OLD:]
+            self.closed = ()
         self.spread()
 
     def _call(self) -> None:
@@ -142,9 +174,12 @@ class RaftServiceStyle(ServiceStyle):
             self.change_links()
         for _ in range(self.random.randint(1, MOST_CALLS)):
             leaders = self._leaders()
-            target = self._names[self.random.choice(leaders if leaders and self.chance(LEADER_RATE) else self.actors)]
-            kind: EventKind = self.random.choice(
-                [one for one in self.budgets[CALLS] if self._events[one.name][1] == target]
-            )
-            if any(self.begin_at(client, kind) for client in self.places_for(kind)):
-                self.spread()
+            self._call_at(self.random.choice(leaders if leaders and self.chance(LEADER_RATE) else self.actors))
+
+    def _call_at(self, server: int) -> None:
+        target = self._names[server]
+        kind: EventKind = self.random.choice(
+            [one for one in self.budgets[CALLS] if self._events[one.name][1] == target]
+        )
+        if any(self.begin_at(client, kind) for client in self.places_for(kind)):
+            self.spread()
