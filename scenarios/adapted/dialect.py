@@ -22,6 +22,7 @@ from checker.raft.features import EVENTS, SIZES
 from checker.raft.habits import HABITS
 from checker.raft.lockstep import why_untimed
 from checker.raft.properties import may_hold
+from checker.raft.replicas import replica_properties
 from raftframe import Command, Log
 from scenarios.adapted import verbs
 from scenarios.adapted.cluster import AdaptedCluster
@@ -135,7 +136,7 @@ class AdaptedRaft(RaftDialect):
             budgets=own.budgets,
             opt_ins_off=system.opt_ins_off,
             built=system.features.union(CONDITIONS, system.habits, ["check_quorum"] * can_check_quorum),
-        )
+        ).extended(invariants=(one.name for one in replica_properties(system.stepper.system)))
 
     @classmethod
     def vocabulary_for(cls, system: System, path: str) -> Vocabulary:

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from scenarios import check_scenario, gotest
+from tests.rafts.test_gotest import go_test
 
 SERVICE = Path(__file__).with_name("hashicorp_service")
 
@@ -135,6 +136,18 @@ def test_a_correct_read_passes(read):
 def test_a_stale_read_of_the_service_fails(trait, read):
     with pytest.raises(AssertionError, match=r"FAILED.*linearizable|linearizable violated"):
         check(trait, READS[read])
+
+
+@pytest.mark.parametrize(
+    ("trait", "code", "text"),
+    [
+        ("correct", 0, "VerifyLeader had succeeded, but no majority"),
+        ("no_barrier", 1, "linearizable violated"),
+        ("shared_verification", 1, "linearizable violated"),
+    ],
+)
+def test_a_search_fails_only_for_a_stale_read_of_the_service(trait, code, text):
+    assert text in go_test(SERVICE, f"TestService/{trait}", code=code)
 
 
 def test_a_read_that_the_library_confirms_too_early_succeeds_at_the_next_heartbeat():
@@ -368,6 +381,20 @@ def test_equal_replicas_pass(trait):
 def test_different_replicas_fail(trait, message):
     with pytest.raises(AssertionError, match=f"(?s)replicas_match.*{message}"):
         check(trait, SNAPSHOTS)
+
+
+def test_the_responses_of_an_application_are_compared():
+    text = """scenario: one command
+system: scenarios.gotest:TestApplication
+
+elect s1
+expect replicas_match
+client c1 write to s1 as x => ok
+eventually all has applied x
+"""
+
+    with pytest.raises(AssertionError, match=r"(?s)replicas_match.*the response to entry 3"):
+        check_scenario(text, beside=__file__)
 
 
 def test_compare_needs_a_state():

@@ -6,13 +6,16 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"raftframe"
 	"raftframe/hashicorp"
 	"raftframe/raftframetest"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -35,16 +38,20 @@ func (t *table) Apply(entry *raft.Log) any {
 	}
 	key, value, _ := strings.Cut(string(entry.Data), "=")
 	t.Values[key], t.Index = value, entry.Index
-	switch t.trait {
-	case "durable":
-		data, _ := json.Marshal(t)
-		os.WriteFile(t.file, data, 0o600)
+	switch t.save(); t.trait {
 	case "own_response", "selected_response", "batches_own_response":
 		return []any{value, t.server}
 	case "own_state":
 		t.Values["server"] = string(t.server)
 	}
 	return value
+}
+
+func (t *table) save() {
+	if t.file != "" {
+		data, _ := json.Marshal(t)
+		os.WriteFile(t.file, data, 0o600)
+	}
 }
 
 func (t *table) Snapshot() (raft.FSMSnapshot, error) {
@@ -55,6 +62,7 @@ func (t *table) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 func (t *table) Restore(source io.ReadCloser) error {
+	defer t.save()
 	clear(t.Values)
 	return json.NewDecoder(source).Decode(t)
 }
@@ -179,6 +187,30 @@ func start(trait string, node hashicorp.Node) (*raft.Raft, hashicorp.Handler, er
 	time.Sleep(time.Millisecond) // the library's goroutines begin, as in a start that waits for a future
 	go s.awaitLeadership()
 	return s.raft, s.handle, err
+}
+
+// application is the table without a service. Its responses differ between servers.
+type application struct{ *table }
+
+func (a application) Command(number int) []byte { return fmt.Appendf(nil, "last=%d", number) }
+func (a application) Data() any                 { return a.Values }
+
+func (a application) Last() any {
+	if number, err := strconv.Atoi(a.Values["last"]); err == nil {
+		return number
+	}
+	return nil
+}
+
+func TestApplication(t *testing.T) {
+	newApplication := func() hashicorp.Application {
+		return application{&table{trait: "own_response", server: raft.ServerID(fmt.Sprint(rand.Int())), Values: map[string]string{}}}
+	}
+	system := hashicorp.ApplicationSystem(newApplication)
+	system.Main = func() {
+		hashicorp.MainWith(newApplication, hashicorp.AnyRole, hashicorp.DiskFaults, hashicorp.SlowApply, hashicorp.MonotonicLogs)
+	}
+	raftframetest.Check(t, system, raftframetest.Search{Runs: 20})
 }
 
 // TestService has a subtest for any trait that -test.run names.
