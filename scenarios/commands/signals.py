@@ -18,7 +18,6 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
-from traceback import walk_stack
 from types import FrameType
 from typing import Any, Final, NoReturn
 
@@ -38,12 +37,13 @@ _DELAY_SHARE: Final = 0.1  # for a node's step to begin or end; an exception the
 _RETRY_SHARE: Final = 0.2
 _QUIT_SHARE: Final = 0.92
 
+_REDIRECTS: Final = "checker.objects.ground.redirects"
 _OWN_PACKAGES: Final = frozenset({"checker", "scenarios"})
 
 
 def outside_of_nodes() -> AbstractContextManager[object]:
     """Give a signal handler the real machine. It may run in the step of a node, where its calls would be refused."""
-    redirects = sys.modules.get("checker.objects.ground.redirects")  # it is slow to import, and every node needs it
+    redirects = sys.modules.get(_REDIRECTS)  # it is slow to import, and every node needs it
     context: AbstractContextManager[object] = getattr(redirects, "outside", nullcontext)()
     return context
 
@@ -241,7 +241,8 @@ def sigterm_as_ctrl_c(*, owns_process: bool = False) -> Iterator[None]:
     def end_process() -> None:
         if countdown.number == signal.SIGTERM and code == INTERRUPTED:
             _end_by_sigterm()
-        if countdown.number and countdown.exit_code is not None:
+        find_exit_work = getattr(sys.modules.get("checker.exit_work"), "find_exit_work", None)
+        if countdown.number and countdown.exit_code is not None and find_exit_work and find_exit_work() is None:
             _exit(countdown.exit_code)  # freeing the objects of a long search takes seconds
 
     atexit.register(end_process)  # before those that clean up, so that it runs after them
@@ -266,30 +267,33 @@ def sigterm_as_ctrl_c(*, owns_process: bool = False) -> Iterator[None]:
                 signal.signal(number, handler)
 
 
+def _frames_from(frame: FrameType | None) -> Iterator[tuple[str, str]]:
+    """Yield the module and the file of *frame* and of its callers. A redirected call counts as part of its caller."""
+    while frame is not None:
+        if (name := str(frame.f_globals.get("__name__"))) != _REDIRECTS:
+            yield name, frame.f_code.co_filename
+        frame = frame.f_back
+
+
 def _module_of(frame: FrameType | None) -> str:
     """Return the innermost module on the stack that is not part of Python, or an empty text."""
-    while frame is not None:
-        name = str(frame.f_globals.get("__name__"))
-        if name.partition(".")[0] not in sys.stdlib_module_names and "generated" not in frame.f_code.co_filename:
-            return name
-        frame = frame.f_back
-    return ""
+    names = (name for name, file in _frames_from(frame) if "generated" not in file)
+    return next((name for name in names if name.partition(".")[0] not in sys.stdlib_module_names), "")
 
 
 def _runs_checked_code(frame: FrameType | None) -> bool:
     """Check whether *frame* runs the user's code, or waits for the user's program."""
-    if _module_of(frame) == "checker.pipes.program":
-        return True
     foreign: tuple[str, ...] = getattr(sys.modules.get("checker.model.step_runner"), "NOT_USER_CODE", ("",))
-    while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] not in _OWN_PACKAGES:
-        if not frame.f_code.co_filename.startswith(foreign):
+    for name, file in _frames_from(frame):
+        if name.partition(".")[0] in _OWN_PACKAGES:
+            return name == "checker.pipes.program"
+        if not file.startswith(foreign):
             return True
-        frame = frame.f_back
     return False
 
 
 def _is_in_debugger(frame: FrameType | None) -> bool:
-    return frame is not None and any(caller.f_globals.get("__name__") == "pdb" for caller, _ in walk_stack(frame))
+    return any(name == "pdb" for name, _ in _frames_from(frame))
 
 
 def _unloaded_clock() -> float:

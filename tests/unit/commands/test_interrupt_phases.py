@@ -39,6 +39,7 @@ def small(nodes):
     "importing.py": f"import {DRIVER} as driver\ndriver.point()\n",
     "exiting.py": f"import atexit, {DRIVER} as driver\nfrom own import *\natexit.register(driver.exit_handler)\n",
     "handling.py": "import signal, sys\nfrom own import *\nsignal.signal(signal.SIGINT, lambda *_: sys.exit(0))\n",
+    "logging_steps.py": "from own import *\nlog = open('steps.log', 'w')\nlog.write('kept')\n",
     "kinds.py": """
 from tests.unit.workloads import services
 plain, wrong, stuck = services.bank(False), services.bank(True), services.growing_set(True)
@@ -129,7 +130,7 @@ def interrupt(tmp_path):
 
     def run(*words, number=signal.SIGINT):
         variables = {"PYTHONPATH": str(ROOT), "SIGNAL": str(int(number)), "TEST_FOLDER": str(tmp_path)}
-        environment = os.environ | variables | {"RAFTFRAME_SECOND_PROCESS": "on"}
+        environment = os.environ | variables | {"RAFTFRAME_SECOND_PROCESS": "on", "RAFTFRAME_KERNELS": ""}
         command = [sys.executable, "-c", f"from {DRIVER} import main; main()", *words]
         done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=300)
         assert (tmp_path / "pressed").exists(), done.stdout + done.stderr
@@ -167,6 +168,13 @@ def test_check_prints_its_json_without_a_report(number, then, interrupt):
 
     report = json.loads(output)
     assert (code, report["verdict"], report["limits_hit"]) == (3, "unknown", ["interrupted"])
+
+
+@pytest.mark.extended
+def test_an_open_file_of_the_user_is_written_after_ctrl_c(interrupt, tmp_path):
+    code, _, _ = interrupt(POINT, "5", "goes", *f"{RUNS} logging_steps.py:Plain".split())
+
+    assert (code, (tmp_path / "steps.log").read_text()) == (3, "kept")
 
 
 @pytest.mark.extended
