@@ -26,7 +26,7 @@ _LARGE_CHANGES: Final[Sequence[Callable[[int], int]]] = (
 )
 
 
-class _Loop(NamedTuple):
+class _RepeatedBlock(NamedTuple):
     """From the index `start` on, a block of `length` steps occurs `rounds` times in a row."""
 
     start: int
@@ -73,7 +73,7 @@ class CountVariants:
                 yield [evolve(step, kind=kinds.get(at, step.kind)) for at, step in enumerate(self._steps)]
 
     def _with_other_rounds(
-        self, groups: Sequence[Sequence[_Loop]], changes: Sequence[Callable[[int], int]]
+        self, groups: Sequence[Sequence[_RepeatedBlock]], changes: Sequence[Callable[[int], int]]
     ) -> Iterator[list[SavedStep]]:
         for change in changes:
             for group in groups:
@@ -83,9 +83,9 @@ class CountVariants:
                     steps[end + min(0, added) * length : end] = steps[end - length : end] * added
                 yield steps
 
-    def _find_groups(self) -> list[list[_Loop]]:
+    def _find_groups(self) -> list[list[_RepeatedBlock]]:
         """Return the loops that one edit changes together: the same block at any actors, at the same ones, or once."""
-        groups: dict[Hashable, list[_Loop]] = {}
+        groups: dict[Hashable, list[_RepeatedBlock]] = {}
         for loop in self._find_loops():
             block = self._steps[loop.start : loop.start + loop.length]
             for key in (frozenset((step.verb, step.kind) for step in block), tuple(map(_shape, block)), loop):
@@ -94,7 +94,7 @@ class CountVariants:
                     group.append(loop)
         return list(groups.values())
 
-    def _find_loops(self) -> Iterator[_Loop]:
+    def _find_loops(self) -> Iterator[_RepeatedBlock]:
         shapes = list(map(_shape, self._steps))
         for length in range(1, LONGEST_LOOP + 1):
             for start in range(len(shapes) - length + 1):
@@ -103,7 +103,7 @@ class CountVariants:
                 if is_first and self._may_repeat(self._steps[start : start + length]):
                     while shapes[start + rounds * length : start + (rounds + 1) * length] == block:
                         rounds += 1
-                    yield _Loop(start, length, rounds)
+                    yield _RepeatedBlock(start, length, rounds)
 
     def _may_repeat(self, block: Sequence[SavedStep]) -> bool:
         """A lost message or connection may repeat only with a step that can be a retry."""

@@ -173,7 +173,7 @@ class Assembler:
             kinds = [kind for kind in words.events if kind not in ("crash", "restart")]
             kinds += filter(armed_by, [text[start:].partition(" at ")[0]])  # a `sweep` may have armed any write
         elif word != "call" and (verb is None or not _may_be_verb(verb, reader, start, has_block)):
-            found = re.match(r"[\w.-]+( [^\s=<>!\"]+)*?(?= at )|[\w.-]+", text[start:])
+            found = re.match(r"[\w.-]+( (?!\()[^\s=<>!\"]+)*?(?= at )|[\w.-]+", text[start:])
             kinds = [found[0]] if found else []
         else:
             kinds = []

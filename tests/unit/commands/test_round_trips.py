@@ -127,14 +127,14 @@ def adapted(bug, network, seed, is_shrunk):
 
 
 MUTANTS = {
+    "votes_for_everybody": ("prevote=on",),
     "counts_stale_votes": (),
     "forgets_vote_on_restart": ("async_storage=on",),
     "ignores_candidate_log": (),
-    "votes_for_everybody": ("prevote=on",),
 }
 RAFT_BUGS = {
-    "no election restriction": (" and self.is_up_to_date(index, log_term)", ""),
     "votes twice": ("self.vote in (None, sender) and ", ""),
+    "no election restriction": (" and self.is_up_to_date(index, log_term)", ""),
     "never steps back": ("max(self.match[sender], index) + 1", "max(self.next[sender], index + 1)"),
 }
 raft_searches = st.sampled_from(NETWORKS), st.integers(0, 99), st.booleans()
@@ -276,6 +276,13 @@ def test_a_message_that_has_arrived_on_ever_sent_repairs_nothing(call, tmp_path)
         code, out, _ = call("run", "own.scenario")
 
     assert code == 1 and "is_unlocked does not hold" in out
+
+
+def test_lint_reads_the_word_at_in_a_choice(call, tmp_path):
+    with in_folder(tmp_path / "peers", PEERS):
+        Path("own.scenario").write_text(f"{SCENARIO}\nloop_turn a (thread 1 in work is held at program.py:18)\n")
+
+        assert call("lint", "own.scenario")[0] == 0
 
 
 def test_a_trace_opens_whose_step_loses_its_own_message(call, tmp_path):
