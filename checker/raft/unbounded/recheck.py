@@ -19,7 +19,7 @@ from checker.model.system import Bounds, System
 from checker.raft.unbounded.hints import RaftHints
 from checker.raft.unbounded.recovery import FaultEnding
 from checker.runs.checks import Sightings
-from checker.runs.run import Found, MoveCounts, RunEnds, SampledRun
+from checker.runs.run import Found, MoveCounts, Packet, RunEnds, SampledRun
 from checker.search.phases import RECOVERS
 from checker.search.phases.findings import counterexample_of
 from checker.search.phases.guide import Inconclusive
@@ -189,7 +189,7 @@ class Recheck:
         On `ever-sent`, a state has one copy of each message, also of those that have arrived. If these arrived again
         after the faults, they could repair what no real network would.
         """
-        names, rest, ordered = run.rules.actors, list(run.flight), []
+        names, rest, ordered = run.rules.actors, list(run.flight), list[Packet]()
         keeps_messages = run.rules.space.network_rules.keeps_messages
         for wanted in self._in_flight:
             pool = (*rest, *ordered) if keeps_messages else rest

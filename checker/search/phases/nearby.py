@@ -23,7 +23,7 @@ from contextlib import suppress
 from functools import partial
 from itertools import chain, islice, repeat
 from random import Random
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
 from attrs import Factory, evolve, field, frozen
 
@@ -41,7 +41,7 @@ from checker.runs.moves import LOCAL, Move
 from checker.runs.nodes import CheckedNodes, StepSample
 from checker.runs.run import Found, MoveCounts, Packet, RunEnds, SampledRun
 from checker.search.phases import NO_BOUND
-from checker.search.phases.guide import guide_of
+from checker.search.phases.guide import Guide, guide_of
 from checker.search.phases.phase import Style
 from checker.search.phases.variants import Mode, Question, Variant, Variation, every_property
 from checker.search.problem import Predicates
@@ -150,7 +150,7 @@ class NearbySearch:
             Style(run.rules.guide, run).take_phases(len(self.steps) - len(prefix) + 1)
 
         def simulate_anew(run: SampledRun) -> None:
-            run.rules.guide.style(run).take_phases(run.random.choice(SIMULATED_PHASES))
+            cast(Guide, run.rules.guide).style(run).take_phases(run.random.choice(SIMULATED_PHASES))
 
         def violates(choose: _Strategy, run: SampledRun) -> bool:
             try:
