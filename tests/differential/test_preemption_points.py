@@ -117,6 +117,11 @@ RACES = {
         ["see(os.path.exists('f') and Path('f').read_text())"],
         ([], [""]),
     ),
+    "within an overwrite": (
+        ["Path('f').write_text('x')", "self.count = 1", "Path('f').write_text('y')"],
+        ["if not self.count: return", "see(Path('f').read_text())"],
+        ([], [""]),
+    ),
     "between the statements of a script": (
         ["self.db.executescript('pragma user_version = 1; pragma user_version = 2')"],
         ["see(self.db.execute('pragma user_version').fetchone())"],
