@@ -14,6 +14,7 @@ import pytest
 from attrs import evolve
 
 from checker import Deliver, Disconnected, Local, ObjectSystem, Step
+from checker.engine.garbage import FREEZER
 from checker.model.lanes import shared_nodes
 from checker.model.live import SteppedNodes
 from checker.objects.ground.libraries import LIBRARIES
@@ -137,6 +138,19 @@ def test_an_idiom_counts_the_same(name, tmp_path, monkeypatch):
 
     compare_idiom(name)
 
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("name", [*QUICK, "weak_reference_with_a_callback", "finalize", "destructor"])
+def test_an_idiom_counts_the_same_among_frozen_objects(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    gc.unfreeze()
+
+    with FREEZER.sampling():
+        compare_idiom(name)
+
+    gc.collect()
     assert not list(tmp_path.iterdir())
 
 

@@ -18,6 +18,7 @@ from functools import partial
 from threading import get_ident
 from typing import Any, Final, NamedTuple, cast
 
+from checker.engine.garbage import FREEZER
 from checker.objects.ground.raw_memory import MISMATCH, builtin_patch, copy_builtin, while_mutable
 
 Function = Callable[..., Any]
@@ -154,7 +155,7 @@ def namespace_of(kind: type) -> dict[str, Any]:
 
 def referrers(*things: Any) -> list[Any]:
     """Return the objects that refer to *things*, also those that `gc.freeze` has hidden."""
-    was_frozen = gc.get_freeze_count() > 0
+    was_frozen = not FREEZER.is_on and gc.get_freeze_count() > 0  # a freeze within a step would hide its new objects
     gc.unfreeze()
     try:
         return gc.get_referrers(*things)
