@@ -14,7 +14,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from benchmarks.spaces import table
-from checker.engine.native.compiled import FOLDER, KERNELS
+from checker.disk_cache import FOLDER
+from checker.engine.native.compiled import KERNELS
 
 LOCK = "examples/lock_server.py"
 COMMANDS = {

@@ -13,7 +13,6 @@ The steps of a question are not compared with another process again if an earlie
 
 from __future__ import annotations
 
-import hashlib
 import os
 import pickle
 from collections.abc import Sequence
@@ -23,13 +22,12 @@ from typing import Final, NamedTuple
 
 from attrs import define, field, frozen
 
+from checker.disk_cache import cache_folders, read_cached, write_cached
 from checker.engine.garbage import relaxed_gc
 from checker.engine.layout import IMPOSSIBLE
 
 # The rules for the folder are those of machine code. They stay there, because a change there compiles all kernels anew.
-from checker.engine.native.compiled import _folders, _read_code, _replace_file
 from checker.engine.tables.tables import Tables
-from checker.machine import writable_by_others
 from checker.model.identity import MUTABLE, Interner, is_same
 from checker.model.source_digest import digest_of_question
 from checker.model.step_runner import Outcomes, StepObservers, observe_steps, run_step
@@ -61,8 +59,8 @@ class SystemCache:
 
     def read(self, name: str) -> bytes | None:
         """Return the content of the file *name*, or None if it is missing or cannot be trusted."""
-        for path in (folder / self._file(name) for folder in _folders()):
-            packed = _read_code(path)
+        for path in (folder / self._file(name) for folder in cache_folders()):
+            packed = read_cached(path)
             if packed is not None:
                 with suppress(OSError):
                     os.utime(path)  # the oldest files are deleted first
@@ -75,14 +73,15 @@ class SystemCache:
             packed = pickle.dumps(content, pickle.HIGHEST_PROTOCOL)
         except (Exception, SystemExit):
             return
-        if len(packed) <= MOST_BYTES:
-            _write(self._file(name), packed)
+        if len(packed) <= MOST_BYTES and (folder := write_cached(cache_folders(), self._file(name), packed)):
+            with suppress(OSError):
+                _delete_oldest(folder)
 
     def is_current(self, steps: Sequence[StoredStep]) -> bool:
         """Check whether a sample of *steps* has the same results now. If not, delete all files of the system."""
         if all(map(self._is_same_again, steps[:: max(1, len(steps) // SAMPLE)])):
             return True
-        for folder in _folders():
+        for folder in cache_folders():
             with suppress(OSError):
                 for path in folder.glob(self._file("*")):
                     path.unlink(missing_ok=True)
@@ -180,17 +179,6 @@ class StoredSteps:
             steps = self._steps[key] = tuple(map(tables.rebuild_step, outcomes))
             self._kept.append(StoredStep(actor, value, tables.columns[actor][column], steps))
             self._has_news = True
-
-
-def _write(name: str, packed: bytes) -> None:
-    """Write a file to the first folder that allows it, and that only this user can change."""
-    for folder in _folders():
-        with suppress(OSError):
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            if writable_by_others(folder) is None:
-                _replace_file(folder / name, hashlib.sha256(packed).digest() + packed)
-                _delete_oldest(folder)
-                return
 
 
 def _delete_oldest(folder: Path) -> None:

@@ -25,7 +25,7 @@ from .random_systems import draw_rules
 @pytest.fixture(autouse=True)
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Keep certificates in a folder of the test."""
-    monkeypatch.setattr(stored_steps, "_folders", lambda: iter((tmp_path,)))
+    monkeypatch.setattr(stored_steps, "cache_folders", lambda: iter((tmp_path,)))
     return tmp_path
 
 

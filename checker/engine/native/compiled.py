@@ -29,7 +29,6 @@ import contextlib
 import hashlib
 import os
 import sys
-import tempfile
 import threading
 import time
 import warnings
@@ -43,6 +42,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import numpy as np
 
+from checker.disk_cache import FOLDER, cache_folders, read_cached, write_cached
 from checker.engine.layout import Int32s, Int64s, Number, UInt64s, Word
 from checker.engine.native import interpreter
 from checker.engine.native.abi import (
@@ -60,13 +60,11 @@ from checker.engine.native.abi import (
 
 if TYPE_CHECKING:
     from checker.engine.native.background import BackgroundCompiler
-from checker.machine import is_private, writable_by_others
+from checker.machine import writable_by_others
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 Tuple = TypeVar("Tuple", bound=tuple[Any, ...])
 
-DIGEST = 32  # bytes before the machine code in its file: the SHA-256 of the code
-FOLDER = "RAFTFRAME_CACHE"  # environment variable: the folder of the cache, instead of the default ones
 KERNELS = "RAFTFRAME_KERNELS"  # environment variable: "native" always waits for machine code, "python" never uses any
 PATIENCE_S = 1.0  # of one function in Python, before it is compiled; a tenth of it once the compiler runs anyway
 LARGE = 1 << 20  # elements of an array, on which one call in Python would take longer than compiling
@@ -164,7 +162,7 @@ class Compiled(NativeFunction):
         name, code = self._missing.get(kinds), None
         if name is None:
             name = self._missing[kinds] = self._file_name(kinds)
-            code = next(filter(None, (_read_code(folder / name) for folder in _folders())), None)
+            code = next(filter(None, (read_cached(folder / name) for folder in cache_folders())), None)
         patience_s = PATIENCE_S if _Cold.compiler is None else PATIENCE_S / 10
         if code is None and (wait or self._interpreted_s > patience_s):
             code = self._compile(kinds, _symbol(name), wait=wait)
@@ -190,7 +188,7 @@ class Compiled(NativeFunction):
 
     def keep(self, kinds: Kinds, code: bytes) -> bool:
         """Put *code* into the cache, unless its folder was removed meanwhile. Return whether it is there."""
-        folders = [folder for folder in _folders() if os.access(folder, os.W_OK)]
+        folders = [folder for folder in cache_folders() if os.access(folder, os.W_OK)]
         if folders:
             _write_code(self._file_name(kinds), code)
         return any((folder / self._file_name(kinds)).exists() for folder in folders)
@@ -375,33 +373,9 @@ def _environment() -> bytes:
     return hashlib.sha256(source).digest() + about.encode()
 
 
-def _folders() -> Iterator[Path]:
-    """Yield the folders that may have machine code, the best one first."""
-    if named := os.environ.get(FOLDER):
-        yield Path(named)
-        return
-    yield Path(__file__).parent / "__pycache__"
-    yield Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) / "raftframe"  # noqa: PTH111  # raises never
-
-
-def _read_code(path: Path) -> bytes | None:
-    """Return the machine code at *path*. Return None if it is missing or damaged, or if other users could have written
-    it: they could then run code as this user.
-    """
-    try:
-        with path.open("rb") as file:
-            if not is_private(os.fstat(file.fileno())) or writable_by_others(path.parent):
-                return None
-            content = file.read()
-    except OSError:
-        return None
-    made = content[DIGEST:]
-    return made if hashlib.sha256(made).digest() == content[:DIGEST] else None
-
-
 def _make_folder() -> None:
     """Make the first folder of the cache that this user can write to."""
-    for folder in _folders():
+    for folder in cache_folders():
         with contextlib.suppress(OSError):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             if os.access(folder, os.W_OK):
@@ -410,35 +384,14 @@ def _make_folder() -> None:
 
 def _write_code(name: str, made: bytes) -> None:
     """Write machine code to the first folder that allows it. If none does, the code is compiled again next time."""
-    for folder in _folders():
+    if write_cached(cache_folders(), name, made) is None and (folder := os.environ.get(FOLDER)):
         with contextlib.suppress(OSError):
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            shared = writable_by_others(folder)
-            if shared is None:
-                _replace_file(folder / name, hashlib.sha256(made).digest() + made)
-                return
-            if os.environ.get(FOLDER):
+            if (shared := writable_by_others(Path(folder))) is not None:
                 warnings.warn(
                     f"{FOLDER} names {folder}, where no machine code is kept, since others can write to {shared}: "
                     "name a folder that only you can write to",
                     stacklevel=2,
                 )
-
-
-def _replace_file(path: Path, content: bytes) -> None:
-    """Write *content* to *path* in one step, since other processes may read the file at any time. Leave nothing behind
-    after an error.
-    """
-    descriptor, name = tempfile.mkstemp(dir=path.parent)
-    draft = Path(name)
-    try:
-        with os.fdopen(descriptor, "wb") as file:  # Windows renames no open file
-            file.write(content)
-        draft.chmod(0o644)
-        draft.replace(path)
-    except BaseException:
-        draft.unlink(missing_ok=True)
-        raise
 
 
 def _symbol(name: str) -> str:

@@ -47,7 +47,7 @@ PROPERTY = "def holds(actors):\n    return sum(actors.values()) < 100\n"
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Keep steps in a folder of the test. Machine code stays where it is. No certificate spares the search."""
     monkeypatch.setattr("checker.search.certificate.CertificateFile.save", lambda *_: None)
-    monkeypatch.setattr(stored_steps, "_folders", lambda: iter((tmp_path / "cache",)))
+    monkeypatch.setattr(stored_steps, "cache_folders", lambda: iter((tmp_path / "cache",)))
     return tmp_path / "cache"
 
 
