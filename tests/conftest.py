@@ -18,6 +18,7 @@ from tests.selection.reports import FileTimes, StrictSkips
 from tests.selection.tiers import Tiers, read_list
 
 os.environ.setdefault(SWITCH, "off")  # thousands of checks; `test_second_process.py` has it on
+os.environ["RAFTFRAME_PROGRESS"] = "off"  # else the output of a command would depend on the speed of the machine
 os.environ.setdefault("RAFTFRAME_KERNELS", "native")  # else small searches would never test the machine code
 
 # A shell that starts tests in the background lets them ignore Ctrl-C, and the programs that they start would, too.

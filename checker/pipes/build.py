@@ -22,6 +22,7 @@ from functools import cache
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from checker.activity import ACTIVITY
 from checker.errors import ForcedStop, UsageError
 from checker.machine import lock_file, require_unix
 from checker.pipes.rust_races import race_warnings
@@ -139,17 +140,18 @@ def run_tool(folder: Path, *command: str | Path, variables: Mapping[str, str] | 
         raise UsageError(f"{folder} cannot be built: {way_out}")
     name = f"`{command[0]} {command[1]}`"
     try:
-        done = subprocess.run(
-            command,
-            cwd=folder,
-            env={**os.environ, **(variables or {})},
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            errors="replace",
-            check=False,
-            timeout=BUILD_S,
-        )
+        with ACTIVITY.task("building a program"):
+            done = subprocess.run(
+                command,
+                cwd=folder,
+                env={**os.environ, **(variables or {})},
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                check=False,
+                timeout=BUILD_S,
+            )
     except subprocess.TimeoutExpired:
         raise UsageError(f"{name} has not ended for {BUILD_S:g} s in {folder}; run it there to see why") from None
     if done.returncode and Stopping.is_wanted:  # a terminal sends Ctrl-C to the tool too

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import click
 
+from checker.activity import ACTIVITY
+
 
 @click.command("draft")
 @click.argument("reference", metavar="FILE.py:NAME")
@@ -34,6 +36,7 @@ def command(reference: str) -> None:
     with importing_from(folders_of_files([reference])), redirect_stdout(sys.stderr):  # a module may print
         load_name(reference, "a function that starts a server")
         module = module_of(Path(place).resolve())[0] if place.endswith(".py") else place
+        ACTIVITY.status = "drafting the adapter"
         draft = draft_adapter(vars(sys.modules[module]), name, lambda text: click.echo(text, file=errors))
     click.echo(draft.text)
     if draft.problem:

@@ -11,12 +11,12 @@ from pathlib import Path
 import click
 from attrs import define, field, frozen
 
+from checker.activity import ACTIVITY
 from checker.model.system_info import summarize_systems
 from checker.traces.files import write_file
 from checker.traces.lines import first_departure
 from checker.traces.signature import Signature
 from scenarios.adapted.portable import is_in_suite, short_name
-from scenarios.commands.suite_page import SuitePage
 from scenarios.language.diagnostics import render
 from scenarios.runner.results import InstanceResult
 
@@ -107,7 +107,9 @@ class SuitePrinter:
             click.echo("")
 
     def show_progress(self, done: int | None) -> None:
-        """Count the files on one line of a terminal. None removes the line."""
+        """Count the files on one line of a terminal, and for progress lines. None removes the line."""
+        if done is not None:
+            ACTIVITY.status = f"running scenarios, {done} of {self.total} files done"
         if self.is_text and self.total > 1 and sys.stderr.isatty():
             failed = sum(not one.ok for one in self._results)
             text = "" if done is None else f"{done} of {self.total} files{f', {failed} failed' if failed else ''} "
@@ -115,6 +117,8 @@ class SuitePrinter:
 
     def write_index(self, place: Path, headline: str) -> None:
         """Write the index page of the results so far."""
+        from scenarios.commands.suite_page import SuitePage  # slow to import
+
         groups = [(group.signature, group.instances) for group in groups_of(self._results)]
         pages = {name: Path(os.path.relpath(page, place.parent)) for name, page in self._pages.items()}
         write_file(place, SuitePage(self._results, groups, pages, self._commands).render(headline))

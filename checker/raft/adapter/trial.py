@@ -22,6 +22,7 @@ from typing import Final, cast
 
 from attrs import fields, frozen
 
+from checker.activity import ACTIVITY
 from checker.errors import UsageError
 from checker.model.description import show
 from checker.model.forward import FORWARD
@@ -153,7 +154,8 @@ class _Trial(FaultFreeRun):
         try:
             for number, (title, check) in enumerate(checks, 1):
                 _show_progress(f"validating the adapter: {title} ({number}/{len(checks)})")
-                check()
+                with ACTIVITY.task(f"validating the adapter, check {number} of {len(checks)}"):
+                    check()
             is_whole = True
         except AdapterError as mistake:
             error = None if self.has_read_all and isinstance(mistake, ImpossibleValueError) else mistake

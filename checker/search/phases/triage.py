@@ -14,6 +14,7 @@ from typing import Final
 
 from attrs import Factory, define, evolve
 
+from checker.activity import ACTIVITY
 from checker.engine.watchdog import never_stop
 from checker.model.step_runner import NO_HANDLER_ERROR
 from checker.search.phases.shrink import WARNING_SHARE, Finding, Shrinker, Suspect, Symptom
@@ -212,7 +213,8 @@ class Triage:
             others = [other.samples[0] for other in self._waiting() if other is not bucket]
             end_s = min(budget.shrinking_deadline([suspect, *others]), budget.now() + RESERVE_SHARE * budget.total_s)
         shrinker = self._shrinker(suspect, lambda: budget.now() > end_s or stop())
-        finding = shrinker.finding()
+        with ACTIVITY.task("shrinking a failing run"):
+            finding = shrinker.finding()
         budget.note_replay(len(finding.actions), shrinker.confirming_s)
         self._shrinking_moves += shrinker.moves
         del bucket.samples[0]

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 import click
 from attrs import evolve
 
+from checker.activity import ACTIVITY
 from checker.errors import ForcedStop, UsageError
 from scenarios.commands.check.flags import FLAGS, CheckOptions, with_flags
 from scenarios.commands.common import EXIT_CODES, GroupedCommand, print_json, search_progress
@@ -95,14 +96,14 @@ def _check(options: CheckOptions, form: OutputFormat, stop: Callable[[], bool]) 
             so_far.known = findings_for(baseline, subject.name)
             told: dict[str, Any] = {"known": so_far.known, "on_finding": so_far.on_finding}
             with forced(*SEARCH_SHARES), redirect_stdout(printed):
-                loading_s = time.perf_counter() - begin_s
+                loading_s, ACTIVITY.status = time.perf_counter() - begin_s, "searching"
                 options, report = search(options, subject, so_far.on_progress, stop, loading_s=loading_s, **told)
                 is_forced = is_interrupted_here()
     except ForcedStop:
         return last_words()
     if (sampled := instead_of_liveness(options, subject, report)) is not None:
         return _check(sampled, form, stop)
-    report = evolve(report, system=subject.name)
+    report, ACTIVITY.status = evolve(report, system=subject.name), "writing the report"
     if baseline is not None and options.record_failures:
         click.echo(record_findings(baseline, report), err=not form.is_text)
     result = compare(baseline, report, options, is_interrupted=stop())

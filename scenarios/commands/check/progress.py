@@ -8,6 +8,7 @@ from typing import Any
 
 from attrs import evolve
 
+from checker.activity import ACTIVITY
 from checker.engine.watchdog import ProgressCallback, SearchProgress
 from checker.model.description import shorten
 from checker.search.report import Report
@@ -32,6 +33,7 @@ class PartialResults:
     def on_progress(self, progress: SearchProgress) -> None:
         """Keep *progress*, and show it."""
         self._progress = progress
+        ACTIVITY.status = f"searching, {counted(progress.states, 'state' if self._options.bounds else 'event')}"
         if self.show_progress is not None:
             self.show_progress(progress)
 
