@@ -8,6 +8,7 @@ import re
 import subprocess
 import sys
 import tomllib
+from pathlib import Path
 
 import pytest
 
@@ -91,12 +92,37 @@ def test_the_pytest_plugin_loads_nothing() -> None:
     assert not unwanted, f"import {PLUGIN} loads {', '.join(sorted(unwanted))}: import them where they are used"
 
 
+def _loaded_by(*words: str) -> set[str]:
+    """Return the modules that a command has loaded at its end."""
+    program = "import sys, atexit, raftframe_entry as entry; atexit.register(lambda: print(*sys.modules)); entry.main()"
+    command = [sys.executable, "-c", program, *words]
+    return set(subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split())
+
+
+@pytest.mark.extended
+def test_a_scenario_that_passes_loads_no_search_and_no_pages(tmp_path: Path) -> None:
+    """Imports are most of the time of a short `run`."""
+    (path := tmp_path / "short.scenario").write_text("scenario: short\nservers: 3\n\nelect s1\n")
+
+    loaded = _loaded_by("run", str(path))
+
+    assert "scenarios.runner.execution" in loaded
+    assert not loaded & {*HEAVY, "asyncio", "raftframe.server", "scenarios.commands.suite_page"} - {"lark"}
+    assert not loaded & {"checker.explore", "checker.objects", "checker.raft.mutants", "checker.views"}
+
+
+@pytest.mark.extended
+def test_a_short_check_of_an_adapter_loads_no_compiler_and_no_mutants() -> None:
+    """Imports are most of the time of `check --runs 1`."""
+    loaded = _loaded_by("check", "--system", "examples/small_raft.py:raft", "--runs", "1", "--workers", "1")
+
+    assert "checker.search.phases.sampler" in loaded
+    assert not loaded & {"numba", "llvmlite", "scipy", "networkx", "rich", "checker.raft.mutants"}
+
+
 def test_a_check_that_passes_loads_no_runner_of_scenarios() -> None:
     """Imports are most of the time of a second run with `--reuse-steps`."""
-    program = "import sys, atexit, raftframe_entry as entry; atexit.register(lambda: print(*sys.modules)); entry.main()"
-    command = [sys.executable, "-c", program, "check", "--bound", "timeouts=1"]
-
-    loaded = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split()
+    loaded = _loaded_by("check", "--bound", "timeouts=1")
 
     assert "checker.explore" in loaded
     assert "scenarios.runner.execution" not in loaded

@@ -13,15 +13,6 @@ from checker.model.system import ActorId, Event, Local, State, Step
 from checker.raft import properties as standard
 from checker.raft.client_history import linearizable
 from checker.raft.features import SIZES
-from checker.raft.mutants.elections import leads_by_a_majority
-from checker.raft.mutants.liveness import leader_gives_no_pre_vote, transfer_is_quiet
-from checker.raft.mutants.membership import (
-    configuration_is_of_the_log,
-    newcomers_depose_nobody,
-    only_voters_campaign,
-    removed_depose_nobody,
-)
-from checker.raft.mutants.snapshots import members_are_of_the_snapshot
 from checker.raft.system import WIPE, OperatorEvent, RaftSystem, Request
 from checker.raft.timers import votes_restart_the_timer
 from raftframe import Command, Options, Role, StandardStateMap
@@ -145,6 +136,16 @@ def promised_properties(system: RaftSystem) -> tuple[Property, ...]:
 
 
 def _promised_by(system: RaftSystem) -> tuple[Property, ...]:
+    from checker.raft.mutants.elections import leads_by_a_majority  # the mutants are slow to import
+    from checker.raft.mutants.liveness import leader_gives_no_pre_vote, transfer_is_quiet
+    from checker.raft.mutants.membership import (
+        configuration_is_of_the_log,
+        newcomers_depose_nobody,
+        only_voters_campaign,
+        removed_depose_nobody,
+    )
+    from checker.raft.mutants.snapshots import members_are_of_the_snapshot
+
     options = system.states.options
     further: list[tuple[object, Property]] = [
         (True, leads_by_a_majority),

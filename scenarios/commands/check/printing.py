@@ -149,7 +149,7 @@ def print_report(result: BaselineResult, options: CheckOptions, system: System) 
     _print_goal(report, options.goal)
     for line in report.notes():
         click.echo(f"  {line}")
-    if report.verdict != "fail" and not report.known and not options.eventually:
+    if report.verdict != "fail" and not report.known and not options.eventually and options.state_map:
         _print_mutant_hint(options.state_map)
     if report.violations and options.seed is not None:
         _print_repetition(report, options)
@@ -297,7 +297,7 @@ def print_files(files: WrittenFiles) -> None:
         click.echo(f"  replay it: pytest {files.named['test']}")
 
 
-def _print_mutant_hint(state_map: str | None) -> None:
+def _print_mutant_hint(state_map: str) -> None:
     """Print how to find the mutant *state_map*: some bugs need a prelude or other options."""
     from checker.raft.mutants import MUTANTS
 

@@ -21,7 +21,6 @@ from checker.model.description import show
 from checker.model.properties import Invariant, Monitor, Property, StepRule
 from checker.model.step_runner import describe_error
 from checker.raft.application import application_property, problem_with_parameters
-from checker.raft.mutants import find_mutant
 from checker.raft.system import OperatorEvent, RaftSystem, Request
 from checker.raft.timers import votes_restart_the_timer
 from raftframe import Options, StandardStateMap
@@ -366,6 +365,8 @@ def find_states(name: str | None, app: AppAPI, options: Options) -> StandardStat
 
 def mutant(name: str) -> Callable[[AppAPI, Options], StandardStateMap]:
     """Return the rules with the planted bug *name*."""
+    from checker.raft.mutants import find_mutant  # slow to import
+
     try:
         return find_mutant(name).states
     except UsageError as error:
